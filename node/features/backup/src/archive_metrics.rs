@@ -19,7 +19,7 @@ use crate::node::Node;
 /// The name and the help of a gauge, and its value for a replica.
 type ReplicaGauge = (&'static str, &'static str, fn(&ArchiveUsage) -> u64);
 
-/// They have the label `group`, so that a query can count one replica of each.
+/// The gauges for each replica. They have the label `group`, so that a query can count one replica of each group.
 const OF_REPLICAS: [ReplicaGauge; 4] = [
     (
         "quorate_archive_local_bytes",
@@ -43,7 +43,8 @@ const OF_REPLICAS: [ReplicaGauge; 4] = [
     ),
 ];
 
-/// The node holds the registry, which holds this.
+/// Collects the metrics of the archive. The reference is weak because the node holds the registry, which holds this
+/// collector.
 #[derive(Debug)]
 pub(crate) struct ArchiveMetrics(pub(crate) Weak<Node>);
 

@@ -10,9 +10,10 @@ use crate::documents::Document as _;
 use crate::node::Node;
 
 const MAX_LISTED_ITEMS: usize = 100;
-/// Data waits for up to one interval, and the backup that archives it takes time too.
+/// After how many backup intervals overdue data means that archiving is behind. Data waits for up to one interval, and
+/// the backup that archives it takes time too.
 const INTERVALS_UNTIL_BEHIND: u64 = 2;
-/// With a short interval, a backup may take longer than that.
+/// The minimum time before archiving counts as behind, because a backup may take longer than a short interval.
 const MIN_BEHIND_MS: u64 = 600_000;
 
 /// Whether a local retention is set, or this node [knows](has_items) of archived data.
@@ -66,7 +67,7 @@ pub(crate) fn status(node: &Node, usage: Vec<SignalUsage>, lost: &[Lost]) -> Arc
     }
 }
 
-/// The same for the same items, in any order.
+/// Returns a hash of the lost items that doesn't depend on their order.
 pub(crate) fn hash_of(lost: &[Lost]) -> u64 {
     let hash = |one: &Lost| {
         let mut hasher = Xxh3::new();

@@ -11,10 +11,11 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio_util::task::AbortOnDropHandle;
 
 const WORKERS: usize = 2;
-/// This also bounds the threads that a hanging file system can hold.
+/// The size of the blocking thread pool. It also bounds the threads that a hanging file system can tie up.
 const MAX_BLOCKING_THREADS: usize = 16;
 
-/// The runtime is started at its first use and never dropped, so a shutdown doesn't wait for a store that hangs.
+/// Returns the runtime for backups. It is started at its first use and never dropped, so a shutdown doesn't wait for a
+/// store that hangs.
 pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
     static RUNTIME: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
     handle(&RUNTIME, |threads| {
@@ -25,7 +26,8 @@ pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
     })
 }
 
-/// The same for reads of the archive. Queries wait for them, so they have the usual priority, and no backup holds them up.
+/// Like `runtime`, but for reads of the archive. Queries wait for these reads, so the threads have normal priority, and
+/// no backup holds them up.
 pub(crate) fn reads() -> Result<&'static Handle, StoreError> {
     static RUNTIME: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
     handle(&RUNTIME, |threads| {

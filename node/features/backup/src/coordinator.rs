@@ -1,4 +1,4 @@
-//! Makes one backup: has a replica of each group upload its state, and then writes the manifest.
+//! Makes one backup: asks a replica of each group to upload its state, and then writes the manifest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,16 +28,16 @@ use crate::outage::{self, Fault};
 use crate::pinned::UploadError;
 use crate::uploads::{UploadRequest, UploadStatus, Uploaded, Uploads};
 
-/// For how long a group is tried again whose replicas are unavailable, as during an election.
+/// How long a group is retried while its replicas are unavailable, as during an election.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
-/// For how long one replica is tried again before the next one.
+/// How long one replica is retried before the next one is tried.
 const NODE_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_millis(500);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct Finished {
     pub(crate) manifest: Manifest,
-    /// The held backups of former histories, if a client waits that names them.
+    /// The held backups of former histories, if a waiting client will report them.
     pub(crate) held: Option<Vec<BackupId>>,
     pub(crate) warnings: BTreeSet<String>,
 }
@@ -128,7 +128,7 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
     })
 }
 
-/// Writes the manifest. Returns the held backups of former histories, if a client waits that names them.
+/// Writes the manifest. Returns the held backups of former histories, if a waiting client will report them.
 async fn commit(
     store: BackupStore,
     manifest: Manifest,
@@ -141,7 +141,8 @@ async fn commit(
             store.commit(&manifest).await
         };
         outage::retry(max_outage, outage::is_unavailable, commit).await?;
-        // The backup is made, and the thinning after it reports an error of this listing.
+        // An error of this listing is ignored: the backup is complete, and the thinning that follows it reports the
+        // same error.
         Ok(match manifest.reason {
             Reason::Request => store.ends_of_histories().await.ok(),
             _ => None,
@@ -199,8 +200,9 @@ impl Coordinator<'_> {
         Ok((groups, outcome))
     }
 
-    /// Shards come last (BAK-1). The other groups say how far Kafka, rules and aggregation have got, and that must not be
-    /// ahead of the samples. Record groups are in between: Kafka fills them, and their metrics go to the shards.
+    /// Uploads all groups, the shards last (BAK-1). The other groups record how far Kafka, rules and aggregation have
+    /// progressed, and that must not be ahead of the samples. Record groups are in between: Kafka fills them, and their
+    /// metrics go to the shards.
     async fn upload_all(&self) -> Result<Vec<Uploaded>, BackupError> {
         let groups: Vec<GroupId> = self.progress.lock().keys().copied().collect();
         let (shards, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| is_shard(*group));
@@ -216,8 +218,8 @@ impl Coordinator<'_> {
         Ok(uploaded)
     }
 
-    /// The nodes to try, the best first. Replicas flush at different times, so only the one that was read last time has
-    /// the blocks that the store has.
+    /// Returns the nodes to try, the best first. Replicas flush at different times, so only the one that was read last
+    /// time has the blocks that the store already has.
     fn candidates(&self, group: GroupId) -> Result<Vec<u64>, ApiError> {
         let (view, peers) = (self.node.services.view.known()?, &self.node.context.peers);
         let mut nodes = self.node.voters(group)?;
@@ -276,7 +278,7 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Says so if damage has left a group no quorum. Waiting doesn't help then.
+    /// Returns an explanation if damage has cost a group its quorum, in which case waiting doesn't help.
     fn lost_quorum(&self, group: GroupId) -> Option<String> {
         let services = &self.node.services;
         services
@@ -284,7 +286,8 @@ impl Coordinator<'_> {
             .explain_lost_quorum(&*services.view.get()?, group)
     }
 
-    /// Another replica would upload the whole shard again, so a node that responds gets time to overcome a failure.
+    /// Uploads a group from one node, and retries for a while as long as the node responds. Switching to another
+    /// replica would upload the whole shard again.
     async fn upload_with_retries(&self, node: u64, group: GroupId) -> Result<Uploaded, Fault> {
         let mut deadline = None;
         loop {
@@ -302,7 +305,8 @@ impl Coordinator<'_> {
     async fn upload_in_turn(&self, node: u64, group: GroupId) -> Result<Uploaded, Fault> {
         let turn = self.upload_locks.lock().entry(node).or_default().clone();
         let mut cut_off = turn.lock().await;
-        // Otherwise each of the node's groups would take a minute to find it out again.
+        // The node is known to be unable to use the store. Without this check, each of its groups would take a minute
+        // to find that out again.
         if let Some(why) = cut_off.clone() {
             return Err(Fault::Node(why));
         }

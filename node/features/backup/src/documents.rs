@@ -1,4 +1,4 @@
-//! What the meta group holds of backups and of a restore. The fields are stored by position.
+//! The documents about backups and restores in the meta group. The fields are stored by position.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -17,10 +17,10 @@ const VERSION: u8 = 1;
 const MAX_REQUESTS: usize = 64;
 /// This many outcomes are kept for the clients that wait for them.
 const MAX_OUTCOMES: usize = 16;
-/// These keep the queue within the size of a document.
+/// The most warnings that are kept. This limit and `MAX_TEXT_CHARS` keep the queue within the size of a document.
 const MAX_WARNINGS: usize = 5;
 const MAX_TEXT_CHARS: usize = 1_000;
-/// `quorate backup list` shows the others.
+/// The most held backups that are stored in a document. `quorate backup list` shows the others.
 const MAX_HELD: usize = 100;
 
 /// A document of the kind [`DocumentKind::Backups`].
@@ -58,7 +58,7 @@ pub(crate) fn shortened(text: &str) -> String {
     text.chars().take(MAX_TEXT_CHARS).collect()
 }
 
-/// Somebody waits for a backup.
+/// A request for a backup that a client is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Request {
     pub(crate) number: u64,
@@ -90,15 +90,15 @@ impl Outcome {
     }
 }
 
-/// The requests that wait, and how the last attempts have ended. With it, the next leader goes on.
+/// The waiting requests, and the outcomes of the last attempts. The next leader continues from this document.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Queue {
     pub(crate) requests: Vec<Request>,
-    /// With the numbers of the requests that each has served.
+    /// The latest outcomes, each with the numbers of the requests that it served.
     pub(crate) outcomes: VecDeque<(Vec<u64>, Outcome)>,
     /// The newest backup in the cluster's own store.
     pub(crate) newest: Option<Outcome>,
-    /// A later attempt that has failed.
+    /// A failed attempt that came after the newest backup.
     pub(crate) failed: Option<Outcome>,
     /// The objects of the own store that were due before this time have been read back.
     pub(crate) rechecked_ms: Option<i64>,
@@ -134,7 +134,7 @@ impl Queue {
         Ok(())
     }
 
-    /// The outcome of a request, whose number is unknown afterwards.
+    /// Returns the outcome of a request, and forgets the request's number.
     pub(crate) fn take_outcome(&mut self, request: u64) -> Option<Outcome> {
         let outcome = self.outcome(request).cloned();
         for (requests, _) in &mut self.outcomes {
@@ -143,7 +143,7 @@ impl Queue {
         outcome
     }
 
-    /// Notes how an attempt has ended. It may be repeated.
+    /// Records the outcome of an attempt. The call may be repeated safely.
     pub(crate) fn finish(&mut self, requests: &[u64], outcome: &Outcome, is_own_store: bool) {
         if requests.iter().any(|request| self.is_waiting(*request)) {
             self.requests
@@ -197,7 +197,7 @@ pub(crate) async fn update<D: Document, T>(
     }
 }
 
-/// How far the running backup is. It has no groups until the store is open.
+/// The progress of the running backup. It has no groups until the store is open.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Progress {
     pub(crate) started_ms: i64,
@@ -211,7 +211,7 @@ impl Document for Progress {
     const NAME: &'static str = "progress";
 }
 
-/// The cluster has made backups on this schedule, and nobody has disabled them since.
+/// Records that the cluster has made backups on this schedule, and that nobody has disabled them since.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Schedule {
     pub(crate) interval_ms: i64,
@@ -238,11 +238,12 @@ impl Held {
     }
 }
 
-/// The cluster was restored and hasn't been resumed.
+/// Marks a cluster that was restored and hasn't been resumed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Quiet {
     pub(crate) backup: BackupId,
-    /// If samples of the backup are older than the retention: until when they are only hidden.
+    /// The time until which samples of the backup that are older than the retention are only hidden, if there are such
+    /// samples.
     pub(crate) hidden_until_ms: Option<i64>,
 }
 
@@ -253,13 +254,13 @@ impl Document for Quiet {
 /// Where the initial members of groups get their first state from, after a restore or a recovery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Seeds {
-    /// The cluster's id and origin from which on they may be opened.
+    /// The cluster id and origin from which on the seeded groups may be opened.
     pub(crate) founding: String,
     /// Whether the backups are in `store.url`, and not in `restore_from`. It is false after a recovery without `store.url`.
     pub(crate) is_in_own_store: bool,
-    /// Until then, samples that pass their retention are only hidden.
+    /// Until this time, samples that pass their retention are only hidden.
     pub(crate) held_until_ms: i64,
-    /// `None` for a group that begins empty.
+    /// The backup that seeds each group, or `None` for a group that begins empty.
     pub(crate) groups: BTreeMap<GroupId, Option<BackupId>>,
 }
 
@@ -341,7 +342,8 @@ pub(crate) mod tests {
         });
     }
 
-    /// Otherwise the outcome of a request couldn't be stored, and the request would be carried out for ever.
+    /// If the queue didn't fit, the outcome of a request couldn't be stored, and the request would be carried out again
+    /// and again.
     #[test]
     fn the_fullest_queue_fits_into_a_document() {
         let text = "\u{10ffff}".repeat(1_024);

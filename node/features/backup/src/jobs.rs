@@ -18,13 +18,13 @@ const POLL: Duration = Duration::from_secs(1);
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const ABANDONED_AFTER: Duration = Duration::from_secs(15);
 
-/// How far a job is.
+/// The progress of a job.
 pub(crate) trait Status: Clone + Send + Sync + 'static {
     /// What a job ends with.
     type End: Clone;
     const BEGUN: Self;
 
-    /// `None` while the job runs.
+    /// Returns the result of the job, or `None` while it runs.
     fn end(&self) -> Option<&Self::End>;
 }
 
@@ -33,7 +33,7 @@ struct Job<S> {
     polled: Notify,
 }
 
-/// Clones share the jobs.
+/// The jobs that run on this node. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Jobs<S>(Arc<Mutex<HashMap<u64, Arc<Job<S>>>>>);
 

@@ -22,7 +22,7 @@ pub struct NodeServices {
     pub view: Arc<CurrentView>,
     /// The open replicas of all kinds.
     pub replicas: Arc<Replicas>,
-    /// Those of shards.
+    /// The open replicas of shards.
     pub shards: Arc<Shards>,
     /// The cluster's id and origin, as [`instance_name`](quorate_cluster::instance_name) joins them.
     pub founding: String,

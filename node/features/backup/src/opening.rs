@@ -1,4 +1,4 @@
-//! Opens the store of a backup and claims it. A store that exists is not written to before that (ARC-10).
+//! Opens the store of a backup and claims it. An existing store is not written to before it is claimed (ARC-10).
 
 use std::sync::Arc;
 
@@ -23,9 +23,9 @@ pub(crate) struct Opened {
     pub(crate) archive: Option<ArchiveState>,
     /// Another store with the archive, from which this one gets what it lacks.
     pub(crate) source: Option<BackupStore>,
-    /// Its newest manifest, unless that is damaged.
+    /// The store's newest manifest, unless that is damaged.
     pub(crate) previous: Option<Manifest>,
-    /// The name of that one.
+    /// The name of the store's newest backup.
     pub(crate) newest: Option<BackupId>,
     pub(crate) warnings: Vec<String>,
 }
@@ -64,12 +64,13 @@ pub(crate) async fn open(calls: Calls<'_>, order: &Order) -> Result<Opened, Back
         opened => opened??,
     };
     opened.warnings.extend(lock_warning(&opened.store));
-    // A scheduled backup that writes no header has no reason to ask. A requested one is how a change of the key is finished.
+    // A scheduled backup that writes no header needn't compare keys with the other nodes. A requested backup always
+    // does, because that is how a key change is finished.
     if opened.store.headers() == [HeaderState::Current; 2] && order.reason != Reason::Request {
         return Ok(opened);
     }
     let first_keys = calls.compare_keys(opened.store.new_header()?).await;
-    // A key that has opened the store goes on doing so until all nodes have the new one.
+    // A key that opens the store keeps doing so until all nodes have the new one.
     let change = match first_keys {
         FirstKeys::Equal => KeyChange::Complete,
         FirstKeys::DifferOn(_) | FirstKeys::Unknown(_) => KeyChange::Partial,
@@ -90,7 +91,7 @@ pub(crate) async fn open(calls: Calls<'_>, order: &Order) -> Result<Opened, Back
     Ok(opened)
 }
 
-/// Says so if a change of the key is not finished. `own` is this node.
+/// Returns a warning if a key change is not finished. `own` is this node.
 fn key_warning(own: u64, first_keys: FirstKeys, store: &BackupStore) -> Option<String> {
     let why = match first_keys {
         FirstKeys::DifferOn(other) => {
@@ -106,7 +107,7 @@ fn key_warning(own: u64, first_keys: FirstKeys, store: &BackupStore) -> Option<S
     ))
 }
 
-/// Says so if only the cluster's copy of a header has opened the store.
+/// Returns a warning if only the cluster's copy of a header could open the store.
 fn lock_warning(store: &BackupStore) -> Option<String> {
     let cause = match store.headers() {
         [HeaderState::Broken, HeaderState::Broken] => {
@@ -194,7 +195,8 @@ impl Opening {
         }))
     }
 
-    /// An own store that had backups and is empty now is probably not mounted.
+    /// Opens the store, or creates it if that is safe. The cluster's own store is not created again without a takeover:
+    /// if it had backups and is empty now, it is probably not mounted.
     async fn open_or_create(&self) -> Result<BackupStore, StoreError> {
         let may_create = self.order.take_over || !(self.is_own && self.order.was_used);
         BackupStore::open_or_create(&self.config.store, &self.url, may_create).await

@@ -12,9 +12,11 @@ use crate::pinned::UploadError;
 /// For how long a backup waits for a store that throttles or is unreachable.
 pub(crate) const MAX_OUTAGE: Duration = Duration::from_secs(600);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(5));
-/// A probe that takes longer may have been retried, so it may have met the end of an outage.
+/// The longest that a probe may take and still show that the store was available. A slower probe may have been retried,
+/// and so may have succeeded only because an outage ended.
 const PROMPT_PROBE: Duration = Duration::from_secs(1);
-/// The store may just be far away.
+/// After this many successful probes, the node is blamed even if they were slow, because the store may just be far
+/// away.
 const MAX_PROBES: u32 = 5;
 
 /// Repeats `request` for up to `timeout`, while it fails with an error that `is_transient`.
@@ -60,8 +62,8 @@ pub(crate) enum Fault {
     Store(UploadError),
 }
 
-/// Repeats an upload whose requests to the store fail, for `min_time` at least. Another replica would upload the whole shard
-/// again, so the node is blamed only if it fails between two successful `probe`s by the coordinator.
+/// Retries an upload whose requests to the store fail, for at least `min_time`. Another replica would upload the whole
+/// shard again, so the node is blamed only if it fails between two successful `probe`s by the coordinator.
 pub(crate) async fn upload_or_blame<T, U, P>(
     min_time: Duration,
     upload: impl Fn() -> U,
@@ -111,7 +113,7 @@ mod tests {
         }
     }
 
-    /// A request that fails this often, and then succeeds.
+    /// Returns a request that fails `times` times, and then succeeds.
     fn failing<E: Clone>(times: u32, error: E) -> impl Fn() -> std::future::Ready<Result<(), E>> {
         let calls = Cell::new(0);
         move || {

@@ -17,8 +17,9 @@ use crate::stores::open_or_unlock;
 #[derive(Debug, Clone)]
 pub(crate) struct Claimant {
     instance: String,
-    /// Whether it gets the store of the cluster that it was recovered from. A recovery without `store.url` is how a copy of a
-    /// data directory is read, while that cluster lives on (ARC-10).
+    /// Whether this cluster inherits the store of the cluster that it was recovered from. It doesn't after a recovery
+    /// without `store.url`, which is how a copy of a data directory is read while the original cluster keeps running
+    /// (ARC-10).
     inherits: bool,
 }
 
@@ -41,8 +42,9 @@ impl Claimant {
     }
 }
 
-/// Makes this cluster the owner of a store that exists. If the cluster has an archive, that has to be its store or a copy, or
-/// the owner would lose a store that this cluster can't use. Whether a copy is complete is for the next backup to find out.
+/// Makes this cluster the owner of an existing store. If the cluster has an archive, the store must be the archive's
+/// store or a copy of it. Otherwise the present owner would lose a store that this cluster can't use. The next backup
+/// checks whether a copy is complete.
 pub(crate) async fn take_over(calls: Calls<'_>, url: StoreUrl, record: Change) -> Result<(), BackupError> {
     let node = calls.node;
     let store = open_existing(node, url).await?;
@@ -52,13 +54,13 @@ pub(crate) async fn take_over(calls: Calls<'_>, url: StoreUrl, record: Change) -
     if matches!(location, Location::Found(archive) if archive.store_id != store.id()) {
         return Err(Refusal::NoCopy(store.url().into()).into());
     }
-    // The record comes first, so that a node without a quorum changes nothing.
+    // The audit record is written first, so that a node without a quorum changes nothing.
     Queue::update(&node.context.documents, Some(record), |_| Ok(())).await?;
     let claimant = Claimant::of(node)?;
     Ok(background::run(async move { claimant.claim(&store, true).await }).await?)
 }
 
-/// Claims the store at `url` as a backup would, unless the place is empty. It fails for the store of another cluster.
+/// Claims the store at `url` as a backup would, unless the location is empty. Fails for the store of another cluster.
 pub(crate) async fn claim_unless_empty(node: &Node, url: StoreUrl) -> Result<(), BackupError> {
     let store = match open_existing(node, url).await {
         Err(BackupError::Store(StoreError::Empty(_))) => return Ok(()),

@@ -1,4 +1,4 @@
-//! The durable state of one replica, on its way into the store.
+//! Pins the durable state of one replica, and writes it to the store.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -19,18 +19,18 @@ use crate::node::NodeServices;
 
 /// The timeout of each half of a linearizable read.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
-/// For a flush, or for reading one object.
+/// The timeout for a flush, or for reading one object.
 const DISK_TIMEOUT: Duration = Duration::from_secs(300);
 const FLUSH_POLL: Duration = Duration::from_millis(20);
-/// A flush is asked for again after this time: it does nothing while a snapshot is being installed.
+/// A flush is requested again after this time, because a request does nothing while a snapshot is being installed.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
-/// The node may be busy with a long compaction of another shard.
+/// How long to wait for a compaction. The node may be busy with a long compaction of another shard.
 const COMPACTION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why a node hasn't uploaded a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(crate) enum UploadError {
-    /// It may work in a moment.
+    /// The upload may work if it is retried in a moment.
     #[error("{0}")]
     Unavailable(String),
     /// The store or the replica needs an operator.
@@ -42,7 +42,7 @@ pub(crate) enum UploadError {
 }
 
 impl UploadError {
-    /// Whether it needs an operator, if it has happened repeatedly.
+    /// Whether the error needs an operator if it has happened repeatedly.
     pub(crate) fn is_lasting(&self) -> bool {
         !matches!(self, UploadError::Unavailable(_))
     }
@@ -61,7 +61,7 @@ impl From<StoreError> for UploadError {
     }
 }
 
-/// Gives up on a disk that hangs, so that another replica can stand in.
+/// Gives up on a disk that hangs, so that another replica can take over.
 async fn unless_stalled<T>(work: impl Future<Output = T>) -> Result<T, UploadError> {
     let stalled = |_| {
         failed(format!(
@@ -76,7 +76,7 @@ pub(crate) fn failed(error: impl ToString) -> UploadError {
     UploadError::Failed(error.to_string())
 }
 
-/// It is called for the rows that are read, and throttles the reader.
+/// Throttles the reader of a state. It is called for the rows that are read.
 pub(crate) trait Pace: Send + Sync {
     /// `share` of the state is done, and `bytes` more are about to be added to `writer`.
     fn read(&self, bytes: u64, share: f64, writer: &GroupWriter) -> impl Future<Output = ()> + Send;
@@ -114,7 +114,7 @@ impl Pinned {
         })
     }
 
-    /// The index of its last entry.
+    /// Returns the index of the last entry in the state.
     pub(crate) fn log_index(&self) -> u64 {
         match self {
             Pinned::Shard { snapshot, .. } => snapshot.position.index,
@@ -182,7 +182,8 @@ pub(crate) async fn catch_up_and_flush(
     if let Some(damage) = open.storage().damage() {
         return Err(failed(damage));
     }
-    // The task that flushes shards would wait for space until this has timed out.
+    // Fail now if a flush can't be claimed. The task that flushes shards would wait for space until this call has timed
+    // out.
     drop(replica.claim_flush().map_err(failed)?);
     tokio::select! {
         flushed = unless_stalled(flush(services, &open)) => flushed?,
@@ -284,7 +285,7 @@ async fn write_chunks(
         let Some(chunk) = chunk.map_err(failed)? else {
             return Ok(writer.add(rows).await?);
         };
-        // A small group has no size, and doesn't wait behind the shards.
+        // A small group reports no size and isn't throttled, so it doesn't wait behind the shards.
         if all_bytes > 0 {
             read_bytes += chunk.len() as u64;
             let done_bytes = all_bytes.min(read_bytes + snapshot.chunks.skipped_bytes());

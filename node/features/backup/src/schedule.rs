@@ -61,8 +61,8 @@ async fn lead(node: &Node, local: &Uploads) {
     }
 }
 
-/// Makes a backup if one is requested or due. Returns how long there is nothing to do. The store knows of the time that has
-/// elapsed before `counted_until`, or else `unwritten` does.
+/// Makes a backup if one is requested or due. Returns how long there is nothing to do. The time that elapsed before
+/// `counted_until` is already recorded, either in the store or in `unwritten`.
 async fn step(
     node: &Node,
     local: &Uploads,
@@ -93,7 +93,7 @@ async fn step(
         Err(idle) => return Ok(idle),
     };
     let is_own_store = node.own_store().as_ref() == Some(&order.store);
-    // A client waits for the backup before a change.
+    // A backup before a change skips the recheck, because a client is waiting for it.
     let rechecks =
         is_own_store && order.recheck == Recheck::NONE && !matches!(order.reason, Reason::Before(_));
     if rechecks {
@@ -104,7 +104,8 @@ async fn step(
         is_store_open,
         held,
     } = attempt(node, local, &order).await;
-    // Before that level, a node that ignores holds may lead at any time, so the catalog isn't used and nothing is thinned.
+    // Below the format level with holds, a node that ignores them may lead at any time, so the catalog isn't used and
+    // nothing is thinned.
     let may_thin = is_own_store && has_holds;
     if let Some(held) = held.filter(|_| may_thin) {
         note_held(node, held).await?;
@@ -117,7 +118,7 @@ async fn step(
         Ok(())
     })
     .await?;
-    // Also after a failure, which may be that the store is full.
+    // Thinning also runs after a failed backup, because the cause may be a full store.
     if may_thin && is_store_open {
         let elapsed = std::mem::replace(counted_until, Instant::now()).elapsed();
         match remove_old(local.calls(), elapsed, unwritten.clone()).await {
@@ -196,7 +197,7 @@ fn next_order(
         return Ok((order, requests.map(|request| request.number).collect()));
     }
     let store = own.filter(|_| interval_ms > 0).ok_or(Duration::MAX)?;
-    // A time far ahead is from a clock that was wrong.
+    // A time far in the future comes from a clock that was wrong.
     let left_ms =
         |since_ms: i64, pause_ms: i64| pause_ms.unsigned_abs().saturating_sub(now_ms.abs_diff(since_ms));
     let failed = queue.failed.as_ref().filter(|failed| failed.store == store);
@@ -267,8 +268,8 @@ async fn attempt(node: &Node, local: &Uploads, order: &Order) -> Attempt {
     }
 }
 
-/// It runs between backups, so no upload relies on an object that it deletes (BAK-3). Returns the last backups of former
-/// histories that are held.
+/// Thins old backups and deletes unused objects. This runs between backups, so no upload relies on an object that it
+/// deletes (BAK-3). Returns the last backups of former histories that are held.
 async fn remove_old(
     calls: Calls<'_>,
     elapsed: Duration,
@@ -301,9 +302,9 @@ async fn remove_old(
     Ok(held)
 }
 
-/// Deletes objects only if the newest backup names all `items` of the archive (ARC-6), which are `None` if they are unknown.
-/// After a failed backup it may not: somebody may have removed manifests, or the newest is of the cluster from whose older
-/// backup this one was restored.
+/// Runs the collector, but only if the newest backup names all `items` of the archive (ARC-6). `items` is `None` if
+/// they are unknown. After a failed backup, the newest one may not name them all: somebody may have removed manifests,
+/// or it may belong to the cluster from whose older backup this one was restored.
 async fn collect(store: BackupStore, pass: Pass, items: Option<BTreeSet<ItemRef>>) -> Result<(), StoreError> {
     let names_archive = match items {
         Some(items) => store.newest_names(&items).await?,

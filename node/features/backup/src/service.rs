@@ -93,8 +93,8 @@ impl Backups {
         }
     }
 
-    /// Makes a backup, and returns the error of the backup if it fails. A client that has given up waiting and repeats its
-    /// change gets the backup of its first attempt. Otherwise it could never outwait a slow one.
+    /// Makes a backup, and returns the error of the backup if it fails. A client that has given up waiting and repeats
+    /// its change gets the backup of its first attempt. Otherwise a slow backup would outlast every attempt.
     async fn back_up_now(&self, store: String, change: &str) -> Result<Result<(), String>, ApiError> {
         let documents = &self.node.context.documents;
         documents.require_level(level::BACKUPS, "a backup")?;
@@ -134,7 +134,8 @@ impl Backups {
         Ok(!self.uploads.calls().listing().await?.items.is_empty())
     }
 
-    /// The store that a request names, or `store.url` if it names none. It is an error if the cluster may not write now.
+    /// Returns the store that a request names, or `store.url` if it names none. Fails if the cluster may not write to
+    /// it now.
     fn writable_store(&self, given: &str) -> Result<StoreUrl, ApiError> {
         let config = &self.node.context.config;
         let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
@@ -230,7 +231,7 @@ impl BackupApi for Backups {
             backup: quiet.backup.to_string(),
             hidden_until_ms: quiet.hidden_until_ms,
         });
-        // A quiet cluster says itself that it makes no backups.
+        // The status of a quiet cluster already says that it makes no backups.
         let stopped = self.stopped(&documents)?.filter(|_| quiet.is_none());
         let held = Held::read(&documents)?.filter(|_| in_store(&queue.newest).is_some());
         Ok(BackupStatus {
@@ -300,7 +301,7 @@ impl BackupApi for Backups {
             let Some(store) = self.node.own_store() else {
                 return self.check_no_store();
             };
-            // It takes writes, which the backup that it was restored from lacks.
+            // A quiet cluster accepts writes, which the backup that it was restored from lacks.
             if self.node.services.view.known()?.is_quiet() {
                 let what = format!(
                     "nothing was changed, because a restored cluster makes no backups until `quorate cluster resume`. \
@@ -343,7 +344,8 @@ impl BackupApi for Backups {
                 let what = "this node still makes backups; first remove store.url on all nodes, or set backup.interval to 0";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
-            // The others would take the store for a new one, and create it again if its volume isn't mounted.
+            // Nodes that still make backups would treat the store as a new one, and create it again if its volume isn't
+            // mounted.
             let mut differences = self.node.context.peers.setup_warnings().into_iter();
             if let Some(warning) = differences.find(|warning| warning.contains(STORE_SETUP)) {
                 let what = format!("other nodes may still make backups. {warning}");

@@ -5,7 +5,7 @@ use quorate_config::{Config, StoreUrl};
 
 use crate::pinned::UploadError;
 
-/// Opens a store. If its headers are lost or wrapped with another key, the cluster's copy of one stands in.
+/// Opens a store. If its headers are lost or wrapped with another key, the cluster's copy of a header is used instead.
 pub(crate) async fn open_or_unlock(
     config: &Config,
     url: &StoreUrl,
@@ -20,7 +20,7 @@ pub(crate) async fn open_or_unlock(
     }
 }
 
-/// The store at `url`, unless that is empty or another one.
+/// Opens the store at `url`. Returns `None` if the location is empty or holds a different store.
 pub(crate) async fn find_store(
     config: &Config,
     url: &StoreUrl,

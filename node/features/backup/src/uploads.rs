@@ -23,21 +23,22 @@ use crate::{archive, background};
 
 const MAGIC: &[u8; 4] = b"QBUP";
 const VERSION: u8 = 1;
-/// A coordinator runs one upload at a time on a node. The second is for its successor.
+/// The most uploads that run at once. A coordinator runs one at a time on a node, and the second is for the next
+/// coordinator.
 const MAX_RUNNING: usize = 2;
 
-/// Has a node upload its replica of a group.
+/// Asks a node to upload its replica of a group.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct UploadRequest {
-    /// Random; the same in all requests for one upload.
+    /// A random number that is the same in all requests for one upload.
     pub(crate) upload: u64,
     pub(crate) group: GroupId,
     pub(crate) store: String,
-    /// The store that the coordinator has found there.
+    /// The id of the store that the coordinator has found at the URL `store`.
     pub(crate) store_id: u128,
     pub(crate) previous: Option<ObjectRef>,
     pub(crate) recheck: Recheck,
-    /// Whether a client's request waits for the backup, so that time counts more than bytes.
+    /// Whether a client's request waits for the backup, so that speed matters more than size.
     pub(crate) is_urgent: bool,
 }
 
@@ -97,7 +98,7 @@ impl Pace for Upload {
     }
 }
 
-/// Clones share the uploads.
+/// The uploads that run on this node. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Uploads {
     node: Arc<Node>,
@@ -119,7 +120,7 @@ impl Uploads {
         }
     }
 
-    /// The way to the replicas of all nodes, for the archive.
+    /// Returns the handle through which the archive calls the replicas of all nodes.
     pub(crate) fn calls(&self) -> archive::Calls<'_> {
         archive::Calls {
             node: &self.node,

@@ -126,7 +126,7 @@ impl GroupSignal for Notes {
     type Record = Note;
     /// The notes with this body, or all.
     type Query = Option<String>;
-    /// The time, service and body of each.
+    /// The time, service and body of each note.
     type Response = Vec<(u64, String, String)>;
     /// The notes of this service.
     type Deletion = String;

@@ -150,7 +150,7 @@ fn change() -> Change {
     }
 }
 
-/// Forty services take turns.
+/// Returns a note. Consecutive notes rotate through forty services.
 fn note(time_ns: u64) -> Note {
     let resource = vec![Attribute::new(
         SERVICE_NAME,
@@ -270,7 +270,7 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     });
 
     let (all, sent) = (Vec::from_iter(0..200), Vec::from_iter((0..200).rev().map(note)));
-    // Each group lacks a replica on one node. The request is stored once, wherever it comes again.
+    // Each group lacks a replica on one node. The request is stored only once, whichever node it is sent to again.
     for node in &nodes {
         node.notes.store(&caller(), &sent, 0, 0).await.unwrap();
         assert_eq!(scanned(node, None).await, all);

@@ -6,7 +6,8 @@ use std::net::IpAddr;
 
 use quorate_series::{Labels, LabelsBuilder};
 
-/// One thing that a series, a line and a span can have in common, with its names in each. The best name is first.
+/// One thing that a series, a line and a span can have in common, with the names that it has in each signal. The best
+/// name is first.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Aspect {
     series_labels: &'static [&'static str],
@@ -26,7 +27,7 @@ const NAMESPACE: Aspect = Aspect {
     resource_attributes: &["k8s.namespace.name"],
 };
 const CONTAINER: Aspect = Aspect {
-    // cAdvisor has the name of a container of Docker in `name`.
+    // cAdvisor puts the name of a Docker container in `name`.
     series_labels: &[
         "exported_container",
         "container",
@@ -67,7 +68,7 @@ const WORKLOAD: Aspect = Aspect {
     ],
 };
 const SERVICE: Aspect = Aspect {
-    // The service graph has `server`.
+    // The service graph names the service in `server`.
     series_labels: &["service_name", "service", "job", "app", "application", "server"],
     stream_labels: &["service_name", "job", "service", "app"],
     resource_attributes: &["service.name"],
@@ -120,13 +121,14 @@ const ENVIRONMENT: Aspect = Aspect {
 pub(super) struct Identity {
     /// Records must have the value of this aspect.
     pub(super) name: &'static Aspect,
-    /// Names repeat from one scope to the next, so records must not have another value of these.
+    /// The scopes of the name. Names repeat from one scope to the next, so records must not have a different value for
+    /// any of these aspects.
     pub(super) scopes: &'static [&'static Aspect],
-    /// These narrow the records down if any has their value.
+    /// The aspects that narrow the records down further, if any record has the series' value for them.
     pub(super) parts: &'static [&'static Aspect],
 }
 
-/// The first of these that has lines or spans counts.
+/// The identities in the order in which they are tried. The first one that has lines or spans is used.
 pub(super) const IDENTITIES: [Identity; 5] = [
     Identity {
         name: &POD,
@@ -164,7 +166,7 @@ pub(super) const IDENTITIES: [Identity; 5] = [
 
 /// The usual names of the jobs whose series describe the machine on which their exporter runs.
 const EXPORTERS_OF_HOSTS: [&str; 4] = ["node", "node-exporter", "node_exporter", "windows"];
-/// The same for the jobs whose series name the object that they describe.
+/// The usual names of the jobs whose series name the object that they describe.
 const EXPORTERS_OF_OBJECTS: [&str; 3] = ["cadvisor", "kube-state-metrics", "blackbox"];
 
 /// The labels of a series without those that only describe the exporter or the collector that has reported it.
@@ -237,7 +239,8 @@ pub(crate) fn instance(labels: &Labels) -> Option<&str> {
         .next()
 }
 
-/// Whether a series is about a pod or a workload. The other lines of its Node say little about that.
+/// Whether a series is about a pod or a workload. The other lines of the Kubernetes Node say little about such an
+/// object.
 pub(super) fn is_of_kubernetes_object(labels: &Labels) -> bool {
     [POD, WORKLOAD]
         .iter()
@@ -251,7 +254,7 @@ pub(super) fn names_something(labels: &Labels) -> bool {
         .any(|identity| !identity.name.values_in(labels).is_empty())
 }
 
-/// Whether a label of series names what an identity is about.
+/// Whether a series label holds the name of one of the identities, such as a pod or a service.
 pub(super) fn is_name(label: &str) -> bool {
     IDENTITIES
         .iter()

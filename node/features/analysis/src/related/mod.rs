@@ -72,7 +72,8 @@ impl Relater {
         Ok(self.find(scan, &labels.build()).await)
     }
 
-    /// A signal that can't be read becomes a warning, so that the other one is still found.
+    /// Finds the lines and the spans for a series' labels. A signal that can't be read becomes a warning, so that the
+    /// other one is still found.
     pub(crate) async fn find(&self, scan: Scan<'_>, labels: &Labels) -> Related {
         let mut warnings = Vec::new();
         let labels = &identity::of_subject(labels);
@@ -160,8 +161,8 @@ impl Relater {
     }
 }
 
-/// The lines of OTLP have the name of their host as metadata. If there are any, this is the query for them and for the
-/// streams that have the name as a label, which `of_streams` selects.
+/// Returns the query for a host's OTLP lines, which have the host name as metadata, or `None` if there are no such
+/// lines. The query also covers the streams that have the name as a label, which `of_streams` selects.
 async fn with_otlp_of_host(
     lines: &Lines<'_>,
     labels: &Labels,

@@ -6,7 +6,7 @@ use quorate_series::Labels;
 use super::identity::{Aspect, HOST, IDENTITIES, Identity, is_of_kubernetes_object, is_same_host};
 use super::signals::{Condition, Signal};
 
-/// A host has a short and a long name, and an `instance` has several ports. More names than this are left out.
+/// The most names of one host that are used. A host has a short and a long name, and an `instance` has several ports.
 const MAX_NAMES_OF_HOST: usize = 8;
 
 /// Conditions that at least one record meets together.
@@ -54,7 +54,7 @@ impl<'a, S: Signal> Narrowing<'a, S> {
         Ok(true)
     }
 
-    /// Whether the records have values of a scope, of which none is that of the series.
+    /// Whether the records belong to another scope: they have values for `scope`, but none is that of the series.
     async fn is_in_other(&self, scope: &Aspect) -> Result<bool, ApiError> {
         if scope.values_in(self.labels).is_empty() {
             return Ok(false);
@@ -72,7 +72,7 @@ impl<'a, S: Signal> Narrowing<'a, S> {
         Ok(false)
     }
 
-    /// Adds the first condition for an aspect that leaves a record, and says whether there is one.
+    /// Adds the first condition for an aspect that still matches a record, and returns whether there is one.
     async fn add_aspect(&mut self, aspect: &Aspect) -> Result<bool, ApiError> {
         let values = aspect.values_in(self.labels);
         if values.is_empty() {
@@ -90,7 +90,8 @@ impl<'a, S: Signal> Narrowing<'a, S> {
         Ok(false)
     }
 
-    /// Adds that a label or an attribute has the first of these values which leaves a record.
+    /// Adds the condition that the label or attribute `name` equals the first of `values` that still matches a record.
+    /// Returns whether it added one.
     pub(super) async fn add_equal(&mut self, name: &str, values: &[&str]) -> Result<bool, ApiError> {
         if self.conditions.iter().any(|condition| condition.name == name) {
             return Ok(false);

@@ -10,7 +10,7 @@ use quorate_traceql::{Query, Search};
 
 use super::identity::Aspect;
 
-/// A label or an attribute has one of these values, or any value if there are none.
+/// The condition that a label or an attribute has one of the given values, or any value if none are given.
 #[derive(Debug, Clone)]
 pub(super) struct Condition {
     pub(super) name: String,
@@ -55,7 +55,7 @@ pub(crate) struct Scan<'a> {
 
 /// Lines or spans.
 pub(super) trait Signal: Sync {
-    /// The labels or attributes under which its records may have an aspect.
+    /// Returns the labels or attributes in which this signal's records may have an aspect.
     fn names(&self, aspect: &Aspect) -> Vec<&'static str>;
 
     /// Whether a record meets all conditions.

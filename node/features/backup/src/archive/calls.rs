@@ -20,10 +20,11 @@ use super::replica::Replicas;
 use crate::jobs::{self, CALL_TIMEOUT};
 use crate::node::Node;
 
-/// A status is shown without the groups that take longer.
+/// How long a status waits for a group. It is shown without the groups that take longer.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The nodes of a group, reached through the meta group: shards take no requests of this kind, and every node has that one.
+/// The nodes of a group, reached through the meta group. Shards don't accept requests of this kind, and every node has
+/// a replica of the meta group.
 struct ThroughMeta {
     group: GroupClient,
     meta: GroupClient,
@@ -52,7 +53,7 @@ impl GroupNetwork for ThroughMeta {
     }
 }
 
-/// What the groups list. That is the archive, whatever a document says (ARC-8).
+/// The items that the groups list. These lists define the archive, whatever a document says (ARC-8).
 #[derive(Debug)]
 pub(crate) struct Listing {
     pub(crate) items: BTreeSet<ItemRef>,
@@ -64,9 +65,9 @@ pub(crate) struct Listing {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum FirstKeys {
     Equal,
-    /// This node has another.
+    /// The node with this id has a different first key.
     DifferOn(u64),
-    /// A node hasn't said, for this reason.
+    /// A node didn't respond with its result, for this reason.
     Unknown(String),
 }
 
@@ -113,7 +114,8 @@ impl Calls<'_> {
         })
     }
 
-    /// Has each of these nodes do the same work, and returns their replies. The error is that of the first one that hasn't.
+    /// Runs the same work on each of `nodes`, and returns their replies. Fails with the error of the first node that
+    /// didn't do it.
     pub(super) async fn run_on_all(
         &self,
         nodes: &[u64],
@@ -144,7 +146,8 @@ impl Calls<'_> {
         }
     }
 
-    /// Has the leader of a group commit an entry. Returns an index at or after it; `None` if the group needed none.
+    /// Asks the leader of a group to commit an entry. Returns an index at or after the entry, or `None` if the group
+    /// needed no entry.
     pub(super) async fn commit(&self, group: GroupId, entry: Entry) -> Result<Option<u64>, ApiError> {
         Ok(match self.ask(group, Step::Commit(entry), CALL_TIMEOUT).await? {
             Reply::Committed(index) => index,
@@ -152,7 +155,7 @@ impl Calls<'_> {
         })
     }
 
-    /// Has one node do long work, and waits for its end.
+    /// Runs long work on one node, and waits for it to finish.
     pub(super) async fn run(
         &self,
         node: u64,

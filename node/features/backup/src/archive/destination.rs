@@ -12,7 +12,7 @@ use crate::documents::Document as _;
 use crate::outage::is_busy;
 use crate::stores::find_store;
 
-/// A store that has none of this many items is not the one with the archive.
+/// How many items are looked up in a store. A store that has none of them is not the one with the archive.
 const ITEMS_SOUGHT: usize = 16;
 
 /// Why a backup can't go to a store.
@@ -42,7 +42,8 @@ pub(crate) enum Refusal {
 }
 
 impl Refusal {
-    /// The cluster's own store at `url` doesn't have the archive, or not all of it.
+    /// Returns the refusal for the case that the cluster's own store at `url` doesn't have the archive, or not all of
+    /// it.
     pub(crate) fn of_own(url: &str, state: &ArchiveState) -> Refusal {
         if url == state.store {
             return Refusal::LostArchive(url.into());
@@ -59,7 +60,7 @@ impl Refusal {
 pub(crate) enum Known {
     /// The document says where the items are.
     Noted(ArchiveState),
-    /// The document knows of no item, and these are some of those that the groups list.
+    /// The document records no items, but the groups list some. This is a sample of them.
     Listed(Vec<ItemRef>),
 }
 
@@ -69,12 +70,12 @@ pub(crate) enum Location {
     /// There is no item.
     Empty,
     Found(ArchiveState),
-    /// There are items, and no store of this node has them. This is the URL at which they should be.
+    /// There are items, but no store of this node has them. Holds the URL at which they should be.
     Missing(String),
 }
 
 impl Known {
-    /// Reads the document, and asks the groups if that knows of no item (ARC-8).
+    /// Reads the document, and asks the groups if the document records no items (ARC-8).
     pub(crate) async fn gather(calls: Calls<'_>) -> Result<Known, ApiError> {
         let documents = calls.node.context.documents.latest().await?;
         if let Some(noted) = ArchiveState::read(&documents)?.filter(ArchiveState::has_items) {
@@ -83,7 +84,8 @@ impl Known {
         if mutant!("document_decides_archive") {
             return Ok(Known::Listed(Vec::new()));
         }
-        // The items of a group that doesn't respond are not lost by this, because the backup names all that a group uploads.
+        // Missing the items of a group that doesn't respond loses nothing, because the backup names everything that a
+        // group uploads.
         let items = calls.listing().await?.items;
         Ok(Known::Listed(items.into_iter().take(ITEMS_SOUGHT).collect()))
     }
@@ -116,7 +118,7 @@ async fn find_items(config: &Config, items: &[ItemRef]) -> Result<Location, Stor
     Ok(Location::Missing(url.to_string()))
 }
 
-/// A store with the archive other than `except`. It is an error if none is found and one can't be asked.
+/// Finds a store other than `except` that has the archive. Fails if none is found and some store couldn't be asked.
 async fn find_source(
     config: &Config,
     state: &ArchiveState,
@@ -138,9 +140,9 @@ async fn find_source(
     errors.into_iter().max_by_key(is_busy).map_or(Ok(None), Err)
 }
 
-/// Refuses an own store that isn't one with the archive, before anything is written there (ARC-7). `own` is `None` for an
-/// empty place. A store that an administrator has accepted may be an older copy, so this returns another one from which to
-/// fetch what it lacks.
+/// Refuses the cluster's own store if it doesn't have the archive, before anything is written there (ARC-7). `own` is
+/// `None` if the location is empty. A store that an administrator has accepted may be an older copy, so this returns
+/// another store from which to fetch what it lacks.
 pub(crate) async fn check_own(
     config: &Config,
     (url, own): (&StoreUrl, Option<&BackupStore>),
@@ -154,11 +156,11 @@ pub(crate) async fn check_own(
     }
     let source = match find_source(config, state, url).await {
         Err(error) if is_busy(&error) => return Err(error),
-        // The user says that it is gone, and a site that is gone refuses every request for good.
+        // The user has declared the old store gone, and a site that is gone fails every request permanently.
         source => source.ok().flatten(),
     };
     Ok(match source {
-        // A store with another key could never take the archive in.
+        // A store with a different key could never receive the archive.
         Some(source) if !has_archive => Err(Refusal::ArchiveExists {
             url: url.to_string(),
             archive: source.url().into(),
@@ -167,8 +169,8 @@ pub(crate) async fn check_own(
     })
 }
 
-/// Opens another store than the cluster's own as a copy of the one with the archive, and that one too. It isn't needed if
-/// the copy has all items.
+/// Opens a store other than the cluster's own as a copy of the store with the archive. Returns the copy and that
+/// source. The source isn't needed if the copy has all items.
 pub(crate) async fn open_copy(
     config: &Config,
     url: &StoreUrl,

@@ -1,4 +1,4 @@
-//! What the meta group holds of the archive. The fields are stored by position.
+//! The document about the archive in the meta group. The fields are stored by position.
 
 use quorate_archive::ItemRef;
 use quorate_backup_store::{BackupId, BackupStore};
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::documents::Document;
 
-/// This many lost items are remembered. Backups find the others when these are mended or given up.
+/// The most lost items that are remembered. Backups find the others once these are repaired or discarded.
 pub(super) const MAX_LOST: usize = 1_000;
 pub(super) const MAX_PROBLEM_CHARS: usize = 200;
 /// No backup has an earlier name.
@@ -16,28 +16,29 @@ const BEFORE_ALL_BACKUPS: BackupId = BackupId(0);
 /// An item of which a backup has found an object missing or damaged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lost {
-    /// The group that lists it.
+    /// The group that lists the item.
     pub group: GroupId,
     /// The item.
     pub item: ItemRef,
-    /// What messages call it: `2026-03-01 of shard 3`.
+    /// The name of the item in messages, such as `2026-03-01 of shard 3`.
     pub name: String,
     /// Which object it is, and what is wrong.
     pub problem: String,
 }
 
-/// Where the archive is. It is stored before any group lists an item, and never removed. After a recovery it may still be
-/// missing or outdated, so it never decides whether there are items.
+/// Where the archive is. This state is stored before any group lists an item, and is never removed. After a recovery it
+/// may still be missing or outdated, so it is never used to decide whether there are items.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ArchiveState {
     /// The URL of the store that has the items.
     pub(crate) store: String,
     /// The id of that store, which its copies share.
     pub(crate) store_id: u128,
-    /// This backup and all later ones name every item. `None` if there is no item.
+    /// The backup from which on all backups name every item. `None` if there are no items.
     pub(crate) named_by: Option<BackupId>,
     pub(crate) lost: Vec<Lost>,
-    /// The store's key, wrapped by `store.key_file`. Its two headers are the oldest objects, which a lifecycle rule takes first.
+    /// The store's key, wrapped by `store.key_file`. It is kept here because the store's two headers are its oldest
+    /// objects, which a lifecycle rule removes first.
     pub(crate) header: Vec<u8>,
 }
 
@@ -57,8 +58,8 @@ impl ArchiveState {
         }
     }
 
-    /// Whether a store with this URL and this newest backup is the very one that has the archive, and no copy of it. The URL
-    /// alone doesn't say that, because it lacks the server of a bucket.
+    /// Whether a store with this URL and this newest backup is the very store that has the archive, and not a copy of
+    /// it. The URL alone doesn't show that, because it doesn't include the server of a bucket.
     pub(crate) fn is_in(&self, url: &str, newest: Option<BackupId>) -> bool {
         self.store == url && Some(newest.unwrap_or(BEFORE_ALL_BACKUPS)) >= self.named_by
     }
@@ -67,7 +68,8 @@ impl ArchiveState {
         self.named_by.is_some()
     }
 
-    /// Whether further data may move to this store. One that has lost items, or may have, gets no other only copy.
+    /// Whether more data may be moved to this store. A store that has lost items, or may have, is not trusted with the
+    /// only copy of more data.
     pub(crate) fn takes_more(&self, store: &BackupStore) -> bool {
         !self.has_items()
             || (self.lost.is_empty() && self.store_id == store.id() && self.store == store.url())

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub(super) const MAGIC: &[u8; 4] = b"QARC";
 pub(super) const VERSION: u8 = 1;
 
-/// Whether a request to the meta group is one of these, and not for an upload.
+/// Whether a request to the meta group is for the archive, and not for an upload.
 pub(crate) fn is_request(bytes: &[u8]) -> bool {
     bytes.starts_with(MAGIC)
 }
@@ -25,7 +25,7 @@ pub(super) struct Request {
 pub(super) enum Step {
     /// The leader commits an entry.
     Commit(Entry),
-    /// A replica does long work. The number is random, and the same in all requests for it.
+    /// A replica does long work. The job number is random, and the same in all requests for that job.
     Job(u64, Work),
     Usage,
     /// The items that the group lists.
@@ -45,13 +45,15 @@ pub(super) enum Work {
     Prepare {
         opened: u64,
         after: Option<i64>,
-        /// The coordinator's URL and id: during a move, the nodes differ in `store.url`.
+        /// The URL and the id of the coordinator's store. They are sent because the nodes differ in `store.url` during
+        /// a move.
         store: (String, u128),
     },
     Digest(Draft),
-    /// Reads all of an item from the node's own `store.url`, which has to be the store with this id. 0.7.0 refuses it.
+    /// Reads a whole item from the node's own `store.url`, which has to be the store with this id. Release 0.7.0
+    /// refuses this request.
     Read(u128, ItemRef),
-    /// Opens a header of a store with the first key of the node's key file. 0.7.0 refuses it.
+    /// Opens a header of a store with the first key of the node's key file. Release 0.7.0 refuses this request.
     Unwrap(Vec<u8>),
 }
 
@@ -61,12 +63,12 @@ pub(super) enum Reply {
     Committed(Option<u64>),
     Running,
     Failed(String),
-    /// With the bytes that were uploaded; `None` if nothing is due.
+    /// The prepared item and the number of bytes that were uploaded; `None` if nothing is due.
     Prepared(Option<(Prepared, u64)>),
     Digest(Digest),
-    /// With whether the group lists items of another, as after a restore into more shards.
+    /// The group's usage, and whether it lists items of another group, as it does after a restore into more shards.
     Usage(ArchiveUsage, bool),
-    /// With what messages call them.
+    /// The items, each with its name for messages.
     Items(Vec<(ItemRef, String)>),
     Done,
     /// The header is wrapped with another key.

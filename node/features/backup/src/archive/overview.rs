@@ -1,4 +1,4 @@
-//! How much is archived, and giving up what is lost.
+//! Reports how much is archived, and discards lost items.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -31,7 +31,7 @@ pub struct SignalUsage {
     pub limit: &'static Limit,
     /// The value of that limit, in milliseconds.
     pub local_retention_ms: u64,
-    /// The sums over its groups, and the longest time for which one is overdue.
+    /// The sums over the signal's groups, and the longest time for which one of them is overdue.
     pub usage: ArchiveUsage,
     /// The groups that are not counted, because none of their replicas has responded.
     pub missing_groups: Vec<GroupId>,
@@ -99,7 +99,8 @@ pub(crate) async fn cluster_usage(calls: Calls<'_>) -> Result<Vec<SignalUsage>, 
     Ok(by_signal(calls.node, &usages))
 }
 
-/// Gives up these items, which a backup has found lost, unless the store has them again. Returns those that it gave up.
+/// Discards the `suspects`, which a backup has found to be lost, unless the store has them again. Returns the items
+/// that it discarded.
 pub(crate) async fn discard_lost(
     calls: Calls<'_>,
     suspects: Vec<Lost>,
@@ -110,7 +111,7 @@ pub(crate) async fn discard_lost(
     let Some(state) = state.filter(|state| !state.lost.is_empty()) else {
         return Ok(Vec::new());
     };
-    // An empty or another store lacks every object, and says nothing about the archive.
+    // An empty or different store lacks every object, which says nothing about the archive.
     if node.own_store().as_ref() != Some(&state.store) {
         let what = format!(
             "nothing was given up, because the archive is in {}, which is not this node's store.url",

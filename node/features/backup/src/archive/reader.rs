@@ -9,11 +9,12 @@ use quorate_config::Config;
 
 use crate::background;
 
-/// By default, the cache may take this part of the disk.
+/// By default, the cache may use `1 / DISK_PER_CACHE_BYTE` of the disk.
 const DISK_PER_CACHE_BYTE: u64 = 20;
-/// The memory that finds its frames is about a 500th of it.
+/// The upper bound of the default cache size. The in-memory index of the cache's frames takes about a 500th of that
+/// size.
 const MAX_DEFAULT_CACHE_BYTES: u64 = 16 << 30;
-/// A command reads each frame about once.
+/// The cache size for a command, which reads each frame about once.
 const COMMAND_CACHE_BYTES: u64 = 1 << 30;
 
 /// The reader of a node.

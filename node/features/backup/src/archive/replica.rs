@@ -23,7 +23,8 @@ use crate::node::Node;
 use crate::pinned::{self, UploadError, failed};
 use crate::stores::open_store;
 
-/// A node prepares one item at a time, and reads or digests one for another node meanwhile.
+/// The most jobs that run at once. A node prepares one item at a time, and meanwhile reads or digests one for another
+/// node.
 const MAX_RUNNING: usize = 2;
 
 impl Status for Reply {
@@ -35,7 +36,7 @@ impl Status for Reply {
     }
 }
 
-/// Cuts rows into objects where a backup does, so that the store has them already.
+/// Cuts rows into objects at the same boundaries as a backup does, so that the store already has those objects.
 struct Objects {
     rows: Rows,
     full: mpsc::Sender<Rows>,
@@ -190,7 +191,8 @@ impl Replicas {
         (url, store_id): (String, u128),
     ) -> Result<Reply, UploadError> {
         let (node, group) = (&self.node, replica.id());
-        // Queries would look for the item in another store than the one from which it is read back here.
+        // If the URLs differed, queries would look for the item in a different store than the one in which it is
+        // verified here.
         if node.own_store().as_ref() != Some(&url) {
             return Err(failed(format!("its store.url is not {url}")));
         }

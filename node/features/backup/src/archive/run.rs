@@ -20,11 +20,14 @@ use super::message::{Entry, Reply, Work};
 use crate::documents::{Document as _, Queue};
 use crate::{background, outage};
 
-/// A backup begins further items for at least this long. A scheduled one does so for half its interval.
+/// The minimum time during which a backup starts archiving more items. A scheduled backup does so for half its
+/// interval.
 const MIN_BUDGET: Duration = Duration::from_secs(60);
-/// An item takes a compaction and an upload. After this time, its node's disk probably hangs.
+/// The timeout for preparing an item, which takes a compaction and an upload. After this time, the node's disk probably
+/// hangs.
 const PREPARE_TIMEOUT: Duration = Duration::from_secs(1_800);
-/// Another replica gets this long for its digest, besides some times what preparing the item took.
+/// How long another replica gets for its digest, in addition to `DIGEST_SLOWNESS` times the time that preparing the
+/// item took.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 const DIGEST_SLOWNESS: u32 = 4;
 /// An entry lists at most this many items.
@@ -78,7 +81,7 @@ impl<'a> Archiving<'a> {
             .insert(format!("archiving {name} waits for the next backup: {why}"));
     }
 
-    /// Has every group that uses the archive commit its opening entry.
+    /// Makes every group that uses the archive commit its opening entry.
     pub(crate) async fn open(&mut self, has_items: bool) -> Result<(), ApiError> {
         let (calls, node) = (self.calls, self.calls.node);
         let mut kinds = node.services.replicas.kinds().iter();
@@ -97,8 +100,8 @@ impl<'a> Archiving<'a> {
         Ok(())
     }
 
-    /// Has the replicas that were just uploaded prepare items, because the store has their blocks. A failure only leaves the
-    /// data where it is.
+    /// Asks the replicas that were just uploaded to prepare items, because the store already has their blocks. A
+    /// failure only leaves the data where it is.
     pub(crate) async fn prepare(&self, entries: &[GroupEntry], store: &BackupStore, reason: &Reason) {
         let half = Duration::from_millis(self.calls.node.interval_ms().unsigned_abs() / 2);
         let budget = if *reason == Reason::Schedule {
@@ -118,7 +121,7 @@ impl<'a> Archiving<'a> {
         join_all(by_node.into_iter().map(on_node)).await;
     }
 
-    /// The groups of a node take turns, and each has at least one.
+    /// Prepares items on one node. Its groups take turns, and each gets at least one turn.
     async fn prepare_on(&self, node: u64, groups: Vec<GroupId>, store: &BackupStore, deadline: Instant) {
         let mut turns = std::collections::VecDeque::from_iter(groups.into_iter().map(|group| (group, None)));
         while let Some((group, after)) = turns.pop_front() {
@@ -145,7 +148,7 @@ impl<'a> Archiving<'a> {
                 .read_on_others((node, group), store, &prepared, timeout)
                 .await
             {
-                // The group's further items would fare no better.
+                // The group's other items would fail in the same way.
                 self.warn(group, &why);
                 continue;
             }
@@ -171,8 +174,9 @@ impl<'a> Archiving<'a> {
         })
     }
 
-    /// Has every other node with a replica read an item from its own store, because each drops its copy once the item is
-    /// listed (ARC-9). A node that is down doesn't hold archiving up, as long as two nodes show that the store is shared.
+    /// Makes every other node with a replica read an item from its own store, because each drops its local copy once
+    /// the item is listed (ARC-9). A node that is down doesn't hold up archiving, as long as two nodes show that the
+    /// store is shared.
     async fn read_on_others(
         &self,
         (uploader, group): (u64, GroupId),
@@ -205,7 +209,8 @@ impl<'a> Archiving<'a> {
             .map_err(|why| format!("each replica has to read its data from the store first, but {why}"))
     }
 
-    /// Whether another replica has the same data, and none has other data (ARC-5). It is false if the data has changed since.
+    /// Whether another replica has the same data, and none has different data (ARC-5). Returns false if the data has
+    /// changed since the item was prepared.
     async fn confirm(
         &self,
         (uploader, group): (u64, GroupId),
@@ -372,7 +377,8 @@ impl<'a> Archiving<'a> {
         lost.into_iter().map(named).collect()
     }
 
-    /// Has the groups list what was prepared. A finished backup in the cluster's own store must name it (ARC-5).
+    /// Makes the groups list the prepared items. A finished backup in the cluster's own store must already name them
+    /// (ARC-5).
     pub(crate) async fn list(&self, outcome: &Outcome, store: &BackupStore, backup: BackupId) {
         let node = self.calls.node;
         if outcome.items == 0
@@ -392,7 +398,7 @@ impl<'a> Archiving<'a> {
                 .insert(format!("archiving waits for the next backup: {}", error.message));
             return;
         }
-        // A store that has lost items gets no other only copy.
+        // A store that has lost items is not trusted with the only copy of more data.
         if !outcome.lost.is_empty() {
             return;
         }
@@ -420,7 +426,7 @@ impl<'a> Archiving<'a> {
     }
 }
 
-/// What is wrong with an item, and where its data still is, within what the document may hold.
+/// Describes what is wrong with an item and where its data still is, shortened to fit into the document.
 fn with_fallback(problem: &str, fallback: Option<&Fallback>) -> String {
     let hint = match fallback {
         Some(Fallback {

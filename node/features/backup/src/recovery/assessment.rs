@@ -1,4 +1,5 @@
-//! Decides how a cluster goes on without its lost nodes, and without the replicas that can't be opened. It does no I/O.
+//! Decides how a cluster continues without its lost nodes, and without the replicas that can't be opened. This module
+//! does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +19,8 @@ use super::survey::{Placement, ReplicaSurvey, Survey};
 use crate::documents::{Document as _, Seeds};
 use crate::restore::{HOLD_MS, source_of};
 
-/// The lost nodes may know of replica ids that the survivors don't, but of fewer than this many.
+/// How many replica ids a recovery skips. The lost nodes may know of ids that the survivors don't, but of fewer than
+/// this many.
 const SKIPPED_REPLICA_IDS: ReplicaId = 1_000_000;
 
 /// Why there is no plan.
@@ -49,7 +51,7 @@ pub(super) enum PlanError {
     Internal(String),
 }
 
-/// The plan that some survivors have applied, with only the nodes that haven't.
+/// Returns a plan that only some survivors have applied, and the nodes that haven't.
 pub(super) fn unfinished(surveys: &[Survey]) -> Option<(Plan, Vec<u64>)> {
     surveys
         .iter()
@@ -63,8 +65,8 @@ pub(super) fn unfinished(surveys: &[Survey]) -> Option<(Plan, Vec<u64>)> {
         })
 }
 
-/// The plan that has removed all of `lost`, if the survivors have applied one. Without lost nodes, nothing ties a plan
-/// to this request.
+/// Returns the applied plan that has removed all of `lost`, if there is one. Returns `None` if `lost` is empty, because
+/// nothing then ties a plan to this request.
 pub(super) fn finished<'a>(lost: &BTreeSet<u64>, surveys: &'a [Survey]) -> Option<&'a Plan> {
     let mut plans = surveys.iter().filter_map(|survey| survey.applied.as_ref());
     plans.find(|plan| !lost.is_empty() && lost.is_subset(&plan.roster.removed))
@@ -87,8 +89,8 @@ pub(super) struct Assessment<'a> {
     stuck: BTreeMap<GroupId, Option<Held<'a>>>,
 }
 
-/// The replica with the newest log, and whether the survivors are a majority of the voters in that log. It is `None`
-/// if the survivors can't elect a leader and have received nothing.
+/// Returns the replica with the newest log, and whether the survivors are a majority of the voters in that log. Returns
+/// `None` if the survivors can't elect a leader and have received nothing.
 fn newest(surveys: &[Survey], group: GroupId) -> Option<(Held<'_>, bool)> {
     let held = surveys.iter().flat_map(|of| {
         of.replicas.iter().map(|survey| Held {
@@ -174,7 +176,7 @@ impl<'a> Assessment<'a> {
             .map_or(("", ""), |survey| (&survey.cluster_id, &survey.origin))
     }
 
-    /// Whether a backup is of this cluster.
+    /// Whether a backup was made by this cluster.
     pub(super) fn is_own(&self, backup: &Manifest) -> bool {
         let own = instance_name(self.founding().0, self.founding().1);
         backup.cluster == own || is_recovered_from(&own, &backup.cluster)
@@ -185,7 +187,7 @@ impl<'a> Assessment<'a> {
         self.placement.restored
     }
 
-    /// What becomes of each group without a majority. Their names are left empty.
+    /// Describes what happens to each group without a majority. The names of the groups are left empty.
     pub(super) fn describe(&self, backup: Option<&Manifest>) -> Vec<RecoveredGroup> {
         let describe = |(&group, best): (&GroupId, &Option<Held>)| {
             let backup = backup.filter(|backup| best.is_none() && source_of(backup, group).is_some());
@@ -222,7 +224,7 @@ impl<'a> Assessment<'a> {
             .collect()
     }
 
-    /// `nonce` makes the new origin. Groups without a survivor are restored from `backup`.
+    /// Makes the plan. `nonce` determines the new origin. Groups without a survivor are restored from `backup`.
     pub(super) fn plan(
         &self,
         has_store: bool,
@@ -322,7 +324,8 @@ impl<'a> Assessment<'a> {
         Ok((groups, next_replica))
     }
 
-    /// The members after the recovery. With it, a node refuses the lost ones before it has the new meta state.
+    /// Returns the members after the recovery. With this list, a node refuses the lost nodes even before it has the new
+    /// meta state.
     fn roster(&self, survivors: &BTreeSet<u64>, meta: Option<&Revival>) -> MemberList {
         let (meta_replicas, voters): (BTreeMap<u64, ReplicaId>, _) = match meta {
             Some(Revival::Forced { voter, learners }) => {

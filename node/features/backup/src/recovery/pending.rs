@@ -10,9 +10,9 @@ use quorate_replica::RaftLog;
 
 use super::plan::{MAGIC, Plan};
 
-/// Holds the plan until it is applied, with the identity that the node had.
+/// The file that holds the plan until it is applied, together with the node's previous identity.
 const PENDING: &str = "RECOVERY";
-/// Holds the same afterwards, for survivors that have missed it.
+/// The file that holds the plan after it is applied, for survivors that have missed it.
 const APPLIED: &str = "RECOVERED";
 pub(super) const VERSION: u8 = 1;
 
@@ -49,7 +49,8 @@ pub(super) fn applied(dir: &DataDir) -> Result<Option<Plan>, PendingError> {
     Ok(read(dir, APPLIED)?.map(|(plan, _)| plan))
 }
 
-/// If a plan is stored, gives the data directory its new origin and members. It must come before the identity is read.
+/// If a plan is stored, gives the data directory its new origin and members. Must be called before the identity is
+/// read.
 pub fn adopt_origin(data_dir: &Path) -> Result<(), PendingError> {
     if !data_dir.join(PENDING).exists() {
         return Ok(());

@@ -17,7 +17,8 @@ pub(super) struct Plan {
     pub(super) nodes: Vec<u64>,
     /// The replicas that become the only voters of their groups, with their nodes.
     pub(super) forced: Vec<(u64, LogKey)>,
-    /// For the meta group. The first node appends it to its forced log, or proposes it if that group has a majority.
+    /// The command for the meta group. The first node appends it to its forced log, or proposes it if that group has a
+    /// majority.
     pub(super) command: Vec<u8>,
     pub(super) roster: MemberList,
 }

@@ -23,7 +23,7 @@ use super::source;
 use super::survey::{self, Placement, ReplicaSurvey, Survey};
 use crate::node::NodeServices;
 
-/// The time that the response has to leave before the node restarts.
+/// The delay before the node restarts, which gives the response time to be sent.
 const RESTART_DELAY: Duration = Duration::from_millis(500);
 const MAX_NAMED_GROUPS: usize = 10;
 
@@ -62,12 +62,14 @@ impl Recovery {
             .ok_or_else(|| internal("this node belongs to no cluster"))
     }
 
-    /// An empty node may wait to be admitted for ever, so it can be among the lost ones.
+    /// Whether a node is reachable and has data. An empty node may wait for ever to be admitted, so it is allowed among
+    /// the lost nodes.
     fn runs_with_data(&self, node: u64) -> bool {
         self.peers.reachable(node) && !self.peers.is_empty(node)
     }
 
-    /// The open replicas. Fails while one with a log is still to be opened: its group would look as if it had lost that one too.
+    /// Returns the open replicas. Fails while a replica that has a log is not open yet, because its group would look as
+    /// if it had lost that replica too.
     fn replicas(&self) -> Result<Vec<ReplicaSurvey>, ApiError> {
         let NodeServices {
             view,
@@ -242,7 +244,7 @@ impl Recovery {
         })
     }
 
-    /// Refuses a plan that is for other nodes, or that events have overtaken.
+    /// Refuses a plan that is for other nodes, or that is out of date.
     fn check(&self, plan: &Plan, identity: &Identity) -> Result<(), ApiError> {
         let own = identity.node_id;
         let is_open = |LogKey { group, replica }: LogKey| self.log.group(group, replica).is_ok();
@@ -264,7 +266,7 @@ impl Recovery {
                 "the plan is not for node {own} as it is now; run the command again"
             )));
         }
-        // Once the first node has applied the plan, the others have to follow, whoever returns.
+        // Once the first node has applied the plan, the others have to apply it too, even if a lost node returns.
         let has_returned = |node: &u64| !plan.nodes.contains(node) && self.runs_with_data(*node);
         match self.peers.others().into_iter().find(has_returned) {
             Some(node) if plan.nodes.first() == Some(&own) => Err(refused(PlanError::Alive(node))),
@@ -291,7 +293,8 @@ impl Recovery {
         self.log.write_rider(Vec::new()).await.map_err(internal)?;
         let binding = self.binding.clone();
         let restart = self.restart;
-        // A task of its own, so that a client that goes away can't come between the file and the restart.
+        // This runs in its own task, so that a client that disconnects can't cancel it between writing the file and
+        // restarting.
         let stored = tokio::spawn(async move {
             tokio::task::spawn_blocking(move || pending::store(binding.dir(), &plan, &identity))
                 .await

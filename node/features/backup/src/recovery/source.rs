@@ -12,7 +12,8 @@ use super::assessment::Assessment;
 use crate::background;
 use crate::restore::source_of;
 
-/// The store may be lost with the nodes, and a recovery that doesn't need it must not wait for it.
+/// How long to wait for the store. It may be lost with the nodes, and a recovery that doesn't need it must not wait for
+/// it.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a backup is of no use.
@@ -59,13 +60,13 @@ pub(super) async fn verified(
 ) -> Result<Manifest, SourceError> {
     let (store, manifest) = match (find(config, choice).await?, assessment.restored()) {
         (found, restored) if assessment.is_own(&found.1) || restored == Some(found.1.id) => found,
-        // The cluster has made no backup since its restore, and its original may have.
+        // The cluster has made no backup since its restore, and the newest one may be from the original cluster.
         (_, Some(restored)) if choice == Choice::Newest => find(config, Choice::Named(restored)).await?,
         ((_, foreign), _) => return Err(SourceError::Foreign(foreign.id)),
     };
     let lost: Vec<GroupId> = assessment.lost_groups();
     background::run(async move {
-        // Lost shards may be children of the same one.
+        // Several lost shards may have been split from the same shard of the backup.
         let entries = lost.into_iter().filter_map(|group| source_of(&manifest, group));
         let indexes: BTreeSet<ObjectRef> = entries.map(|entry| entry.index).collect();
         for index in indexes {

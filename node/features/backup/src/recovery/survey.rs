@@ -20,17 +20,17 @@ pub(super) struct Survey {
     pub(super) origin: String,
     /// The other members that answer this node.
     pub(super) reachable: BTreeSet<u64>,
-    /// `None` while its meta replica is empty.
+    /// The placement that the node knows. `None` while its meta replica is empty.
     pub(super) placement: Option<Placement>,
     pub(super) replicas: Vec<ReplicaSurvey>,
-    /// The last plan that it has applied.
+    /// The last plan that the node has applied.
     pub(super) applied: Option<Plan>,
 }
 
 /// An excerpt of the meta state.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Placement {
-    /// The index of its last entry.
+    /// The index of the last entry in the meta state.
     pub(super) index: u64,
     pub(super) level: u32,
     pub(super) nodes: BTreeMap<u64, NodeInfo>,
@@ -61,12 +61,12 @@ impl Placement {
 pub(super) struct ReplicaSurvey {
     pub(super) group: GroupId,
     pub(super) replica: ReplicaId,
-    /// The newest entry of its log.
+    /// The newest entry in the replica's log.
     pub(super) last: Option<LogPosition>,
-    /// The voters by its log: one set, or two during a change.
+    /// The voters according to the replica's log: one set, or two during a change.
     pub(super) voters: Vec<Vec<ReplicaId>>,
     /// The time of the last entry that a shard has applied, in Unix milliseconds.
     pub(super) time_ms: Option<i64>,
-    /// Whether some of its rows are known to be unreadable.
+    /// Whether some of the replica's rows are known to be unreadable.
     pub(super) is_damaged: bool,
 }

@@ -19,14 +19,14 @@ use super::{Download, HOLD_MS, RestoreError};
 use crate::background;
 use crate::documents::{Document as _, Held, Progress, Queue, Quiet, Seeds};
 
-/// The retention has passed this much of any recent backup, which is not worth a warning.
+/// How much of a backup may have expired without a warning. This much of any recent backup is past the retention.
 const UNREMARKABLE_MS: i64 = 2 * 3_600_000;
 
 /// A backup whose objects exist, and that this version can restore.
 pub struct Restore {
     manifest: Manifest,
     state: Cluster,
-    /// That of the new cluster.
+    /// The ring of the new cluster.
     ring: Ring,
     local_bytes: LocalBytes,
 }

@@ -15,19 +15,19 @@ use crate::background;
 
 /// One group of a backup, and what becomes of it.
 pub struct Download<'a> {
-    /// Where it is.
+    /// The store that has the backup.
     pub store: &'a BackupStore,
-    /// What the manifest says of it.
+    /// The group's entry in the manifest.
     pub entry: &'a GroupEntry,
     /// The voters of the new group.
     pub voters: &'a [ReplicaId],
-    /// Until then, samples that pass their retention are only hidden.
+    /// Until this time, samples that pass their retention are only hidden.
     pub held_until_ms: i64,
     /// Blocks without samples in this inclusive window are left out.
     pub window_ms: (i64, i64),
     /// Ends the download early.
     pub stop: &'a CancellationToken,
-    /// It is called with the share that is done, from 0 to 1.
+    /// Called with the share of the download that is done, from 0 to 1.
     pub progress: &'a dyn Fn(f64),
 }
 
@@ -42,12 +42,13 @@ struct SectionDownload<'a> {
 }
 
 impl Download<'_> {
-    /// Installs the state, durably. It blocks. A shard keeps what has arrived, and another call goes on from there.
+    /// Installs the state durably, and blocks meanwhile. A shard keeps what has arrived, and another call resumes from
+    /// there.
     pub fn install(&self, machine: &dyn StateMachine) -> Result<(), RestoreError> {
         self.install_part(machine, None)
     }
 
-    /// The same, but of a shard that is split, only what belongs to `child`.
+    /// Like `install`, but if the shard is split, installs only what belongs to `child`.
     pub(super) fn install_part(
         &self,
         machine: &dyn StateMachine,
@@ -90,7 +91,7 @@ impl Download<'_> {
         }
     }
 
-    /// Passes on the chunks of the snapshot of a group that is no shard.
+    /// Passes on the chunks of the snapshot of a group that is not a shard.
     pub fn read_chunks(
         &self,
         mut take: impl FnMut(Bytes) -> Result<(), RestoreError>,
@@ -145,7 +146,8 @@ impl Download<'_> {
         Ok(writer.write(seed.last_frame())?)
     }
 
-    /// A pass of its own over the rows of series, because the first frame already says which are the child's.
+    /// Reads the rows of series in a separate pass, because the first frame must already say which series belong to the
+    /// child.
     fn read_series(&self, index: &GroupIndex, split: &mut Split<'_>) -> Result<(), RestoreError> {
         (self.progress)(0.0);
         let download = Download {

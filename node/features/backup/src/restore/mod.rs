@@ -1,8 +1,9 @@
 //! Restores a backup into empty nodes.
 //!
-//! The bootstrapping node makes the new cluster's meta state from the backup's, and installs it in its replica of the meta group.
-//! Then the initial members of every other group download the same state, their *seed*, before they take part in the group.
-//! If the new cluster has more shards than the backup, each takes its part of one of the backup's.
+//! The bootstrapping node makes the new cluster's meta state from the backup's, and installs it in its replica of the
+//! meta group. Then the initial members of every other group download the same state, their *seed*, before they take
+//! part in the group. If the new cluster has more shards than the backup, each new shard takes its part of one of the
+//! backup's shards.
 
 mod bootstrap;
 mod download;
@@ -35,7 +36,7 @@ pub fn restored_backup(documents: &Documents) -> Option<BackupId> {
 /// Why a backup, or one of its groups, can't be restored.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// The store doesn't give it.
+    /// The backup can't be read from the store.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The manifest of the chosen backup is damaged.
@@ -50,9 +51,9 @@ pub enum RestoreError {
     /// The backup's shards can't be split into as many as were asked for.
     #[error("backup {backup}: {why}. To restore it as it is, set shards to {shards}")]
     Shards {
-        /// Its name.
+        /// The name of the backup.
         backup: BackupId,
-        /// The number of its shards.
+        /// The number of shards in the backup.
         shards: u32,
         /// The reason.
         why: quorate_ring::RingError,
@@ -60,7 +61,7 @@ pub enum RestoreError {
     /// The backup is incomplete, or not for this version.
     #[error("backup {backup} can't be restored: {why}")]
     Unusable {
-        /// Its name.
+        /// The name of the backup.
         backup: String,
         /// The reason, and what to do.
         why: String,

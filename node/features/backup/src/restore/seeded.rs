@@ -36,7 +36,7 @@ pub struct Seeder {
 }
 
 impl Seeder {
-    /// `founding` is the node's cluster id and origin. `stop` ends all downloads.
+    /// Creates a seeder. `founding` is the node's cluster id and origin. `stop` ends all downloads.
     pub fn new(
         config: Arc<Config>,
         view: Arc<CurrentView>,
@@ -54,7 +54,7 @@ impl Seeder {
         })
     }
 
-    /// `kind`, but a replica that needs a seed gets it before it is opened.
+    /// Wraps `kind`, so that a replica that needs a seed gets it before it is opened.
     pub fn wrap(self: &Arc<Self>, kind: Arc<dyn GroupKind>) -> Arc<dyn GroupKind> {
         let seeder = self.clone();
         Arc::new(Seeded { kind, seeder })
@@ -77,7 +77,8 @@ impl Seeder {
         let Some(seeds) = seeds.filter(|seeds| seeds.groups.contains_key(&replica.group)) else {
             return Ok(());
         };
-        // Nodes that haven't restarted still know the series of the lost shard by ids that the new one gives to others.
+        // Nodes that haven't restarted still know the series of the lost shard by ids that the new shard assigns to
+        // other series.
         if self.founding != seeds.founding && !is_recovered_from(&self.founding, &seeds.founding) {
             return Err(io::Error::other(
                 "it waits for this node to apply the plan of `quorate cluster recover`",

@@ -1,7 +1,7 @@
 //! Restores a backup into more shards than it has.
 //!
-//! Nothing is stored about a split but the new ring. A shard's number, and the number of shards in a backup, say which of
-//! them is its parent. So a recovery from the same backup splits it in the same way.
+//! Only the new ring is stored about a split. A shard's number, together with the number of shards in the backup,
+//! determines which of those is its parent. A recovery from the same backup therefore splits it in the same way.
 
 use quorate_backup_store::{BackupId, GroupEntry, Manifest};
 use quorate_cluster::meta::{Cluster, is_shard};
@@ -13,20 +13,21 @@ use quorate_storage::Child;
 use super::{RestoreError, restored_backup};
 use crate::documents::{Document as _, Quiet};
 
-/// The number of shards that a node asks of a restore.
+/// The number of shards that a node requests for a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AskedShards {
-    /// It has only the default, and takes the number that there is.
+    /// The node has only the default, and accepts the existing number of shards.
     None,
-    /// From a file or the environment. These are written for new clusters too, so a number that doesn't fit
-    /// must not keep a lost cluster from being restored.
+    /// The number comes from a file or the environment. Such settings are written for new clusters too, so a number
+    /// that doesn't fit must not keep a lost cluster from being restored.
     Configured(u32),
-    /// From `--shards`. A higher number than the backup's is used or refused. A lower one asks for no split, and 0.6.0 takes it.
+    /// The number comes from `--shards`. A higher number than the backup's is either used or refused. A lower one
+    /// requests no split, and release 0.6.0 accepts it.
     Flag(u32),
 }
 
 impl AskedShards {
-    /// The number that it insists on, if that is another than `present`.
+    /// Returns the number of shards that the node insists on, if it differs from `present`.
     pub fn instead_of(self, present: u32) -> Option<u32> {
         let asked = match self {
             AskedShards::None => None,
@@ -36,7 +37,7 @@ impl AskedShards {
         asked.filter(|asked| *asked != present)
     }
 
-    /// The ring of a cluster that is restored from a backup with this one.
+    /// Returns the ring of a cluster that is restored from a backup with the ring `ring`.
     pub(super) fn ring_after(self, ring: Ring, backup: BackupId) -> Result<Ring, RestoreError> {
         let shards = ring.shards().len() as u32;
         if let Some(asked) = self.instead_of(shards) {
@@ -68,13 +69,14 @@ pub(super) fn shards_of(manifest: &Manifest) -> u32 {
     shards.count() as u32
 }
 
-/// The entry that a group is seeded from. The backup is of the same cluster, or the one that it was restored from.
+/// Returns the entry that a group is seeded from. The backup must be from the same cluster, or be the one that the
+/// cluster was restored from.
 pub(crate) fn source_of(manifest: &Manifest, group: GroupId) -> Option<&GroupEntry> {
     let parent = || is_shard(group).then(|| parent_of(group, shards_of(manifest)));
     manifest.group(group).or_else(|| manifest.group(parent()?))
 }
 
-/// A shard that takes a part of one of a backup.
+/// A new shard that takes a part of one of the backup's shards.
 pub(super) struct ChildShard<'a> {
     ring: &'a Ring,
     shard: GroupId,
@@ -82,15 +84,15 @@ pub(super) struct ChildShard<'a> {
 }
 
 impl<'a> ChildShard<'a> {
-    /// `None` unless the group is a shard, and the ring has more of them than the backup.
+    /// Returns `None` unless the group is a shard and the ring has more shards than the backup.
     pub(super) fn of(manifest: &Manifest, ring: &'a Ring, shard: GroupId) -> Option<Self> {
         let parents = shards_of(manifest);
         let is_split = is_shard(shard) && ring.shards().len() > parents as usize;
         is_split.then_some(ChildShard { ring, shard, parents })
     }
 
-    /// Whether it takes what the ring gives to `owner`. Should the parent hold something of another one's slots, the child with
-    /// its number keeps that, so that a split loses nothing.
+    /// Whether this child takes the data that the ring assigns to `owner`. If the parent holds data from the slots of
+    /// another parent, the child with the parent's number keeps it, so that a split loses nothing.
     fn takes(&self, owner: GroupId) -> bool {
         let parent = parent_of(self.shard, self.parents);
         let is_sibling = parent_of(owner, self.parents) == parent;

@@ -26,17 +26,18 @@ use crate::error::StoreError;
 use crate::object::MAX_OBJECT_BYTES;
 use crate::{bucket, paced};
 
-/// For a request with all its retries. It also ends the wait for a file system that hangs.
+/// The timeout of a request including all its retries. It also ends the wait for a file system that hangs.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
-/// A server may respond with a whole page.
+/// The most characters of a server's error that are reported. A server may respond with a whole page.
 const MAX_DETAIL_CHARS: usize = 600;
-/// How GCS, Azure, R2, S3 and MinIO say that an object is immutable, in lower case. Their statuses are those of other refusals.
+/// The phrases, in lower case, by which GCS, Azure, R2, S3 and MinIO report that an object is immutable. The HTTP
+/// statuses don't help, because other refusals have the same ones.
 const IMMUTABLE: [&str; 8] = [
     "retentionpolicynotmet",
     "subject to bucket's retention policy",
     "objectunderactivehold",
     "blobimmutabledueto",
-    // Of a batch of deletions, the client keeps only the reason phrases.
+    // For a batch of deletions, the client keeps only the reason phrases.
     "blob is immutable",
     "objectlockedbybucketpolicy",
     "protected by object lock",
@@ -46,7 +47,7 @@ const IMMUTABLE: [&str; 8] = [
 #[derive(Clone)]
 pub(crate) struct Backend {
     objects: Arc<dyn ObjectStore>,
-    /// `None` for a bucket.
+    /// The directory of the store, or `None` for a bucket.
     directory: Option<PathBuf>,
     /// Whether the directory shares its disk with the journal of this node.
     pub(crate) is_paced: bool,
@@ -56,7 +57,7 @@ pub(crate) struct Backend {
 }
 
 impl Backend {
-    /// It reads files, and sends nothing.
+    /// Creates the backend for `url`. This reads local files, but sends no request.
     pub(crate) fn connect(
         config: &StoreConfig,
         url: &StoreUrl,
@@ -65,7 +66,7 @@ impl Backend {
         let wrong = |error: &dyn std::fmt::Display| StoreError::Config(format!("can't use {url}: {error}"));
         let objects: Arc<dyn ObjectStore> = match url {
             StoreUrl::Directory(path) => {
-                // It isn't created: that would hide a volume that isn't mounted.
+                // The directory isn't created, because that would hide a volume that isn't mounted.
                 std::fs::read_dir(path)
                     .map_err(|error| wrong(&format!("{error}; create or mount this directory")))?;
                 let directory = LocalFileSystem::new_with_prefix(path).map_err(|error| wrong(&error))?;
@@ -115,7 +116,7 @@ impl Backend {
         &self.url
     }
 
-    /// What messages call an object.
+    /// Returns the name of an object for messages.
     pub(crate) fn place(&self, path: &str) -> String {
         format!("{}/{path}", self.url)
     }
@@ -140,7 +141,7 @@ impl Backend {
     fn explain(&self, (action, path): (&'static str, &str), error: &Error) -> StoreError {
         let place = self.place(path);
         let text = match error {
-            // Its own text only names the library's type.
+            // The text of the outer error only names the library's type.
             Error::Generic { source, .. } => source.to_string(),
             error => error.to_string(),
         };
@@ -167,11 +168,11 @@ impl Backend {
         }
     }
 
-    /// `None` if the object doesn't exist.
+    /// Reads an object. Returns `None` if it doesn't exist.
     pub(crate) async fn find(&self, path: &str) -> Result<Option<Bytes>, StoreError> {
         let get = async {
             match self.objects.get(&path.into()).await {
-                // The caller finds it damaged.
+                // An oversized object is returned as empty, so that the caller finds it damaged.
                 Ok(found) if found.meta.size > MAX_OBJECT_BYTES as u64 => Ok(Some(Bytes::new())),
                 Ok(found) => found.bytes().await.map(Some),
                 Err(Error::NotFound { .. }) => Ok(None),
@@ -187,7 +188,7 @@ impl Backend {
             .ok_or_else(|| StoreError::Missing(self.place(path)))
     }
 
-    /// Some bytes of an object. They are fewer if it ends before the range does.
+    /// Reads a range of an object. Returns fewer bytes if the object ends before the range does.
     pub(crate) async fn get_range(
         &self,
         path: &str,
@@ -200,7 +201,7 @@ impl Backend {
                 Err(error) if status_of(&error) == Some(StatusCode::RANGE_NOT_SATISFIABLE) => {
                     Ok(Some(Bytes::new()))
                 }
-                // A directory has no error of its own for a range after the end.
+                // For a directory, there is no specific error for a range beyond the end.
                 Err(_)
                     if self.directory.is_some() && self.objects.head(&location).await?.size < range.end =>
                 {
@@ -214,7 +215,8 @@ impl Backend {
             .ok_or_else(|| StoreError::Missing(self.place(path)))
     }
 
-    /// Writes an object unless it exists, and says whether it didn't. `false` may also mean that a first try has arrived.
+    /// Writes an object unless it exists, and returns whether it wrote it. `false` may also mean that an earlier
+    /// attempt of this request succeeded.
     pub(crate) async fn create(&self, path: &str, bytes: Bytes) -> Result<bool, StoreError> {
         let put = async {
             #[cfg(test)]
@@ -254,7 +256,8 @@ impl Backend {
             let mut paths = file.ancestors().take(2);
             paths.try_for_each(|path| std::os::unix::fs::chown(path, Some(owner.uid()), Some(owner.gid())))
         };
-        // Only root may do that. The files of other users are as their groups and the directory's mode make them.
+        // Only root may change the owner. Files that other users write keep the access that their groups and the
+        // directory's mode give them.
         let _ = tokio::time::timeout(TIMEOUT, spawn_blocking(change)).await;
     }
 
@@ -298,7 +301,8 @@ impl Backend {
         Ok(sizes)
     }
 
-    /// `object_store` ends a listing at the first foreign file that it can't name or read, such as macOS's `Icon\r`.
+    /// Lists a directory without `object_store`, which ends a listing at the first foreign file that it can't name or
+    /// read, such as macOS's `Icon\r`.
     async fn list_directory(
         &self,
         directory: PathBuf,
@@ -368,7 +372,8 @@ fn own_entries(folder: &std::path::Path) -> io::Result<Vec<(String, Metadata)>> 
     Ok(entries)
 }
 
-/// The status, the code and the message of an error in XML. The library's words before it guess at the cause from the status.
+/// Extracts the status, the code and the message from an error in XML. The library's text before the XML is dropped,
+/// because it only guesses the cause from the status.
 fn reason_in(text: &str, status: StatusCode) -> Option<String> {
     let element = |name: &str| {
         let (_, rest) = text.split_once(&format!("<{name}>"))?;
@@ -382,7 +387,8 @@ fn reason_in(text: &str, status: StatusCode) -> Option<String> {
     ))
 }
 
-/// The text on one line. Azure's credentials may be in the parameters of URLs, and S3 repeats them after its message.
+/// Returns the text on one line and without secrets. Azure's credentials may be in the parameters of URLs, and S3
+/// repeats credentials after its message.
 fn without_secrets(text: &str) -> String {
     let text = text.split_once("</Message>").map_or(text, |(said, _)| said);
     let words = text.split_whitespace().map(|word| match word.split_once('?') {

@@ -24,7 +24,7 @@ const S3_SECRET: &str = "AWS_SECRET_ACCESS_KEY";
 const S3_TOKEN: &str = "AWS_SESSION_TOKEN";
 const S3_ENDPOINTS: [&str; 2] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
 const S3_REGIONS: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
-/// What some buckets require of requests. The library's keys have the same names.
+/// The options that some buckets require for requests. The library's configuration keys have the same names.
 const S3_OPTIONS: [&str; 3] = [
     "AWS_SERVER_SIDE_ENCRYPTION",
     "AWS_SSE_KMS_KEY_ID",
@@ -51,7 +51,7 @@ struct Settings<'a> {
 pub(crate) enum Retries {
     /// The pauses add up to 10 s at least, and to about 25 s on average.
     Many,
-    /// They add up to less than 2 s, so that a query fails with the server's reason.
+    /// The pauses add up to less than 2 s, so that a query fails with the server's reason.
     Few,
 }
 
@@ -75,7 +75,7 @@ impl Retries {
     }
 }
 
-/// The client of a bucket. It sends nothing yet.
+/// Creates the client of a bucket, without sending a request.
 pub(crate) fn connect(
     config: &StoreConfig,
     (provider, bucket): (Provider, &str),
@@ -215,7 +215,7 @@ impl Settings<'_> {
                 client = client.with_config(key, value);
             }
         }
-        // A bucket with Object Lock takes no object without a checksum.
+        // A bucket with Object Lock accepts no object without a checksum.
         let client = client.with_checksum_algorithm(Checksum::SHA256);
         let client = client.with_bucket_name(self.bucket).with_retry(self.retry);
         built(client.with_http_connector(self.connector).build())

@@ -23,7 +23,7 @@ pub(crate) struct Catalog {
     /// The time that the store's owners have counted on their monotonic clocks. It never runs faster than real time.
     pub(crate) elapsed_ms: u64,
     pub(crate) marks: BTreeMap<BackupId, Marks>,
-    /// If the object `owner` couldn't be replaced: the cluster that it names, and the real owner.
+    /// Set if the object `owner` couldn't be replaced. Holds the cluster that the object names, and the real owner.
     pub(crate) successor: Option<(String, String)>,
 }
 
@@ -31,11 +31,13 @@ pub(crate) struct Catalog {
 pub(crate) struct Marks {
     pub(crate) hold: Hold,
     pub(crate) label: String,
-    /// It is stored, because the backups that show it may be removed.
+    /// Whether the backup is the last of a former history. This is stored because the later backups that show it may be
+    /// removed.
     pub(crate) ends_history: bool,
-    /// The catalog's `elapsed_ms` when it was thinned.
+    /// The catalog's `elapsed_ms` at the time when the backup was thinned.
     pub(crate) thinned_at_ms: Option<u64>,
-    /// It is set before the manifest is deleted, so a concurrent hold either prevents the deletion or fails.
+    /// Whether the backup is deleted. This is set before the manifest is deleted, so a concurrent hold either prevents
+    /// the deletion or fails.
     pub(crate) is_deleted: bool,
 }
 
@@ -75,7 +77,8 @@ impl Contents {
         let candidate = |manifest: &Manifest| {
             let marks = self.marks(manifest.id);
             let candidate = Candidate {
-                // Names ascend even after a clock was ahead.
+                // Names ascend even after a clock was ahead, so a name can be later than the time at which its backup
+                // finished.
                 time_ms: manifest.id.0.min(manifest.finished_ms),
                 history,
                 is_scheduled: manifest.reason == Reason::Schedule,
@@ -88,14 +91,14 @@ impl Contents {
         self.readable().map(candidate).unzip()
     }
 
-    /// Marks the last backup of each former history, and forgets what says nothing.
+    /// Marks the last backup of each former history, and drops marks that carry no information.
     fn normalize(&mut self) {
         let pairs = self.readable().zip(self.readable().skip(1));
         let ends = pairs.filter(|(one, next)| !next.continues(one));
         for id in ends.map(|(one, _)| one.id).collect::<Vec<_>>() {
             self.marks_mut(id).ends_history = true;
         }
-        // A hold outlasts a manifest that is missing, which may come back from a copy.
+        // A hold is kept even if its manifest is missing, because the manifest may come back from a copy.
         self.catalog.marks.retain(|id, marks| {
             *marks != Marks::default() && (self.manifests.contains_key(id) || marks.hold == Hold::Held)
         });
@@ -103,7 +106,7 @@ impl Contents {
 }
 
 impl BackupStore {
-    /// The catalog alone. A damaged one counts as empty.
+    /// Reads the catalog without the manifests. A damaged catalog counts as empty.
     pub(crate) async fn catalog(&self) -> Result<Catalog, StoreError> {
         Ok(self.read_version(CATALOG).await?.value.unwrap_or_default())
     }

@@ -13,9 +13,9 @@ use crate::retention::GRACE_MS;
 use crate::store::{BackupStore, CONCURRENT_REQUESTS};
 
 pub(crate) const UNUSED: &str = "unused";
-/// The list of 0.6.0, whose time is that of a wall clock.
+/// The list of unused objects that release 0.6.0 wrote. Its time comes from a wall clock.
 const FORMER_LIST: &str = "garbage";
-/// More wait for a later pass, so that the list fits into an object.
+/// The most unused objects that one pass lists, so that the list fits into an object. The rest wait for a later pass.
 const MAX_MARKED: usize = 1_000_000;
 
 /// The group and the name of an object.
@@ -42,7 +42,7 @@ pub struct Pass {
 pub struct Collected {
     /// The number of objects.
     pub objects: u64,
-    /// Their size.
+    /// The total size of the objects.
     pub bytes: u64,
 }
 
@@ -54,7 +54,7 @@ impl BackupStore {
         let unwritten = self.unwritten.as_ref();
         let has_run =
             version.number > 0 || unwritten.is_some_and(|unwritten| unwritten.refusal(UNUSED).is_some());
-        // After damage to the catalog, its count begins again.
+        // After damage to the catalog, its `elapsed_ms` starts again from zero.
         let last = version.value.ok();
         let last = last.filter(|last| has_run && last.marked_ms <= elapsed_ms);
         let is_early = last
@@ -70,8 +70,8 @@ impl BackupStore {
         }))
     }
 
-    /// Deletes the objects that no backup has named at the last pass and at this one. Only the owner may call it, and never
-    /// beside an upload. It deletes nothing unless it can read every manifest and index.
+    /// Deletes the objects that no backup named at the last pass or names at this one. Only the owner may call this,
+    /// and never during an upload. It deletes nothing unless it can read every manifest and index.
     pub async fn collect(&self, pass: Pass) -> Result<Collected, StoreError> {
         let Pass {
             elapsed_ms,
@@ -95,7 +95,8 @@ impl BackupStore {
         Ok(collected)
     }
 
-    /// Deletes objects with these sizes. Returns what is gone, and those that are still immutable.
+    /// Deletes objects, which are given with their sizes. Returns what was deleted, and the objects that are still
+    /// immutable.
     pub(crate) async fn delete_objects(
         &self,
         objects: Vec<(ObjectName, u64)>,
@@ -138,7 +139,7 @@ impl BackupStore {
                 unnamed.remove(&object.path());
             }
         }
-        // What no writer has put there stays.
+        // Files that no writer of backups has put there are left alone.
         let written = unnamed
             .iter()
             .filter_map(|(path, bytes)| Some((object_at(path)?, *bytes)));

@@ -14,14 +14,14 @@ use quorate_outgoing::{Client, Error, HttpConfig, Request};
 use crate::error::StoreError;
 use crate::object::MAX_OBJECT_BYTES;
 
-/// Enough for an object of the usual size at 140 kB/s.
+/// The timeout of one request. It is enough for an object of the usual size at 140 kB/s.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Connector(Client);
 
 impl Connector {
-    /// `file` has the keys of Prometheus's `http_config`.
+    /// Creates a connector. `file` has the keys of Prometheus's `http_config`.
     pub(crate) fn new(file: Option<&Path>) -> Result<Connector, StoreError> {
         let wrong = |what: String| StoreError::Config(format!("store.http_config_file: {what}"));
         let config = match file {
@@ -31,7 +31,7 @@ impl Connector {
                 HttpConfig::from_yaml(&text).map_err(|error| wrong(error.to_string()))?
             }
         };
-        // A signature holds for one host, and covers the header `Host` of HTTP/1.
+        // A signature is valid for one host, and covers the `Host` header of HTTP/1.
         let config = HttpConfig {
             follow_redirects: false,
             enable_http2: false,
@@ -61,7 +61,8 @@ impl Connector {
     }
 }
 
-/// The kind decides whether a request is sent again. All that this crate sends may be repeated.
+/// Returns the kind of an error, which decides whether the request is retried. Every request of this crate is safe to
+/// repeat.
 fn kind_of(error: &Error) -> HttpErrorKind {
     match error {
         Error::Connect { .. } => HttpErrorKind::Connect,

@@ -20,19 +20,19 @@ use crate::store::{BackupStore, StoreLocation};
 /// How many objects are in memory at a time.
 const IN_FLIGHT: usize = 4;
 
-/// How far a copy is.
+/// The progress of a copy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct CopyProgress {
     /// The size of the objects that the target lacked.
     pub missing_bytes: u64,
-    /// The size of those that it has got.
+    /// The size of the objects that have been copied so far.
     pub copied_bytes: u64,
 }
 
 /// What a copy has done.
 #[derive(Debug, Default)]
 pub struct Copied {
-    /// The size of the objects that the target has got.
+    /// The size of the objects that were copied to the target.
     pub bytes: u64,
     /// The backups whose manifests the target has now.
     pub backups: Vec<BackupId>,
@@ -40,21 +40,21 @@ pub struct Copied {
     pub unreadable: Vec<(ObjectRef, StoreError)>,
 }
 
-/// What a copy has deleted, because its source has.
+/// What was deleted in a copy because its source no longer has it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Followed {
     /// The backups that are gone from the copy.
     pub deleted: Vec<BackupId>,
-    /// Those that stay, because they are held in the copy.
+    /// The backups that stay because they are held in the copy.
     pub held: Vec<BackupId>,
-    /// Those that stay until the bucket allows their deletion.
+    /// The backups that stay until the bucket allows their deletion.
     pub immutable: Vec<BackupId>,
     /// The objects that are gone.
     pub collected: Collected,
 }
 
 impl BackupStore {
-    /// Opens a copy of this store. An empty place becomes one.
+    /// Opens a copy of this store. An empty location becomes a new copy.
     pub async fn open_copy(&self, config: &StoreConfig, url: &StoreUrl) -> Result<BackupStore, StoreError> {
         let place = StoreLocation::connect(config, url).await?;
         let copy = place.open_or_create(Some(&self.keys)).await?;
@@ -75,8 +75,9 @@ impl BackupStore {
         Ok(object.bytes)
     }
 
-    /// Copies all that is readable of `backups`, which need `objects`, to a [copy](Self::open_copy) (ARC-11). Only what that
-    /// lacks is sent, and only after it was checked. `recheck` chooses the objects that are read there, to find damaged ones.
+    /// Copies everything readable of `backups`, which need `objects`, to a [copy](Self::open_copy) (ARC-11). Only what
+    /// the copy lacks is sent, and only after it was checked. `recheck` chooses the objects that are read in the copy,
+    /// to find damaged ones.
     pub async fn copy_to(
         &self,
         target: &mut BackupStore,
@@ -84,7 +85,7 @@ impl BackupStore {
         recheck: Recheck,
         progress: impl FnMut(CopyProgress),
     ) -> Result<Copied, StoreError> {
-        // The nodes of an owner may lack the key that this machine has first.
+        // If a cluster owns the target, its nodes may lack the key that is first on this machine.
         let change = if target.has_owner().await? {
             KeyChange::None
         } else {
@@ -102,7 +103,8 @@ impl BackupStore {
         let lacking = target.lacking(objects, recheck).await?;
         let mut copied = self.copy_objects(target, lacking, progress).await?;
         copied.backups = manifests.keys().copied().collect();
-        // The target's owner would delete a manifest at once whose earlier copy was deleted there.
+        // The marks are copied first. If an earlier copy of a manifest was deleted in the target, its owner would
+        // otherwise delete the new one at once.
         self.copy_marks(target, &copied.backups).await?;
         for (id, manifest) in manifests {
             // The target may be immutable.
@@ -114,7 +116,7 @@ impl BackupStore {
         Ok(copied)
     }
 
-    /// Those of `objects` that are missing here, or that `recheck` finds damaged.
+    /// Returns the `objects` that are missing in this store, or that `recheck` finds damaged.
     async fn lacking(&self, objects: Vec<ObjectRef>, recheck: Recheck) -> Result<Vec<ObjectRef>, StoreError> {
         let listed = self.backend.list(OBJECTS).await?;
         let mut lacking = Vec::new();
@@ -197,7 +199,8 @@ impl BackupStore {
         Ok(followed)
     }
 
-    /// A restored cluster may take the copy over, and must find the holds there.
+    /// Copies the marks of `backups` to the target. A restored cluster may take the copy over, and must find the holds
+    /// there.
     async fn copy_marks(&self, target: &BackupStore, backups: &[BackupId]) -> Result<(), StoreError> {
         let source = self.contents().await?;
         let change = |contents: &mut Contents| {

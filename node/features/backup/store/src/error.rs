@@ -8,7 +8,8 @@ const FULL: &[&str] = &[
     "Disk quota exceeded",
 ];
 
-/// What to do if a store's reason has one of these words. They are codes of S3, GCS and Azure, and texts of the system.
+/// The advice for each set of words in a store's error. The words are error codes of S3, GCS and Azure, and texts of
+/// the operating system.
 const ADVICE: [(&[&str], &str); 6] = [
     (&["RequestTimeTooSkewed"], "correct the clock of this machine"),
     (
@@ -107,13 +108,13 @@ pub enum StoreError {
         /// What doesn't fit.
         why: &'static str,
     },
-    /// A newer version has written it.
+    /// A newer version has written the data.
     #[error("{0} was written by a newer version of Quorate; use that version")]
     Newer(String),
-    /// The place has no store.
+    /// The location has no store.
     #[error("{0} holds no backups; check the path, and that it is mounted")]
     Empty(String),
-    /// The place has objects, but not the key to them.
+    /// The location has objects, but not the key to them.
     #[error(
         "{0} has backups, but its objects `store` and `store.copy` are missing or damaged, without which nothing there can be read. \
          If a running cluster has its archive there, run `quorate backup create`, which writes them again if store.key_file has the store's key. \
@@ -211,7 +212,7 @@ impl StoreError {
         self.is_damage() || matches!(self, StoreError::Request { action: "read", .. })
     }
 
-    /// Whether the headers of a store don't give its key.
+    /// Whether the key of a store can't be obtained from its headers.
     pub fn is_locked(&self) -> bool {
         matches!(
             self,

@@ -8,10 +8,10 @@ use crate::keys::{HeaderError, Keys, Secret};
 /// The header is stored twice, because no backup can be read without it.
 pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
 
-/// What the key file makes of a header.
+/// Whether a header can be opened with the key file, and by which key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HeaderState {
-    /// Its first key opens the header.
+    /// The first key of the key file opens the header.
     Current,
     /// A later line opens the header.
     FormerKey,
@@ -22,7 +22,7 @@ pub enum HeaderState {
 }
 
 impl HeaderState {
-    /// `opened` is the result of [`Keys::of_header`].
+    /// Returns the state of a header. `opened` is the result of [`Keys::of_header`].
     pub(crate) fn of(opened: &Result<(Keys, usize), HeaderError>) -> HeaderState {
         match opened {
             Ok((_, 0)) => HeaderState::Current,

@@ -13,7 +13,7 @@ const MAGIC: &[u8; 3] = b"QBS";
 const VERSION: u8 = 1;
 const PLAIN: u8 = 0;
 const WRAPPED: u8 = 1;
-/// A key isn't stretched like a password, so it has to be long.
+/// The shortest key that is accepted. A key isn't stretched like a password, so it has to be long.
 const MIN_SECRET_BYTES: usize = 32;
 
 pub(crate) type Salt = [u8; 32];
@@ -43,7 +43,7 @@ impl Cipher {
         sealed.map_err(|_| cipher_failed())
     }
 
-    /// `None` unless the bytes were sealed by this key, for this place and number.
+    /// Decrypts `sealed`. Returns `None` unless it was sealed by this key, for this `place` and `number`.
     pub(crate) fn open(&self, (place, number): (&str, u64), sealed: &[u8]) -> Option<Vec<u8>> {
         let mut bytes = sealed.to_vec();
         let length = self
@@ -60,7 +60,7 @@ fn cipher_failed() -> StoreError {
     StoreError::Config("the library for encryption doesn't work on this machine".into())
 }
 
-/// The key of a store, and those that follow from it.
+/// The key of a store, and the keys that are derived from it.
 #[derive(Clone)]
 pub(crate) struct Keys {
     store: [u8; 32],
@@ -102,7 +102,7 @@ impl Keys {
         Cipher::derived(&self.objects, salt)
     }
 
-    /// The header of the store. Without a secret, it holds the key as it is.
+    /// Returns the header of the store. Without a secret, the header holds the key unencrypted.
     pub(crate) fn header(&self, secret: Option<&Secret>, salt: Salt) -> Result<Vec<u8>, StoreError> {
         let (mut header, mut key) = ([&MAGIC[..], &[VERSION]].concat(), self.store.to_vec());
         header.push(if secret.is_some() { WRAPPED } else { PLAIN });
@@ -169,7 +169,8 @@ impl Secret {
                 file.display()
             )));
         }
-        // They would become a part of the key, and the copy in a password manager wouldn't open the store.
+        // Quotes and comments would become part of the key, and the copy in a password manager then wouldn't open the
+        // store.
         if lines
             .iter()
             .any(|line| line.contains(['"', '\'', '“', '‘']) || line.contains(" #"))

@@ -1,6 +1,6 @@
 //! The store of backups: a directory or a bucket with encrypted objects, and the manifests that name them.
 //!
-//! It knows rows of bytes, and nothing of what they mean. `docs/reference/formats.md` describes the bytes.
+//! This crate handles rows of bytes, without knowing what they mean. `docs/reference/formats.md` describes the bytes.
 
 mod archive;
 mod backend;

@@ -16,18 +16,18 @@ const MAX_LABEL_CHARS: usize = 200;
 /// The state of a backup whose manifest exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// It stays until it is thinned.
+    /// The backup stays until it is thinned.
     Kept,
-    /// An administrator holds it.
+    /// An administrator holds the backup.
     Held,
-    /// It is held because it is the last backup of a former history.
+    /// The backup is held because it is the last one of a former history.
     EndOfHistory,
-    /// It can be read by its name, and a hold brings it back.
+    /// The backup is thinned. It can still be read by its name, and a hold brings it back.
     Thinned {
-        /// The elapsed time after which it is removed, as of the last thinning.
+        /// The time that must still elapse before the backup is removed, as of the last thinning.
         left_ms: u64,
     },
-    /// It is removed as soon as the store allows it.
+    /// The backup is removed as soon as the store allows it.
     Deleted,
 }
 
@@ -46,20 +46,20 @@ impl State {
 /// A backup in a listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listed {
-    /// Its name.
+    /// The name of the backup.
     pub id: BackupId,
-    /// Its manifest, or why that can't be read.
+    /// The backup's manifest, or why that can't be read.
     pub manifest: Result<Manifest, StoreError>,
-    /// Whether it stays.
+    /// Whether the backup is kept, held, thinned or deleted.
     pub state: State,
-    /// Empty if it has none.
+    /// The backup's label, or an empty string if it has none.
     pub label: String,
 }
 
 /// What a thinning has done.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Thinned {
-    /// The backups that it has removed for good.
+    /// The backups that were removed for good.
     pub removed: Vec<BackupId>,
     /// The last backups of former histories that haven't been released.
     pub ends_of_histories: Vec<BackupId>,
@@ -118,7 +118,7 @@ impl BackupStore {
         let mut ids = self.backups().await?;
         if let Choice::Before(until_ms) = choice {
             let contents = self.contents().await?;
-            // A backup of a clock that was behind may have been made after that time.
+            // A backup made while the clock was behind may really have been made after that time.
             let (considered, candidates) = contents.candidates();
             let now_ms = candidates
                 .last()
@@ -133,7 +133,8 @@ impl BackupStore {
                 Choice::Before(until_ms) => until_ms,
                 Choice::Newest | Choice::Named(_) => i64::MAX,
             };
-            // A name is later than its backup if a clock was ahead, so it decides only when nothing else can.
+            // A name is later than its backup if a clock was ahead, so the name is used only if the manifest can't
+            // decide.
             match self.manifest(id).await {
                 Ok(manifest) if manifest.finished_ms > until_ms => {}
                 Err(error) if error.is_damage() && id.0 > until_ms => {}
@@ -165,7 +166,8 @@ impl BackupStore {
             let states = ids.iter().map(|id| Ok(self.existing(contents, *id)?.state));
             former.get_or_insert(states.collect::<Result<Vec<State>, StoreError>>()?);
             for &id in ids {
-                // Otherwise a release in advance would keep the newest backup from being held when its history ends.
+                // Only a held backup is released. A release in advance would keep the newest backup from being held
+                // when its history ends.
                 if hold == Hold::Held || contents.state(id).is_held() {
                     let marks = contents.marks_mut(id);
                     marks.thinned_at_ms = None;
@@ -200,7 +202,7 @@ impl BackupStore {
         if backup.state.is_held() {
             return Err(StoreError::Held(id.to_string()));
         }
-        // The cluster reports it as its newest backup, and the name of the next one must be higher.
+        // The newest backup stays: the cluster reports it as such, and the name of the next one must be higher.
         if contents.readable().last().is_some_and(|newest| newest.id == id) {
             return Err(StoreError::Newest(id.to_string()));
         }
@@ -214,8 +216,8 @@ impl BackupStore {
     }
 
     /// Deletes all of these backups for good, or none. Returns those that an immutable store keeps for now. The
-    /// [collector](Self::collect) deletes their objects later. A store that is both full and immutable fails it, once the
-    /// mutable ones are deleted.
+    /// [collector](Self::collect) deletes their objects later. If the store is both full and immutable, the call fails
+    /// after the mutable backups are deleted.
     pub async fn delete(&self, ids: &[BackupId]) -> Result<Vec<BackupId>, StoreError> {
         let unwritten = Unwritten::default();
         let mut is_repeated = false;
@@ -241,7 +243,7 @@ impl BackupStore {
         }
     }
 
-    /// Returns those that the store has let go.
+    /// Deletes the manifests of these backups, and returns the backups for which the store allowed that.
     async fn remove_manifests(&self, ids: &[BackupId]) -> Result<Vec<BackupId>, StoreError> {
         let mut removed = Vec::new();
         for id in ids {

@@ -43,12 +43,12 @@ impl FromStr for BackupId {
 /// Which backup of a store is meant.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Choice {
-    /// The one that began last.
+    /// The backup that began last.
     #[default]
     Newest,
-    /// The one with this name.
+    /// The backup with this name.
     Named(BackupId),
-    /// The last one that was finished at this time, in Unix milliseconds. It has nothing that happened later.
+    /// The last backup that was finished at this time, in Unix milliseconds. It contains nothing that happened later.
     Before(i64),
 }
 
@@ -94,7 +94,7 @@ impl fmt::Display for Choice {
 /// Why a backup was made.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
-    /// It was due.
+    /// The backup was due by the schedule.
     Schedule,
     /// An operator asked for it.
     Request,
@@ -115,12 +115,12 @@ impl fmt::Display for Reason {
 /// An object of rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ObjectRef {
-    /// The group that has written it.
+    /// The group that has written the object.
     pub group: u32,
     pub(crate) name: Name,
-    /// Its size in the store.
+    /// The size of the object in the store.
     pub bytes: u64,
-    /// The number of its rows.
+    /// The number of rows in the object.
     pub rows: u64,
 }
 
@@ -141,7 +141,7 @@ pub(crate) fn object_at(path: &str) -> Option<(u32, Name)> {
 }
 
 impl ObjectRef {
-    /// Its path in the store.
+    /// Returns the object's path in the store.
     pub fn path(&self) -> String {
         path_of(self.group, self.name)
     }
@@ -152,14 +152,17 @@ impl ObjectRef {
 pub struct SectionEntry {
     /// What the section is, in the terms of its group.
     pub prefix: Vec<u8>,
-    /// For rows that never change: a later section with the same prefix and source has the same objects. For an archived
-    /// item: the group doesn't list it yet at this index of its log, so the other sections have its data too.
+    /// The meaning depends on the section.
+    /// - For rows that never change, a later section with the same prefix and source has the same objects.
+    /// - For an archived item, this is an index of the group's log at which the group doesn't list the item yet, so the
+    ///   other sections have its data too.
     pub source: Option<u64>,
     /// The objects, in the order of their rows.
     pub objects: Vec<ObjectRef>,
 }
 
-/// The first byte of the prefix of a section that is an archived item. Those of shards begin with 1 or 2.
+/// The first byte of the prefix of a section that is an archived item. The prefixes of shards' sections begin with 1 or
+/// 2.
 const ARCHIVED: u8 = 0xac;
 
 impl SectionEntry {
@@ -174,7 +177,8 @@ impl SectionEntry {
         }
     }
 
-    /// The archived item that it is, if any. A restore doesn't read its objects.
+    /// Returns the archived item that this section stands for, if any. A restore doesn't read the objects of such a
+    /// section.
     pub fn item(&self) -> Option<ItemRef> {
         ItemRef::decode_all(self.prefix.strip_prefix(&[ARCHIVED])?)?.pop()
     }
@@ -195,12 +199,12 @@ pub(crate) fn directory_object(item: &ItemRef) -> ObjectRef {
 pub struct GroupIndex {
     /// What the group needs before its rows, such as the meta row of a shard.
     pub head: Vec<u8>,
-    /// Its rows.
+    /// The group's rows, in sections.
     pub sections: Vec<SectionEntry>,
 }
 
 impl GroupIndex {
-    /// The same without the archived items.
+    /// Returns the index without the sections of archived items.
     #[must_use]
     pub fn without_items(mut self) -> GroupIndex {
         self.sections.retain(|section| section.item().is_none());
@@ -216,43 +220,44 @@ impl GroupIndex {
 /// The samples of a shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Samples {
-    /// How many there are, with deleted ones that aren't compacted yet.
+    /// The number of samples, including deleted ones that aren't compacted yet.
     pub count: u64,
-    /// The time of the oldest, in Unix milliseconds.
+    /// The time of the oldest sample, in Unix milliseconds.
     pub oldest_ms: Option<i64>,
 }
 
 /// What a manifest says of one group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupEntry {
-    /// Its id.
+    /// The id of the group.
     pub group: u32,
     /// The node whose replica was read.
     pub node: u64,
-    /// The last entry of its log that the state contains.
+    /// The index of the last log entry that the state contains.
     pub log_index: u64,
-    /// The object with its [`GroupIndex`].
+    /// The object that holds the group's [`GroupIndex`].
     pub index: ObjectRef,
-    /// The size of all its objects.
+    /// The size of all of the group's objects.
     pub bytes: u64,
-    /// The size of those that the store didn't have.
+    /// The size of the objects that were new to the store.
     pub uploaded_bytes: u64,
-    /// `None` unless it is a shard.
+    /// The samples of a shard. `None` for any other group.
     pub samples: Option<Samples>,
 }
 
 /// A finished backup. It is written after all objects that it names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// Its name, and when it began. It has all that was acknowledged before.
+    /// The name of the backup, which is also the time at which it began. The backup has everything that was
+    /// acknowledged before then.
     pub id: BackupId,
-    /// When its last object was written, in Unix milliseconds.
+    /// When the backup's last object was written, in Unix milliseconds.
     pub finished_ms: i64,
     /// The format level of the cluster.
     pub level: u32,
     /// The cluster's id and origin.
     pub cluster: String,
-    /// Why it was made.
+    /// Why the backup was made.
     pub reason: Reason,
     /// All groups, by id.
     pub groups: Vec<GroupEntry>,
@@ -264,16 +269,17 @@ impl Manifest {
         self.groups.iter().find(|entry| entry.group == group)
     }
 
-    /// Whether it belongs to the history of `earlier`, and so has all that the cluster hasn't deleted since.
+    /// Whether this backup belongs to the history of `earlier`, and so has everything that the cluster hasn't deleted
+    /// since.
     ///
-    /// A restore, a recovery and a new cluster each have a new origin. Clusters from before origins, and disks that were set
-    /// back to a snapshot, show in the log of the first group, which grows with every backup.
+    /// A restore, a recovery and a new cluster each have a new origin. Clusters that predate origins, and disks that
+    /// were rolled back to a snapshot, are detected by the log of the first group, which grows with every backup.
     pub(crate) fn continues(&self, earlier: &Manifest) -> bool {
         let position = |manifest: &Manifest| manifest.groups.first().map(|entry| entry.log_index);
         self.cluster == earlier.cluster && position(self) >= position(earlier)
     }
 
-    /// The size of all its objects.
+    /// Returns the size of all of the backup's objects.
     pub fn bytes(&self) -> u64 {
         self.groups.iter().map(|entry| entry.bytes).sum()
     }

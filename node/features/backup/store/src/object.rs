@@ -10,21 +10,22 @@ use crate::keys::{Cipher, Keys, Name, Salt};
 
 const MAGIC: &[u8; 4] = b"QBO\x01";
 pub(crate) const FIRST_FRAME_AT: usize = MAGIC.len() + size_of::<Salt>();
-/// A query of the archive reads whole frames.
+/// The size at which a new frame begins. A query of the archive reads whole frames.
 const FRAME_BYTES: usize = 64 << 10;
-/// The last row of a snapshot's chunk begins a new frame after this much. So a small chunk, in which a store of records sends
-/// its index, is read alone.
+/// The last row of a snapshot's chunk begins a new frame if the current one has this many bytes. A small chunk, in
+/// which a store of records sends its index, can therefore be read alone.
 const MIN_FRAME_BYTES: usize = 4 << 10;
-/// An object is written with one request, so that it can be conditional and leaves no parts behind. On a disk that the
-/// store shares with the node, syncs of the log wait for it, so it is small.
+/// The size at which an object is full. An object is written with one request, so that the write can be conditional and
+/// leaves no parts behind. It is small because syncs of the log wait for it on a disk that the store shares with the
+/// node.
 const FULL_BYTES: usize = 4 << 20;
-/// The most bytes of rows. Only the index of a very large shard comes near it.
+/// The most bytes of rows in an object. Only the index of a very large shard comes near it.
 const MAX_ROWS_BYTES: usize = 64 << 20;
-/// The same after encryption, for rows that can't be compressed.
+/// The largest object after encryption, which allows for rows that can't be compressed.
 pub(crate) const MAX_OBJECT_BYTES: usize = MAX_ROWS_BYTES + (1 << 20);
 /// The number under which the footer is sealed.
 const FOOTER: u64 = u64::MAX;
-/// Samples are packed already, so higher levels gain little.
+/// The compression level. Samples are packed already, so higher levels gain little.
 const ZSTD_LEVEL: i32 = 1;
 
 /// What the footer says of a frame.
@@ -39,7 +40,7 @@ pub(crate) struct Frame {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Layout {
     pub(crate) salt: Salt,
-    /// With the bytes of their values.
+    /// The frames, each with the size in bytes of its values.
     pub(crate) frames: Vec<(Frame, u64)>,
 }
 
@@ -92,12 +93,12 @@ impl Rows {
         push_row(&mut self.bytes, (key, value));
     }
 
-    /// Whether further rows belong into the next object.
+    /// Whether further rows belong in the next object.
     pub fn is_full(&self) -> bool {
         self.bytes.len() >= FULL_BYTES
     }
 
-    /// Their size, before compression.
+    /// Returns the size of the rows before compression.
     pub fn bytes(&self) -> u64 {
         self.bytes.len() as u64
     }

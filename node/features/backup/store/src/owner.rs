@@ -13,8 +13,8 @@ impl BackupStore {
         Ok(self.backend.find(OWNER).await?.is_some())
     }
 
-    /// Makes the cluster `own` the store's owner, if there is none, or one that it `may_replace`. Two clusters must not
-    /// write to one store: each would delete the objects that the other is uploading.
+    /// Makes the cluster `own` the store's owner, if the store has no owner, or one that `may_replace` accepts. Two
+    /// clusters must not write to one store: each would delete the objects that the other is uploading.
     pub async fn claim(&self, own: &str, may_replace: impl Fn(&str) -> bool) -> Result<(), StoreError> {
         let claim = self.seal(OWNER, &rows_of(&own))?;
         let named = match self.read_value::<String>(OWNER).await {
@@ -26,7 +26,7 @@ impl BackupStore {
                 self.backend.create(OWNER, claim.clone()).await?;
                 self.read_value(OWNER).await?
             }
-            // The owner has written the newest manifest too.
+            // The object that names the owner is damaged. The newest manifest names the owner too.
             Err(StoreError::Damaged { .. }) => match self.find(Choice::Newest).await {
                 Ok(newest) if newest.cluster != own => newest.cluster,
                 Ok(_) | Err(StoreError::NoBackup { .. }) => return self.backend.put(OWNER, claim).await,
@@ -48,7 +48,7 @@ impl BackupStore {
                 owner: owner.clone(),
             });
         }
-        // Earlier releases read only the object, so the catalog is the second choice.
+        // Earlier releases read only the object `owner`, so the catalog is used only if that object can't be replaced.
         let next = match self.backend.put(OWNER, claim).await {
             Err(StoreError::Immutable { .. }) => Some((named, own.to_owned())),
             replaced => replaced.map(|()| None)?,

@@ -7,7 +7,8 @@ use std::path::Path;
 
 use quorate_lanes::PacedFile;
 
-/// Writes the object at `path` below `directory`, atomically and durably, unless it exists. Returns whether it didn't.
+/// Writes the object at `path` below `directory`, atomically and durably, unless it exists. Returns whether it wrote
+/// it.
 pub(crate) fn create(directory: &Path, path: &str, bytes: &[u8]) -> io::Result<bool> {
     let object = directory.join(path);
     fs::create_dir_all(object.parent().unwrap_or(directory))?;
@@ -17,7 +18,7 @@ pub(crate) fn create(directory: &Path, path: &str, bytes: &[u8]) -> io::Result<b
     let written = file.write_all(bytes).and_then(|()| file.sync_all());
     drop(file);
     let linked = written.and_then(|()| fs::hard_link(&staged, &object));
-    // A file that stays only takes space.
+    // An error is ignored, because a leftover file only takes space.
     let _ = fs::remove_file(&staged);
     match linked {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(false),

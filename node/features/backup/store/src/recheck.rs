@@ -7,12 +7,12 @@ use crate::keys::Name;
 /// Each object is due once in this time, at a moment that follows from its name.
 const PERIOD_MS: i64 = 30 * 86_400_000;
 
-/// The objects that are due in a span of time.
+/// Selects the objects that are due for a recheck within a time range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recheck {
-    /// Its start, in Unix milliseconds.
+    /// The start of the range, in Unix milliseconds.
     pub from_ms: i64,
-    /// The first time after it.
+    /// The exclusive end of the range.
     pub until_ms: i64,
 }
 

@@ -1,6 +1,6 @@
-//! Writes the headers of a store again, and changes its key.
+//! Rewrites the headers of a store, and changes its key.
 //!
-//! Opening a store never does that. Its owner does, after it has [claimed](BackupStore::claim) the store (ARC-10).
+//! Opening a store never does that. Only its owner does, after it has [claimed](BackupStore::claim) the store (ARC-10).
 
 use bytes::Bytes;
 use quorate_fault::mutant;
@@ -13,21 +13,23 @@ use crate::store::BackupStore;
 /// How far the headers are changed to the first key of the key file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyChange {
-    /// The same keys open the store afterwards.
+    /// The key isn't changed: the keys that opened the store before still do.
     None,
-    /// A key that has opened the store so far goes on doing so. The first key opens it too, unless both headers were lost.
+    /// A key that has opened the store so far still opens it. The first key opens it too, unless both headers were
+    /// lost.
     Partial,
     /// Only the first key opens the store.
     Complete,
 }
 
 impl BackupStore {
-    /// Its key, wrapped as in the store. With it, [`BackupStore::open_by_header`] opens a store whose headers are lost.
+    /// Returns the store's key, wrapped as it is in the store. With it, [`BackupStore::open_by_header`] opens a store
+    /// whose headers are lost.
     pub fn header(&self) -> &[u8] {
         &self.header
     }
 
-    /// What the key file makes of the store's two headers.
+    /// Returns the state of the store's two headers with respect to the key file.
     pub fn headers(&self) -> [HeaderState; 2] {
         self.headers
     }
@@ -42,8 +44,8 @@ impl BackupStore {
         self.keys.header(self.secrets.first(), rand::random())
     }
 
-    /// Writes the headers again that are missing or damaged, and changes the key. Only the owner may change the key,
-    /// unless the store has no owner.
+    /// Rewrites the headers that are missing or damaged, and changes the key. Only the owner may change the key, unless
+    /// the store has no owner.
     pub async fn mend_headers(&mut self, change: KeyChange) -> Result<(), StoreError> {
         let kept = self.header_to_keep();
         for at in (0..HEADERS.len()).rev() {
@@ -65,7 +67,7 @@ impl BackupStore {
         Ok(())
     }
 
-    /// The position of the header that a partial change of the key leaves to those who lack the new one.
+    /// Returns the index of the header that a partial key change keeps for those who lack the new key.
     fn header_to_keep(&self) -> Option<usize> {
         let last = |state| self.headers.iter().rposition(|found| *found == state);
         last(HeaderState::FormerKey).or(last(HeaderState::OtherKey))

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
-/// The elapsed time for which a thinned backup stays in the store, and then an object that no backup names.
+/// The grace period, in elapsed time. A thinned backup stays in the store for this long, and after that so does an
+/// object that no backup names.
 pub const GRACE_MS: u64 = DAY_MS.unsigned_abs();
 /// 1970 began on a Thursday, and weeks begin on Monday.
 const WEEK_OFFSET_MS: i64 = 3 * DAY_MS;
@@ -20,23 +21,23 @@ const MAX_SKEW_MS: i64 = 10 * 60_000;
 /// What an administrator has decided about a backup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Hold {
-    /// Nothing. The backup is held if it is the last one of a former history.
+    /// Nothing was decided. The backup is held if it is the last one of a former history.
     #[default]
     Unset,
-    /// It must be kept.
+    /// The backup must be kept.
     Held,
-    /// It isn't held, even if it is the last one of a former history.
+    /// The backup isn't held, even if it is the last one of a former history.
     Released,
 }
 
 /// What [`thin`] knows of a backup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Candidate {
-    /// When it was made, in Unix milliseconds by the clock of that moment.
+    /// When the backup was made, in Unix milliseconds by the clock at that time.
     pub time_ms: i64,
     /// Consecutive backups with the same number form a *history*, in which each continues the one before it.
     pub history: u64,
-    /// Whether it was due, rather than requested or made before a deletion.
+    /// Whether the backup was scheduled, rather than requested or made before a deletion.
     pub is_scheduled: bool,
     /// What an administrator has decided.
     pub hold: Hold,
@@ -47,32 +48,32 @@ pub struct Candidate {
 /// Why a backup is kept. If there are several reasons, the first one counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kept {
-    /// An administrator holds it.
+    /// An administrator holds the backup.
     Held,
-    /// It is the last one of a former history, and hasn't been released.
+    /// The backup is the last one of a former history, and hasn't been released.
     EndOfHistory,
-    /// No backup was made after it.
+    /// No later backup exists.
     Newest,
-    /// It is its history's last one in an hour.
+    /// The backup is the last one of its history in an hour.
     Hourly,
-    /// It is its history's last one in a day.
+    /// The backup is the last one of its history in a day.
     Daily,
-    /// It is its history's last one in a week.
+    /// The backup is the last one of its history in a week.
     Weekly,
-    /// It was recently made on request or before a deletion.
+    /// The backup was made recently, on request or before a deletion.
     Unscheduled,
-    /// Its date contradicts the clock or the order of the backups.
+    /// The backup's date contradicts the clock or the order of the backups.
     Misdated,
 }
 
 /// What becomes of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// It stays. If it was thinned, it comes back.
+    /// The backup stays. If it was thinned, it comes back.
     Keep(Kept),
-    /// It is thinned, but can still be read and held.
+    /// The backup is thinned, but can still be read and held.
     Thin,
-    /// It has been thinned for [`GRACE_MS`], and is removed for good.
+    /// The backup has been thinned for [`GRACE_MS`], and is removed for good.
     Remove,
 }
 
@@ -87,7 +88,7 @@ pub fn thin(backups: &[Candidate], config: &BackupConfig, now_ms: i64) -> Vec<Ve
         match (backup.hold, backups.get(at + 1)) {
             (Hold::Held, _) if !mutant!("hold_ignored") => kept.add(at, Kept::Held),
             (_, None) => kept.add(at, Kept::Newest),
-            // No later backup need have what this one has (BAK-5).
+            // The next backup begins another history, so no later backup is sure to have this one's data (BAK-5).
             (Hold::Unset, Some(next)) if next.history != backup.history => kept.add(at, Kept::EndOfHistory),
             _ => {}
         }
@@ -96,7 +97,8 @@ pub fn thin(backups: &[Candidate], config: &BackupConfig, now_ms: i64) -> Vec<Ve
     for (at, why) in by_schedule(&dated, config) {
         kept.add(at, why);
     }
-    // Their age is unknown, so they compete only with each other, until the backups after them span `keep_daily` days.
+    // The age of misdated backups is unknown, so they compete only with each other, until the backups after them span
+    // `keep_daily` days.
     for (at, _) in by_schedule(&misdated, config) {
         let later = dated.iter().filter(|(other, _)| *other > at);
         let days: BTreeSet<i64> = later.map(|(_, backup)| period_of(backup, DAY_MS)).collect();
@@ -121,7 +123,7 @@ impl Reasons {
     }
 }
 
-/// A backup with its position among all.
+/// A backup with its index in the list of all backups.
 type Ranked = (usize, Candidate);
 
 /// Gives each history a number of its own. A cluster that takes its store back begins a new one.
@@ -179,7 +181,8 @@ fn by_schedule(backups: &[Ranked], config: &BackupConfig) -> Vec<(usize, Kept)> 
         .map(|(_, backup)| period_of(backup, DAY_MS))
         .collect();
     let first_day = days.into_iter().nth_back(config.keep_daily.max(1) as usize);
-    // The next scheduled backup must not replace the one from before a wrong deletion, and neither must further deletions.
+    // The backup from before a mistaken deletion must not be replaced by the next scheduled backup, nor by those before
+    // further deletions.
     for history in backups.chunk_by(|(_, one), (_, next)| one.history == next.history) {
         let mut unscheduled = history.to_vec();
         unscheduled
@@ -314,7 +317,7 @@ mod tests {
                 let kept = wrong.hourly(hour..hour + 1).kept();
                 let mut lost = right.hourly(hour..hour + 1).kept();
                 lost.retain(|ms| !kept.contains(ms));
-                // Once its date has come, a backup passes for one of that day.
+                // Once its date has come, a misdated backup looks like one of that day.
                 if error_ms != 3 * DAY_MS || hour < start + 2 * 24 {
                     assert_eq!(lost, [0; 0], "the clock was off by {error_ms} ms; hour {hour}");
                 }

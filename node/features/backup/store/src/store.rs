@@ -19,11 +19,11 @@ use crate::manifest::{BackupId, GroupIndex, MANIFESTS, Manifest, ObjectRef, path
 use crate::object::Rows;
 use crate::unwritten::Unwritten;
 
-/// Keys that open none of this many newest backups are taken for those of another store.
+/// How many of the newest backups are tried. Keys that open none of them are assumed to belong to another store.
 const MANIFESTS_TRIED: usize = 8;
-/// The name that a store's keys give these bytes is its id.
+/// The id of a store is the object name that its keys compute for these bytes.
 const STORE_ID: &[u8] = b"id";
-/// The key of the one row of an object that holds a value. It is the version of that value.
+/// The key of the only row in an object that holds a value. The key is the format version of that value.
 const VALUE_V1: &[u8] = &[1];
 /// How many objects a reader has in memory besides the one that it works on.
 const READ_AHEAD: usize = 2;
@@ -35,9 +35,9 @@ pub(crate) const CONCURRENT_REQUESTS: usize = 8;
 pub struct BackupStore {
     pub(crate) backend: Backend,
     pub(crate) keys: Arc<Keys>,
-    /// A header that has opened it. Until a change of the key is complete, it is the one with the former key.
+    /// A header that opened the store. Until a key change is complete, it is the one with the former key.
     pub(crate) header: Bytes,
-    /// In the order of [`HEADERS`].
+    /// The states of the headers, in the order of [`HEADERS`].
     pub(crate) headers: [HeaderState; 2],
     /// The lines of the key file.
     pub(crate) secrets: Arc<[Secret]>,
@@ -48,7 +48,7 @@ pub struct BackupStore {
 /// The keys in a header, the line of the key file that has opened it, and its bytes.
 type OpenedHeader = Result<(Keys, usize, Bytes), HeaderError>;
 
-/// A place that may hold a store, and the keys that may open it.
+/// A location that may hold a store, and the keys that may open it.
 pub(crate) struct StoreLocation {
     pub(crate) backend: Backend,
     secrets: Arc<[Secret]>,
@@ -90,7 +90,7 @@ impl StoreLocation {
     pub(crate) async fn open(&self) -> Result<Option<BackupStore>, StoreError> {
         let (states, found) = self.read_headers().await?;
         let clearest = found.into_iter().min_by_key(|opened| match opened {
-            // Some nodes may lack the key of the first line.
+            // A header with a former key is preferred, because some nodes may lack the key in the first line.
             Ok((_, 1.., _)) => 0,
             Ok(_) => 1,
             Err(HeaderError::Damaged) => 3,
@@ -112,7 +112,7 @@ impl StoreLocation {
                 found.push(opened.map(|(keys, line)| (keys, line, header)));
             }
         }
-        // One header is that of another store with the same key file, as after two stores were synchronised.
+        // One header may belong to another store with the same key file, as after two stores were synchronised.
         if let [Ok((first, ..)), Ok((second, ..))] = &found[..]
             && first.name(STORE_ID) != second.name(STORE_ID)
         {
@@ -134,7 +134,7 @@ impl StoreLocation {
         }
     }
 
-    /// Whether these keys open one of its backups.
+    /// Whether these keys open one of the store's backups.
     async fn is_opened_by(&self, keys: &Keys) -> Result<bool, StoreError> {
         let store = self.store_with(keys.clone(), Bytes::new(), [HeaderState::Broken; 2]);
         for backup in store.backups().await?.iter().rev().take(MANIFESTS_TRIED) {
@@ -159,8 +159,8 @@ impl StoreLocation {
         }
     }
 
-    /// Opens the store. If there is no header and `new_keys` are given, it is created, or gets its headers back if these
-    /// are its keys.
+    /// Opens the store. If there is no header and `new_keys` are given, creates the store, or restores its headers if
+    /// these are its keys.
     pub(crate) async fn open_or_create(&self, new_keys: Option<&Keys>) -> Result<BackupStore, StoreError> {
         if let Some(store) = self.open().await? {
             return Ok(store);
@@ -225,7 +225,7 @@ impl BackupStore {
         BackupStore::open_with(config, url, Retries::Many).await
     }
 
-    /// The same for requests that a query waits for.
+    /// Like `open`, but for requests that a query waits for.
     pub(crate) async fn open_for_queries(
         config: &StoreConfig,
         url: &StoreUrl,
@@ -249,7 +249,7 @@ impl BackupStore {
         }
     }
 
-    /// Opens a store. An empty place becomes one if `may_create`, and nothing is written otherwise.
+    /// Opens a store. An empty location becomes a new store if `may_create`, and nothing is written otherwise.
     pub async fn open_or_create(
         config: &StoreConfig,
         url: &StoreUrl,
@@ -260,8 +260,8 @@ impl BackupStore {
         place.open_or_create(keys.as_ref()).await
     }
 
-    /// Opens the store at `url` with a copy of its [header](Self::header), whatever has become of its own. `None` if that
-    /// opens none of its backups. It writes nothing.
+    /// Opens the store at `url` with a copy of its [header](Self::header), whatever has happened to its own headers.
+    /// Returns `None` if the copy opens none of its backups. Nothing is written.
     pub async fn open_by_header(
         config: &StoreConfig,
         url: &StoreUrl,
@@ -282,17 +282,18 @@ impl BackupStore {
         )))
     }
 
-    /// Has threads of the low lane pace their writes if the store is a directory on the file system of a node's `data_dir`.
+    /// Makes the threads of the low lane pace their writes, if the store is a directory on the file system of a node's
+    /// `data_dir`.
     pub async fn pace_beside(&mut self, data_dir: &std::path::Path) {
         self.backend.pace_beside(data_dir).await;
     }
 
-    /// Where it is.
+    /// Returns the URL of the store.
     pub fn url(&self) -> &str {
         self.backend.url()
     }
 
-    /// Distinguishes it from all other stores but its copies.
+    /// Returns the id that distinguishes the store from all others except its copies.
     pub fn id(&self) -> u128 {
         u128::from_be_bytes(self.keys.name(STORE_ID))
     }
@@ -394,7 +395,7 @@ impl BackupStore {
     pub(crate) async fn read_value<T: DeserializeOwned>(&self, path: &str) -> Result<T, StoreError> {
         let rows = self.read(path).await?;
         let row = rows.iter().next().filter(|(version, _)| *version == VALUE_V1);
-        // It is authentic, so only another version can have written something else.
+        // The object is authentic, so only another version can have written a different format.
         row.and_then(|(_, value)| postcard::from_bytes(value).ok())
             .ok_or_else(|| StoreError::Newer(self.backend.place(path)))
     }

@@ -11,7 +11,7 @@ use crate::error::StoreError;
 
 /// The versions that a full store has refused, by their folders. Clones share them.
 ///
-/// One counts as the newest until somebody writes a version to the store. To lose it only delays a removal.
+/// Such a version counts as the newest until somebody writes a version to the store. Losing it only delays a removal.
 #[derive(Clone, Default)]
 pub struct Unwritten(Arc<Mutex<BTreeMap<String, RefusedVersion>>>);
 

@@ -18,9 +18,9 @@ use crate::store::{BackupStore, damaged_header};
 pub struct Problem {
     /// Which object it is, and what is wrong.
     pub what: String,
-    /// The backups that can't be restored without it.
+    /// The backups that can't be restored without the object.
     pub backups: BTreeSet<BackupId>,
-    /// Those in which it is archived data. They can be restored, and reads of that data fail.
+    /// The backups in which the object is archived data. They can be restored, but reads of that data fail.
     pub archived_in: BTreeSet<BackupId>,
 }
 
@@ -31,7 +31,7 @@ pub struct Inventory {
     pub objects: BTreeMap<ObjectRef, BTreeSet<BackupId>>,
     /// What is wrong, as far as that shows without reading the objects of rows.
     pub problems: Vec<Problem>,
-    /// The objects that are archived data, with the backups in which they are nothing else.
+    /// The objects that are archived data, each with the backups that need it only as such.
     archived: BTreeMap<ObjectRef, BTreeSet<BackupId>>,
 }
 
@@ -46,7 +46,7 @@ impl Inventory {
         }
     }
 
-    /// The value, or `None` after noting that it can't be read.
+    /// Returns the value that was read, or records the problem and returns `None`.
     fn sound<T>(
         &mut self,
         read: Result<T, StoreError>,
@@ -102,7 +102,8 @@ impl BackupStore {
             let found = match listed.get(&object.path()) {
                 None => Err(StoreError::Missing(self.backend.place(&object.path()))),
                 Some(bytes) if *bytes == object.bytes => Ok(()),
-                // A repair by another version may have compressed it differently.
+                // A repair by another version may have compressed the object differently, so a different size doesn't
+                // prove damage.
                 Some(_) => self.check(&object).await,
             };
             match found {

@@ -22,7 +22,7 @@ pub(crate) const MAX_ATTEMPTS: usize = 20;
 pub(crate) struct Version<T> {
     /// The number of the newest version in the store, or 0 if there is none.
     pub(crate) number: u64,
-    /// The default if it was never written, and an error only if it is damaged.
+    /// The value, or the default if it was never written. It is an error only if it is damaged.
     pub(crate) value: Result<T, StoreError>,
 }
 
@@ -31,7 +31,8 @@ fn path_of(folder: &str, number: u64) -> String {
 }
 
 impl BackupStore {
-    /// The same store, for work that frees space: the versions that it has no space for are kept in `unwritten`.
+    /// Returns a handle to the same store for work that frees space. The versions that the store has no space for are
+    /// kept in `unwritten`.
     pub fn freeing(&self, unwritten: Unwritten) -> BackupStore {
         let mut store = self.clone();
         store.unwritten = Some(unwritten).filter(|_| !mutant!("full_store_frees_nothing"));
@@ -97,7 +98,7 @@ impl BackupStore {
         let mut older = self.versions(folder).await?;
         older.pop();
         for number in older {
-            // The others are younger, so they are immutable too.
+            // The remaining versions are younger, so they are immutable too.
             if !self.backend.delete_if_mutable(&path_of(folder, number)).await? {
                 break;
             }

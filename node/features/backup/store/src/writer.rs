@@ -25,9 +25,9 @@ pub struct Written {
     pub index: ObjectRef,
     /// The size of all objects of the group.
     pub bytes: u64,
-    /// The size of those that were uploaded.
+    /// The size of the objects that were uploaded.
     pub uploaded_bytes: u64,
-    /// The objects of earlier backups that were missing or damaged, and are whole again.
+    /// How many objects of earlier backups were missing or damaged, and have been written again.
     pub repaired: u64,
 }
 
@@ -52,32 +52,33 @@ enum Source {
 
 type Upload = AbortOnDropHandle<Result<(ObjectRef, Source), StoreError>>;
 
-/// Writes the state of one group. Dropping it stops the uploads; a later writer finds what has arrived.
+/// Writes the state of one group. Dropping the writer stops the uploads; a later writer reuses the objects that have
+/// arrived.
 pub struct GroupWriter {
     target: Arc<Target>,
     previous: HashMap<(Vec<u8>, u64), Vec<ObjectRef>>,
     sections: Vec<SectionEntry>,
-    /// With the position of their section.
+    /// The running uploads, each with the index of its section.
     uploads: VecDeque<(usize, Upload)>,
     uploaded_bytes: u64,
     repaired: u64,
 }
 
 impl GroupWriter {
-    /// `previous` is the group's index in the last backup.
+    /// Creates a writer. `previous` is the group's index in the last backup.
     pub async fn begin(
         store: &BackupStore,
         group: u32,
         previous: Option<ObjectRef>,
         recheck: Recheck,
     ) -> Result<GroupWriter, StoreError> {
-        // If it is damaged, all rows are read, and their objects are found by their names.
+        // If the previous index is damaged, all rows are read, and their objects are found by their names.
         let index = store.previous_index(previous).await?;
         let mut recorded: HashMap<Name, u64> = index
             .objects()
             .map(|object| (object.name, object.bytes))
             .collect();
-        // No size is 0, so the index is read back if it is written again.
+        // No object has the size 0, so the previous index is read back if the same index is written again.
         recorded.extend(previous.map(|previous| (previous.name, 0)));
         let target = Target {
             listed: store.backend.list(&folder_of(group)).await?,

@@ -7,25 +7,26 @@ use serde::{Deserialize, Serialize};
 /// A stored annotation. Times are Unix milliseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Annotation {
-    /// Greater than 0, and than every earlier id in the cluster. The leader sets it.
+    /// The id, which the leader assigns. It is greater than 0, and than every earlier id in the cluster.
     pub id: u64,
-    /// The uid of the dashboard that it belongs to. It is empty for one that dashboards find by its tags.
+    /// The uid of the dashboard that the annotation belongs to. It is empty for an annotation that dashboards find by
+    /// its tags.
     pub dashboard: String,
-    /// The id of the only panel that shows it, or 0.
+    /// The id of the only panel that shows the annotation, or 0.
     pub panel: u64,
-    /// When it began. For 0, the leader sets its own time.
+    /// When the event began. If this is 0, the leader sets its own time.
     pub time_ms: i64,
-    /// When it ended. For 0, the leader sets `time_ms`.
+    /// When the event ended. If this is 0, the leader sets it to `time_ms`.
     pub end_ms: i64,
     /// What happened. Like the tags, it may have control characters.
     pub text: String,
-    /// Its tags.
+    /// The tags by which dashboards and filters find the annotation.
     pub tags: Vec<String>,
-    /// Who created it.
+    /// Who created the annotation.
     pub created_by: String,
-    /// When it was created. The leader sets it.
+    /// When the annotation was created. The leader sets this.
     pub created_at_ms: i64,
-    /// When it was last changed. The leader sets it.
+    /// When the annotation was last changed. The leader sets this.
     pub updated_at_ms: i64,
 }
 
@@ -55,28 +56,28 @@ pub struct AnnotationPatch {
 /// A change of one annotation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AnnotationChange {
-    /// Adds it.
+    /// Adds this annotation.
     Add(Annotation),
-    /// Changes the one with this id.
+    /// Changes the annotation with this id.
     Update(u64, AnnotationPatch),
-    /// Deletes the one with this id.
+    /// Deletes the annotation with this id.
     Delete(u64),
 }
 
-/// Selects annotations. What is absent or empty selects all.
+/// Selects annotations. A field that is absent or empty matches all of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnnotationFilter {
-    /// Its id.
+    /// The id of the annotation.
     pub id: Option<u64>,
-    /// It must not end before this time.
+    /// The annotation must not end before this time.
     pub from_ms: Option<i64>,
-    /// It must not begin after this time.
+    /// The annotation must not begin after this time.
     pub to_ms: Option<i64>,
-    /// The uid of its dashboard.
+    /// The uid of the annotation's dashboard.
     pub dashboard: Option<String>,
-    /// The id of its panel.
+    /// The id of the annotation's panel.
     pub panel: Option<u64>,
-    /// It must have all of these.
+    /// The tags that the annotation must have. It needs all of them, unless `matches_any` is set.
     pub tags: Vec<String>,
     /// Whether one of the tags is enough.
     pub matches_any: bool,
@@ -84,7 +85,8 @@ pub struct AnnotationFilter {
     pub limit: usize,
 }
 
-/// As in Grafana, a tag is a key and perhaps a value after a colon, and a key alone finds every value.
+/// Whether `tag` matches `wanted`. As in Grafana, a tag is a key with an optional value after a colon, and a key alone
+/// matches every value.
 fn tag_matches(wanted: &str, tag: &str) -> bool {
     fn parts(tag: &str) -> (&str, &str) {
         let (key, value) = tag.split_once(':').unwrap_or((tag, ""));
@@ -104,7 +106,7 @@ impl AnnotationFilter {
         }
     }
 
-    /// Whether it selects an annotation.
+    /// Whether the filter selects an annotation.
     pub fn matches(&self, annotation: &Annotation) -> bool {
         let has = |wanted: &String| annotation.tags.iter().any(|tag| tag_matches(wanted, tag));
         let mut found = self.tags.iter().map(has);

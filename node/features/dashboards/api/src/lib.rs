@@ -9,7 +9,7 @@ pub use quorate_dashboard_format::{MAX_BYTES, Report};
 use quorate_proto::{ErrorCode, v1};
 use serde::{Deserialize, Serialize};
 
-/// The editor of the copy of a ConfigMap is this, followed by `NAMESPACE/NAME`.
+/// The prefix of the editor's name for a dashboard that was copied from a ConfigMap. `NAMESPACE/NAME` follows it.
 pub const CONFIG_MAP_EDITOR: &str = "ConfigMap ";
 
 /// Stores Grafana's dashboard files, unchanged and by tenant.
@@ -27,7 +27,7 @@ pub trait DashboardApi: Send + Sync {
     fn versions<'a>(&'a self, tenant: &'a str, uid: &'a str)
     -> BoxFuture<'a, Result<Vec<Summary>, ApiError>>;
 
-    /// One of those versions with its text. Fails with [`ErrorCode::NotFound`].
+    /// Returns one version of a dashboard with its text. Fails with [`ErrorCode::NotFound`].
     fn version<'a>(
         &'a self,
         tenant: &'a str,
@@ -74,19 +74,19 @@ pub trait DashboardApi: Send + Sync {
 /// What a list says about a dashboard. Nodes send it to each other, serialised by position.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// Its name within the tenant.
+    /// The name of the dashboard within the tenant.
     pub uid: String,
-    /// Its title. Like the tags, it may have control characters.
+    /// The dashboard's title. Like the tags, it may have control characters.
     pub title: String,
-    /// Its tags.
+    /// The dashboard's tags.
     pub tags: Vec<String>,
-    /// Greater than 0, and than every revision that the uid has had.
+    /// The revision, which is greater than 0, and than every earlier revision of the uid.
     pub revision: u64,
-    /// When it was last changed, in Unix milliseconds.
+    /// When the dashboard was last changed, in Unix milliseconds.
     pub updated_at_ms: i64,
-    /// Who changed it last.
+    /// Who last changed the dashboard.
     pub updated_by: String,
-    /// The length of its text.
+    /// The length of the dashboard's text.
     pub bytes: u64,
 }
 
@@ -95,7 +95,7 @@ pub struct Summary {
 pub struct Saved {
     /// The dashboard as it is stored now.
     pub summary: Summary,
-    /// Which of its panels the web UI shows.
+    /// Which of the dashboard's panels the web UI shows.
     pub report: Report,
     /// `false` if the same text was stored already.
     pub is_changed: bool,
@@ -104,7 +104,7 @@ pub struct Saved {
 /// The bytes of a file as text. They are not converted, because a dashboard is stored unchanged.
 pub fn as_text(file: &[u8]) -> Result<&str, ApiError> {
     let refuse = |what: &str| ApiError::new(ErrorCode::BadData, format!("{what}; save it as UTF-8"));
-    // Without a byte order mark, UTF-16 shows by a zero in its first character, which JSON never has.
+    // UTF-16 without a byte order mark is recognized by a zero byte in its first character, which JSON never has.
     if matches!(
         file,
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, _, ..] | [_, 0, ..]

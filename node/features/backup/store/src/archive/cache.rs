@@ -21,9 +21,9 @@ pub(super) type Key = (Name, usize);
 
 /// Where the cache is, and how large it may become.
 pub struct CacheSpace {
-    /// The directory of its files.
+    /// The directory of the cache's files.
     pub dir: PathBuf,
-    /// Its largest size.
+    /// The largest size of the cache.
     pub bytes: u64,
     /// How many bytes can be written before writes of the node are refused; `None` if that is unknown.
     pub headroom_bytes: Box<dyn Fn() -> Option<u64> + Send + Sync>,
@@ -88,18 +88,19 @@ impl DiskCache {
         self.state.lock().bytes()
     }
 
-    /// How much it can hold now. On a disk that is nearly full, that is only what it has.
+    /// Returns how much the cache can hold now. On a disk that is nearly full, that is only what it already holds.
     pub(super) fn capacity(&self) -> u64 {
         self.capacity_with(self.bytes())
     }
 
-    /// It leaves the node half of the space that both could use, so it shrinks before the disk is full.
+    /// Returns the capacity of a cache that holds `bytes`. The cache leaves the node half of the space that both could
+    /// use, so it shrinks before the disk is full.
     fn capacity_with(&self, bytes: u64) -> u64 {
         let headroom_bytes = (self.space.headroom_bytes)().unwrap_or(u64::MAX);
         self.space.bytes.min(headroom_bytes.saturating_add(bytes) / 2)
     }
 
-    /// Gives back the space that the node has come to need.
+    /// Frees the space that the node now needs.
     pub(super) fn shrink(&self) {
         let mut state = self.state.lock();
         let capacity = self.capacity_with(state.bytes());
@@ -112,7 +113,8 @@ impl DiskCache {
         self.state.lock().entries.contains_key(key)
     }
 
-    /// The bytes, and whether they were read before. What the disk doesn't give back whole is forgotten.
+    /// Returns the cached bytes, and whether they were read before. An entry that can't be read back intact from the
+    /// disk is dropped.
     pub(super) fn get(&self, key: &Key) -> Option<(Bytes, bool)> {
         let entry = {
             let mut state = self.state.lock();
@@ -132,7 +134,7 @@ impl DiskCache {
         None
     }
 
-    /// Keeps bytes if there is room, and says whether it did. A disk that fails only costs requests to the store.
+    /// Caches bytes if there is room, and returns whether it did. A disk that fails only costs requests to the store.
     pub(super) fn put(&self, key: Key, bytes: &[u8], was_read: bool) -> bool {
         let Some((file, offset)) = self.reserve(key, bytes.len() as u64) else {
             return false;

@@ -12,20 +12,20 @@ use crate::object::{FIRST_FRAME_AT, Layout};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredDirectory {
-    /// In the order of their rows.
+    /// The objects of the item, in the order of their rows.
     pub(crate) objects: Vec<(ObjectRef, Layout)>,
 }
 
 /// Where a frame is.
 #[derive(Debug, Clone)]
 pub(super) struct FramePlace {
-    /// The position of its object in the item.
+    /// The index of the frame's object in the item.
     pub(super) object: usize,
-    /// Its number in that object.
+    /// The number of the frame within its object.
     pub(super) number: u64,
-    /// Its bytes in the object.
+    /// The byte range of the sealed frame in the object.
     pub(super) sealed: Range<usize>,
-    /// Its bytes among the object's rows.
+    /// The byte range of the frame's content among the object's rows.
     pub(super) rows: Range<usize>,
 }
 

@@ -13,10 +13,10 @@ use crate::store::BackupStore;
 
 const LABEL: &str = "held because archived data is lost";
 
-/// A backup from before an item was listed, whose objects of that group exist.
+/// A backup from before an item was listed, whose objects for the item's group still exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fallback {
-    /// Its name.
+    /// The name of the backup.
     pub backup: BackupId,
     /// Whether the item was made from this backup's data. An earlier backup lacks what was written after it.
     pub is_whole: bool,
@@ -88,12 +88,12 @@ impl BackupStore {
     }
 }
 
-/// `None` if the backup with this index doesn't have the data of a lost item. Otherwise, whether it surely has all of it.
-/// `present` are the objects that the store has.
+/// Returns `None` if the backup with this index doesn't have the data of a lost item, and otherwise whether it
+/// certainly has all of it. `present` are the objects that the store has.
 fn has_data(index: &GroupIndex, lost: &LostItem, present: &BTreeMap<String, u64>) -> Option<bool> {
     let section = section_of(index, &lost.item);
     let local = paths_of(index.sections.iter().filter(|section| section.item().is_none()));
-    // The lost item may have replaced one of these.
+    // The lost item may have replaced one of the other items that this backup lists.
     let listed = index
         .sections
         .iter()
@@ -105,7 +105,8 @@ fn has_data(index: &GroupIndex, lost: &LostItem, present: &BTreeMap<String, u64>
     }
     match section {
         Some(section) if is_prepared(section) => Some(listed.iter().all(exists)),
-        // 0.7.0 didn't mark what it had prepared. Only the data that an item was made from shares objects with it.
+        // Release 0.7.0 didn't mark what it had prepared. Only the data that an item was made from shares objects with
+        // it.
         Some(section) => (!paths_of([section]).is_disjoint(&local)).then_some(false),
         None => Some(false),
     }

@@ -21,7 +21,7 @@ pub struct LostItem {
     pub item: ItemRef,
     /// Which object it is, and what is wrong.
     pub problem: String,
-    /// The paths of its objects that are missing or damaged.
+    /// The paths of the item's objects that are missing or damaged.
     pub(super) paths: BTreeSet<String>,
 }
 
@@ -30,7 +30,7 @@ pub struct LostItem {
 pub struct NamedItems {
     /// How many items the index names.
     pub items: usize,
-    /// Those that are lost.
+    /// The items that are lost.
     pub lost: Vec<LostItem>,
     /// Why an object that the store has can't be read, as in a storage class that needs a restore.
     pub unreadable: Option<StoreError>,
@@ -46,7 +46,7 @@ pub struct ItemCheck<'a> {
     pub source: Option<&'a BackupStore>,
 }
 
-/// What a check has found of one item.
+/// The result of checking one item.
 struct Found {
     section: SectionEntry,
     lost: Option<LostItem>,
@@ -114,7 +114,8 @@ impl BackupStore {
         Ok(named)
     }
 
-    /// Reads the index of a group, with all objects of its items. After a recovery, 0.7.0 may have named only their directories.
+    /// Reads the index of a group, with all objects of its items. After a recovery, release 0.7.0 may have named only
+    /// their directories.
     pub(crate) async fn whole_index(&self, object: &ObjectRef) -> Result<GroupIndex, StoreError> {
         let mut index = self.index(object).await?;
         for section in &mut index.sections {
@@ -176,7 +177,7 @@ impl BackupStore {
         }
     }
 
-    /// `None` if it is missing or damaged.
+    /// Reads the manifest of a backup. Returns `None` if it is missing or damaged.
     async fn intact_manifest(&self, backup: BackupId) -> Result<Option<Manifest>, StoreError> {
         match self.manifest(backup).await {
             Err(error) if error.is_damage() => Ok(None),
@@ -212,7 +213,8 @@ impl BackupStore {
             .is_some())
     }
 
-    /// A lost item stays named, so that the rest of it is still there when its object comes back.
+    /// Checks the objects of an item. A lost item stays named, so that the rest of it is still there if the lost object
+    /// comes back.
     async fn check_item(
         &self,
         item: ItemRef,
@@ -227,7 +229,7 @@ impl BackupStore {
             copied_bytes: 0,
         };
         let mut problems = Vec::new();
-        // A section has only the directory if that was lost.
+        // A section names only the directory if the directory was lost.
         if let Some(objects) = known.filter(|objects| objects.len() > 1) {
             found.section.objects = objects;
         } else {
@@ -248,7 +250,7 @@ impl BackupStore {
             }
             let checked = match (self.check(object).await, check.source) {
                 (Err(error), Some(source)) if error.is_damage() => source.copy_object(object, self).await,
-                // Every later backup would fail at the same object.
+                // The error is only recorded, because otherwise every later backup would fail at the same object.
                 (Err(error @ StoreError::Request { .. }), _) if seems_intact => {
                     found.unreadable = Some(error);
                     continue;

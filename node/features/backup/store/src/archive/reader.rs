@@ -22,29 +22,29 @@ use crate::manifest::directory_object;
 use crate::object::{FIRST_FRAME_AT, open_frame};
 use crate::store::BackupStore;
 
-/// For a request with its retries. A query waits for it, and may then try another replica.
+/// The timeout of a request including its retries. A query waits for it, and may then try another replica.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
-/// The requests of one reader at a time, and of the node.
+/// The most concurrent requests of one reader. `MAX_REQUESTS` is the limit for the whole node.
 const REQUESTS_PER_READER: usize = 32;
 const MAX_REQUESTS: usize = 64;
 /// Neighbouring frames share a request up to this size.
 const RANGE_BYTES: usize = 1 << 20;
-/// A query can't be cancelled during a prefetch, so that is no larger than this.
+/// The largest prefetch. It is limited because a query can't be cancelled during a prefetch.
 const MAX_PREFETCH_BYTES: u64 = 256 << 20;
-/// One reader may fill this part of the cache before it reads anything.
+/// One reader may prefetch at most `1 / CACHE_PER_PREFETCH_BYTE` of the cache before it reads anything.
 const CACHE_PER_PREFETCH_BYTE: u64 = 8;
 /// The memory of the directories that stay decoded.
 const DIRECTORIES_BYTES: usize = 16 << 20;
-/// The memory of the frames that were last read from the disk cache. Neighbouring series share a frame, and each would copy
-/// and check it again.
+/// The memory for the frames that were last read from the disk cache. Neighbouring series share a frame, and each would
+/// otherwise copy and check it again.
 const FRAMES_BYTES: usize = 16 << 20;
-/// The frame under whose number the disk cache has an item's directory.
+/// The frame number under which the disk cache stores an item's directory.
 const DIRECTORY: usize = usize::MAX;
 const SHRINK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A store that may have the archive. It is opened at the first read, and again after a failure.
 pub struct ArchiveStore {
-    /// `None` if it was given open.
+    /// Where to open the store. `None` if it was passed in already open.
     location: Option<(StoreConfig, StoreUrl)>,
     url: String,
     open: tokio::sync::Mutex<Option<BackupStore>>,
@@ -73,7 +73,7 @@ impl ArchiveStore {
         let mut open = self.open.lock().await;
         if let (None, Some((config, url))) = (&*open, &self.location) {
             *open = match BackupStore::open_for_queries(config, url).await {
-                // Only the headers are damaged, so no advice may be to give data up.
+                // Only the headers are damaged, so the error must not advise discarding data.
                 Err(error) if error.is_damage() => return Err(StoreError::KeyLost(self.url.clone())),
                 opened => Some(opened?),
             };
@@ -81,8 +81,8 @@ impl ArchiveStore {
         open.clone().ok_or(StoreError::Interrupted)
     }
 
-    /// A store that was unmounted or replaced since it was opened seems to have lost everything, so only a store that is
-    /// opened anew is believed.
+    /// Sends a request, and repeats it on a freshly opened store if it reports damage. A store that was unmounted or
+    /// replaced since it was opened seems to have lost everything.
     async fn request<T, F>(&self, request: impl Fn(BackupStore) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
@@ -96,7 +96,7 @@ impl ArchiveStore {
         }
     }
 
-    /// Its credentials or its key may have been replaced.
+    /// Closes the store, so that the next read opens it again. Its credentials or its key may have been replaced.
     fn close(&self) {
         if let Some(mut open) = self.open.try_lock().ok().filter(|_| self.location.is_some()) {
             *open = None;
@@ -109,9 +109,9 @@ impl ArchiveStore {
 pub struct ArchiveReads {
     /// The requests to the store, without their retries.
     pub requests: u64,
-    /// Those that have failed, or got no response.
+    /// The requests that failed or got no response.
     pub failed_requests: u64,
-    /// Those that have met a missing or damaged object.
+    /// The reads that found an object missing or damaged.
     pub lost_reads: u64,
     /// The bytes that the store has sent.
     pub read_bytes: u64,
@@ -121,7 +121,7 @@ pub struct ArchiveReads {
     pub cache_misses: u64,
     /// The size of the cache now.
     pub cache_bytes: u64,
-    /// The most that it may hold now.
+    /// The most that the cache may hold now.
     pub cache_capacity_bytes: u64,
 }
 
@@ -148,7 +148,7 @@ impl FrameRun {
         self.directory.frames.get(self.frames.clone()).unwrap_or_default()
     }
 
-    /// Takes in the next frame, if it fits into the same request.
+    /// Adds the next frame to the run, if it fits into the same request.
     fn extend(&mut self, item: &ItemRef, frame: usize) -> bool {
         let fits = |(first, next): (&FramePlace, &FramePlace)| {
             first.object == next.object && next.sealed.end - first.sealed.start <= RANGE_BYTES
@@ -211,7 +211,7 @@ impl ArchiveReader {
         }
     }
 
-    /// What it has done so far.
+    /// Returns the counters of the reads so far.
     pub fn reads(&self) -> ArchiveReads {
         let Shared { counters, cache, .. } = &*self.shared;
         ArchiveReads {
@@ -238,7 +238,7 @@ impl ArchiveReader {
         let runtime = (self.runtime)().map_err(explain)?;
         self.shrinks
             .call_once(|| drop(runtime.spawn(shrink(Arc::downgrade(&self.shared)))));
-        // A channel, because the caller may be a thread of another runtime.
+        // The result is awaited through a channel, because the caller may be a thread of another runtime.
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
         let permits = self.shared.permits.clone();
         runtime.spawn(async move {
@@ -477,12 +477,14 @@ impl Shared {
         if let Some(frames) = open(&run.directory.objects[first.object].1) {
             return Ok(frames);
         }
-        // A repair, or a backup to another store, writes the same rows with another salt. The object's header ends with it.
+        // A repair, or a backup to another store, writes the same rows with another salt. The salt is at the end of the
+        // object's header.
         let header = store.backend.get_range(path, 0..FIRST_FRAME_AT).await?;
         if let Some(frames) = header.last_chunk().and_then(open) {
             return Ok(frames);
         }
-        // Another version may also compress them otherwise. Reading all of the object tells that from damage.
+        // Another version may also have compressed the rows differently. Reading the whole object distinguishes that
+        // from damage.
         let whole = store.read(path).await?;
         let whole_bytes = run.directory.objects[first.object].0.bytes;
         self.counters.read_bytes.fetch_add(whole_bytes, Relaxed);

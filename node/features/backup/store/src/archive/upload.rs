@@ -14,7 +14,7 @@ use crate::object::{Layout, Rows};
 use crate::store::{BackupStore, rows_of};
 use crate::writer::IN_FLIGHT;
 
-/// An object that the store has given back.
+/// An object that has been read back from the store.
 pub(super) struct Checked {
     pub(super) object: ObjectRef,
     layout: Layout,
@@ -65,7 +65,8 @@ impl ItemUpload {
         Ok(())
     }
 
-    /// Writes the directory. Returns the item, unless it has no rows, and the bytes that the store didn't have.
+    /// Writes the directory. Returns the item, unless it has no rows, and the number of bytes that were new to the
+    /// store.
     pub async fn finish(mut self) -> Result<(Option<ItemRef>, u64), StoreError> {
         self.await_uploads(0).await?;
         if self.directory.objects.is_empty() {
@@ -77,7 +78,7 @@ impl ItemUpload {
             .clone()
             .write_checked(self.group, rows_of(&self.directory))
             .await?;
-        // Queries read by ranges, so a server or a proxy that ignores them must not get an only copy.
+        // Queries read by ranges, so a server or a proxy that ignores ranges must not hold the only copy of any data.
         self.store
             .backend
             .get_range(&directory.object.path(), 1..2)
@@ -97,7 +98,7 @@ impl ItemUpload {
 }
 
 impl BackupStore {
-    /// Writes an object unless the store gives it back whole.
+    /// Writes an object, unless an intact copy can already be read from the store.
     pub(super) async fn write_checked(self, group: u32, rows: Rows) -> Result<Checked, StoreError> {
         let keys = self.keys.clone();
         let (name, rows) = spawn_blocking(move || (rows.name(&keys), rows)).await?;

@@ -33,9 +33,9 @@ const START_MS: i64 = 1_800_000_000_000;
 #[derive(Default)]
 pub(crate) struct Faults {
     requests: AtomicU64,
-    /// The number of the request, from 1.
+    /// The number of the request that fails, starting at 1.
     failing: AtomicU64,
-    /// Whether it takes effect all the same.
+    /// Whether the failing request takes effect all the same.
     arrives: AtomicBool,
     is_immutable: AtomicBool,
     /// Whether there is no space for a new object.
@@ -47,7 +47,7 @@ impl Faults {
         if !self.is_immutable.load(SeqCst) {
             return Ok(());
         }
-        // The mock bucket of the node's tests has the words of GCS.
+        // The mock bucket in the node's tests covers the wording of GCS.
         Err(object_store::Error::Generic {
             store: "test",
             source: "Bulk delete request failed for key a: This operation is not permitted as the blob is immutable due to a policy. (code: 409)".into(),
