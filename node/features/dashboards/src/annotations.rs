@@ -19,7 +19,7 @@ const MAX_TAGS: usize = 20;
 const MAX_NAME_BYTES: usize = 512;
 /// The year 9999.
 const MAX_TIME_MS: i64 = 253_402_300_799_999;
-/// A lower time is in 1973 or earlier, so its sender has meant seconds.
+/// The earliest time that is accepted. A lower one is in 1973 or earlier, so its sender must have meant seconds.
 const MIN_TIME_MS: i64 = 100_000_000_000;
 
 /// The value of a row: the id of the request that added the annotation, and the annotation.
@@ -40,7 +40,8 @@ pub(crate) fn find(
     Ok(found)
 }
 
-/// The id of the annotation, and the rows to commit. A repetition of a request has the same `request_id`, and changes nothing more.
+/// Returns the id of the annotation, and the rows to commit. A retried request has the same `request_id`, and changes
+/// nothing more.
 pub(crate) fn change(
     (tenant, request_id): (&str, u64),
     change: &AnnotationChange,
@@ -95,7 +96,7 @@ fn marker(tenant: &str) -> Vec<u8> {
     [ANNOTATION_IDS, tenant.as_bytes()].concat()
 }
 
-/// A tenant that deletes its last annotation makes room for another tenant.
+/// Returns the rows that delete an annotation. A tenant that deletes its last annotation makes room for another tenant.
 fn delete(tenant: &str, id: u64, stored: &Rows) -> Vec<Row> {
     let key = rows::annotation_key(tenant, id);
     let is_last = rows::below(stored, &rows::tenant_annotations(tenant))
@@ -120,7 +121,7 @@ fn update(
     let value =
         rows::find(stored, &rows::annotation_key(tenant, id)).ok_or_else(|| Annotation::not_found(id))?;
     let ((added_by, old), _): (Value, _) = rows::decode(value)?;
-    // A point in time stays one when it moves.
+    // An annotation of a single point in time remains a point when it is moved.
     let old_end_ms = if old.end_ms == old.time_ms { 0 } else { old.end_ms };
     let annotation = Annotation {
         time_ms: patch.time_ms.unwrap_or(old.time_ms),
@@ -147,7 +148,7 @@ fn put(tenant: &str, value: Value, stored: &Rows, limits: Limits, now_ms: i64) -
     );
     let others = rows::below(stored, &rows::tenant_annotations(tenant));
     let held_bytes: usize = others.iter().map(|(key, value)| row_bytes(key, value)).sum();
-    // Annotations come by themselves, so they leave half of the tenant's room to its dashboards.
+    // Annotations are added automatically, so they leave half of the tenant's room to its dashboards.
     let max_memory_bytes = held_bytes.max(limits.room_bytes.saturating_add(held_bytes) / 2);
     let mut memory_bytes = row_bytes(&key, &value);
     let (mut count, mut bytes, mut changed) = (1, value.len(), Vec::new());

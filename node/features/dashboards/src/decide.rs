@@ -15,10 +15,10 @@ use crate::request::{Change, Draft, Request, Response};
 use crate::rows::{self, PREFIX, Rows, Stored, find};
 use crate::{annotations, versions};
 
-/// What follows from a request.
+/// The outcome of a request: the response, and the rows to commit.
 #[derive(Debug)]
 pub struct Decision {
-    /// For a [change](Request::is_change), these have to be committed before the response is sent.
+    /// The changed rows. For a [change](Request::is_change), they have to be committed before the response is sent.
     pub rows: Vec<Row>,
     /// The response.
     pub response: Response,

@@ -20,8 +20,8 @@ pub struct Limits {
     pub annotations: usize,
     /// The most tenants with dashboards, and with annotations. Every replica of the rules group holds theirs in memory.
     pub tenants: usize,
-    /// By how much the tenant's [memory](crate::held_bytes) may grow. Beyond that, its oldest versions or annotations make way for
-    /// new ones.
+    /// By how much the tenant's [memory](crate::held_bytes) may grow. Beyond that, its oldest versions or annotations
+    /// are removed to make room for new ones.
     pub room_bytes: usize,
 }
 

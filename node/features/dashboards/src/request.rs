@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::rows::{self, ANNOTATION_IDS, PREFIX, Packed};
 
-/// A request between nodes begins with these bytes, of which the last is its version. The ruler's own requests begin with
-/// a small number.
+/// The prefix of a request between nodes. Its last byte is the format version. The ruler's own requests begin with a
+/// small number.
 const TAG: &[u8] = b"QDSH\x01";
 
 /// The group that holds the rows.
 pub trait DashboardGroup: Send + Sync {
-    /// Has a request handled on this node or on another one.
+    /// Sends a request to the group, which handles it on this node or on another one.
     fn ask<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, Result<Response, ApiError>>;
 }
 
@@ -36,18 +36,18 @@ pub enum Request {
     Version(String, String, u64),
     /// Lists annotations. Any replica may respond.
     Annotations(String, AnnotationFilter),
-    /// Changes an annotation, at the leader. It may be repeated, and is recognised by its random number.
+    /// Changes an annotation, at the leader. The request may be repeated, and is recognised by its random number.
     Annotate(String, u64, AnnotationChange),
 }
 
 /// A change of one dashboard.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// Adds or replaces it.
+    /// Adds or replaces the dashboard.
     Save(Draft),
     /// Deletes the dashboard with this uid. If a revision is given, it must be the stored one.
     Delete(String, Option<u64>),
-    /// The same as [`Change::Save`], but what it replaces is kept as a version.
+    /// Like [`Change::Save`], but the replaced dashboard is kept as a version.
     Supersede(Draft),
 }
 
@@ -58,9 +58,9 @@ pub struct Draft {
     pub id: u64,
     /// The revision that must be stored, or 0 for none.
     pub expected_revision: Option<u64>,
-    /// The leader sets its revision and its time.
+    /// The summary of the dashboard. The leader sets its revision and its time.
     pub summary: Summary,
-    /// Its text.
+    /// The compressed text of the dashboard.
     pub packed: Packed,
 }
 
@@ -100,7 +100,7 @@ impl Request {
         }
     }
 
-    /// The tenant that it is about.
+    /// Returns the tenant that the request is about.
     pub fn tenant(&self) -> &str {
         match self {
             Request::List(tenant)
@@ -114,7 +114,7 @@ impl Request {
         }
     }
 
-    /// Whether only the leader may handle it, which commits the rows.
+    /// Whether the request is a change, which only the leader may handle because it commits the rows.
     pub fn is_change(&self) -> bool {
         matches!(self, Request::Commit(..) | Request::Annotate(..))
     }
@@ -128,7 +128,7 @@ impl Request {
 impl Response {
     /// The bytes for the node that asked.
     pub fn encode(&self) -> Bytes {
-        // It can't fail: a response holds only what postcard knows.
+        // Encoding can't fail: a response holds only types that postcard supports.
         postcard::to_allocvec(self).unwrap_or_default().into()
     }
 }

@@ -8,14 +8,15 @@ use quorate_proto::ErrorCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The keys of all dashboards begin with it, and it is the key of the last revision. The other keys of the rules group begin
-/// with the name of a tenant, which can't have a slash.
+/// The prefix of the keys of all dashboards, which by itself is the key of the last revision. The other keys of the
+/// rules group begin with the name of a tenant, which can't have a slash.
 pub const PREFIX: &[u8] = b"\x0b/dashboards";
-/// The keys of earlier versions begin with it.
+/// The prefix of the keys of earlier versions.
 const VERSIONS: &[u8] = b"\x09/versions";
-/// The keys of annotations begin with it.
+/// The prefix of the keys of annotations.
 const ANNOTATIONS: &[u8] = b"\x0c/annotations";
-/// The key of the last id that an annotation got. With the name of a tenant, it marks that the tenant has annotations.
+/// The key of the last id that an annotation got. Followed by the name of a tenant, it marks that the tenant has
+/// annotations.
 pub(crate) const ANNOTATION_IDS: &[u8] = b"\x0c/annotations\0";
 /// The version of a value.
 const VERSION: u8 = 1;
@@ -35,7 +36,7 @@ impl Packed {
         Ok(Packed(Blob(Bytes::copy_from_slice(&frame[..length]))))
     }
 
-    /// The text, with its size in bytes.
+    /// Decompresses the text, whose size is `bytes`.
     pub fn text(&self, bytes: u64) -> Result<String, ApiError> {
         let bytes = usize::try_from(bytes).ok().filter(|bytes| *bytes <= MAX_BYTES);
         let mut text = vec![0; bytes.ok_or_else(|| unreadable("it is too large"))?];
@@ -55,7 +56,7 @@ pub(crate) struct Stored {
     pub(crate) packed: Packed,
 }
 
-/// What the keys of a tenant's dashboards begin with, and those of no other tenant.
+/// Returns the prefix of the keys of a tenant's dashboards, which no key of another tenant has.
 pub fn tenant_prefix(tenant: &str) -> Vec<u8> {
     [PREFIX, tenant.as_bytes(), &[0]].concat()
 }
@@ -75,11 +76,11 @@ pub(crate) fn holder_of(key: &[u8]) -> Option<&str> {
     let mut prefixes = [PREFIX, VERSIONS, ANNOTATIONS].into_iter();
     let rest = prefixes.find_map(|prefix| key.strip_prefix(prefix))?;
     let name = &rest[..rest.iter().position(|byte| *byte == 0)?];
-    // The counters and markers have no name in this place.
+    // The keys of counters and markers have no name at this position.
     std::str::from_utf8(name).ok().filter(|name| !name.is_empty())
 }
 
-/// Whether a row of the rules group is one of this crate.
+/// Whether a row of the rules group belongs to this crate.
 pub fn is_own_key(key: &[u8]) -> bool {
     [PREFIX, VERSIONS, ANNOTATIONS]
         .iter()
@@ -90,7 +91,8 @@ pub(crate) fn tenant_versions(tenant: &str) -> Vec<u8> {
     [VERSIONS, tenant.as_bytes(), &[0]].concat()
 }
 
-/// The revision follows, so that a dashboard's versions are sorted by their age.
+/// Returns the prefix of the keys of a dashboard's versions. The revision follows it, so that the versions are sorted
+/// by age.
 pub(crate) fn dashboard_versions(tenant: &str, uid: &str) -> Vec<u8> {
     [&tenant_versions(tenant), uid.as_bytes(), &[0]].concat()
 }
@@ -125,7 +127,7 @@ impl Stored {
             .into()
     }
 
-    /// The compressed text is shared with `value`.
+    /// Decodes the value of a row. The compressed text shares its memory with `value`.
     pub(crate) fn decode(value: &Bytes) -> Result<Stored, ApiError> {
         let ((summary, save_id), rest) = decode(value)?;
         Ok(Stored {
@@ -151,7 +153,7 @@ pub(crate) fn decode_revision(value: &[u8]) -> Result<u64, ApiError> {
 }
 
 pub(crate) fn encode(fields: &impl Serialize) -> Vec<u8> {
-    // It can't fail: the fields hold only what postcard knows.
+    // Encoding can't fail: the fields hold only types that postcard supports.
     postcard::to_allocvec(&(VERSION, fields)).unwrap_or_default()
 }
 

@@ -1,4 +1,5 @@
-//! What the node does that gets a request: it parses, compresses and audits, and asks the group for the rest.
+//! Handles a request on the node that receives it. That node parses, compresses and audits, and asks the group for the
+//! rest.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,7 @@ use tokio::time::Instant;
 use crate::request::{Change, DashboardGroup, Draft, Request, Response};
 use crate::rows::Packed;
 
-/// The texts that a node parses, compresses or decompresses.
+/// The queue for the texts that a node parses, compresses or decompresses.
 const TEXTS: QueueOptions = QueueOptions {
     max_running: Bound::fixed(2),
     max_running_per_tenant: Bound::fixed(1),
@@ -31,7 +32,8 @@ const CHANGES: QueueOptions = QueueOptions {
     max_running: Bound::NONE,
     ..TEXTS
 };
-/// A search reads all annotations of its tenant, and each refresh of a dashboard can send twenty.
+/// The queue for searches of annotations. A search reads all annotations of its tenant, and each refresh of a dashboard
+/// can send twenty.
 const SEARCHES: QueueOptions = QueueOptions {
     max_running: Bound::NONE,
     max_running_per_tenant: Bound::fixed(2),
@@ -52,7 +54,7 @@ pub struct Dashboards {
 }
 
 impl Dashboards {
-    /// `gate` says whether the node's disk has room.
+    /// Creates the service. `gate` says whether the node's disk has room.
     pub fn new(group: Arc<dyn DashboardGroup>, audit: Audit, gate: Arc<Gate>) -> Dashboards {
         Dashboards {
             group,
@@ -64,7 +66,7 @@ impl Dashboards {
         }
     }
 
-    /// Its queues, for metrics.
+    /// Returns the service's queues, for metrics.
     pub fn queues(&self) -> [&FairQueue; 3] {
         [&self.texts, &self.changes, &self.searches]
     }
@@ -103,7 +105,7 @@ impl Dashboards {
         Ok((summary, text))
     }
 
-    /// The rules group may use the disk's reserve, but that is meant for alerts.
+    /// Fails if the disk has no room. The rules group may use the disk's reserve, but that is meant for alerts.
     fn check_disk(&self) -> Result<(), ApiError> {
         if self.gate.room().disk().is_below_reserve() {
             let what = "the disk of this node is down to its reserve; free some space";
@@ -132,7 +134,8 @@ impl Dashboards {
         }
     }
 
-    /// Describes the change of an annotation for the audit log. Deploy tools add and change their own ones too often for it.
+    /// Describes the change of an annotation for the audit log. Changes of deploy tools to their own annotations are
+    /// too frequent to be recorded.
     async fn audit_words(&self, by: &Grant, change: &AnnotationChange) -> Result<Option<String>, ApiError> {
         let (id, is_deleted) = match change {
             AnnotationChange::Add(_) => return Ok(None),
@@ -147,8 +150,8 @@ impl Dashboards {
         Ok((*author != *by.who).then(|| format!("change annotation {id} by {author}")))
     }
 
-    /// A change that is refused or has no effect leaves no record: the audit log is short, and scripts apply the same
-    /// files again and again.
+    /// Makes a change, and records it in the audit log. A change that is refused or has no effect leaves no record: the
+    /// audit log is short, and scripts apply the same files again and again.
     async fn change(&self, by: &Grant, mut change: Change, what: String) -> Result<Response, ApiError> {
         let tenant = &*by.tenant;
         let _permit = acquire(&self.changes, tenant).await?;

@@ -1,4 +1,4 @@
-//! The earlier versions of dashboards. They have room of their own, in which the oldest make way.
+//! The earlier versions of dashboards. They have their own space limit, and the oldest are removed to stay within it.
 
 use bytes::Bytes;
 use quorate_api::ApiError;
@@ -20,7 +20,7 @@ pub(crate) fn keep(
     limits: Limits,
 ) -> Result<Vec<Row>, ApiError> {
     let mut others = rows::below(stored, &rows::tenant_versions(tenant));
-    // A key ends with its revision, which counts through all dashboards.
+    // A key ends with its revision, which is one counter for all dashboards.
     others.order_by_key(|(key, _)| std::cmp::Reverse(key.last_chunk::<8>().copied()));
     let held_bytes: usize = others.iter().map(|(key, value)| row_bytes(key, value)).sum();
     let max_memory_bytes = limits.room_bytes.saturating_add(held_bytes);

@@ -9,9 +9,9 @@ use crate::queries::Queries;
 use crate::report::Report;
 use crate::{v2, warnings};
 
-/// The size of the largest file. Node Exporter Full has about a quarter of it.
+/// The size limit of a file. The Node Exporter Full dashboard is about a quarter of this size.
 pub const MAX_BYTES: usize = 2 << 20;
-/// Grafana has at most 40 characters, but published files have more.
+/// The longest uid. Grafana allows at most 40 characters, but published files have longer ones.
 const MAX_UID_CHARS: usize = 128;
 const MAX_TITLE_CHARS: usize = 255;
 const MAX_TAGS: usize = 50;
@@ -22,29 +22,29 @@ const SLUG_CHARS: usize = 31;
 /// Why a file is not a dashboard that Quorate can store.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It is larger than [`MAX_BYTES`].
+    /// The file is larger than [`MAX_BYTES`].
     #[error("the dashboard has {0} bytes, and the limit is {MAX_BYTES}; remove its indentation, or split it")]
     TooLarge(usize),
-    /// It has a syntax error, or is nested too deeply.
+    /// The file has a syntax error, or is nested too deeply.
     #[error("the dashboard is not valid JSON: {0}")]
     Json(#[from] serde_json::Error),
-    /// It is some other JSON.
+    /// The file is JSON, but not a dashboard.
     #[error(
         "the file is not a Grafana dashboard: it has no `panels`, `rows` or `elements`; in Grafana, choose Export and then Export as JSON"
     )]
     NotADashboard,
-    /// Its title is missing or too long.
+    /// The title is missing or too long.
     #[error("the dashboard needs a `title` of 1 to {MAX_TITLE_CHARS} characters")]
     Title,
-    /// Its uid can't be part of a URL.
+    /// The uid can't be part of a URL.
     #[error(
         "the `uid` {0} must be a string of at most {MAX_UID_CHARS} letters, digits, `-`, `_` and `.`; change or remove it"
     )]
     Uid(String),
-    /// It has too many tags, or one that is too long.
+    /// The dashboard has too many tags, or one that is too long.
     #[error("the dashboard may have at most {MAX_TAGS} `tags` of {MAX_TAG_CHARS} characters each")]
     Tags,
-    /// It has more than [`MAX_PANELS`].
+    /// The dashboard has more panels than [`MAX_PANELS`].
     #[error("the dashboard has {0} panels and rows, and the limit is {MAX_PANELS}; split it")]
     TooManyPanels(usize),
 }
@@ -52,10 +52,10 @@ pub enum Error {
 /// A parsed dashboard file.
 #[derive(Debug)]
 pub struct Dashboard {
-    /// In the Classic schema.
+    /// The dashboard in the Classic schema.
     json: Value,
     is_converted: bool,
-    /// Those that the Classic form doesn't tell.
+    /// The warnings that can't be derived from the Classic form.
     warnings: Vec<String>,
     uid: String,
     title: String,
@@ -63,7 +63,8 @@ pub struct Dashboard {
 }
 
 impl Dashboard {
-    /// Parses a dashboard, or an object around it that one of Grafana's APIs has. A byte order mark is skipped.
+    /// Parses a dashboard, which may be wrapped in an object as one of Grafana's APIs returns it. A byte order mark is
+    /// skipped.
     pub fn parse(file: &str) -> Result<Dashboard, Error> {
         if file.len() > MAX_BYTES {
             return Err(Error::TooLarge(file.len()));
@@ -120,22 +121,22 @@ impl Dashboard {
         &self.uid
     }
 
-    /// Its title. It is foreign text, and may have control characters.
+    /// Returns the title. It is untrusted text, and may have control characters.
     pub fn title(&self) -> &str {
         &self.title
     }
 
-    /// Its tags.
+    /// Returns the dashboard's tags.
     pub fn tags(&self) -> &[String] {
         &self.tags
     }
 
-    /// Its queries and variables.
+    /// Returns the dashboard's queries and variables.
     pub fn queries(&self) -> Queries<'_> {
         Queries::of(&self.json)
     }
 
-    /// Which of its panels the web UI shows.
+    /// Reports which of the dashboard's panels the web UI shows.
     pub fn report(&self) -> Report {
         let mut report = Report::of(&self.uid, &self.title, &self.json);
         report.warnings.extend(self.warnings.iter().cloned());
@@ -159,7 +160,8 @@ fn uid_of(given: &Value, title: &str) -> Result<String, Error> {
     }
 }
 
-/// Stored dashboards are found by it, so it must never change. The hash distinguishes titles that have the same ASCII words.
+/// Derives a uid from a title. Stored dashboards are found by this uid, so the derivation must never change. The hash
+/// distinguishes titles that have the same ASCII words.
 fn derived_uid(title: &str) -> String {
     let words = title.split(|character: char| !character.is_ascii_alphanumeric());
     let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();

@@ -23,7 +23,8 @@ pub(crate) fn check_reducers(ids: &Value, missing: &mut Missing) {
     list(ids).iter().for_each(|id| check_reducer(id, missing));
 }
 
-/// Grafana gives an old panel its new type at once, but converts its settings only when it is first shown.
+/// Returns the type that a panel's settings are written for. Grafana gives an old panel its new type at once, but
+/// converts its settings only when it is first shown.
 fn type_of(panel: &Value) -> &str {
     let old = text(&panel["autoMigrateFrom"]);
     if SUPPORTED.old_panels.contains(&old) {
@@ -33,7 +34,8 @@ fn type_of(panel: &Value) -> &str {
     }
 }
 
-/// Returns false for an unknown type, whose other keys mean nothing to us.
+/// Checks that the web UI supports a panel's type. Returns false for an unknown type, whose other keys can't be
+/// interpreted.
 pub(crate) fn check_type(panel: &Value, missing: &mut Missing) -> bool {
     let kind = type_of(panel);
     if panel["libraryPanel"].is_object() && kind.is_empty() {
@@ -115,7 +117,8 @@ fn check_field_config(kind: &str, config: &Value, missing: &mut Missing) {
     }
 }
 
-/// Every other property is used, or changes only how a panel looks.
+/// Checks one property of a panel's fields. Any property that isn't checked here is either used, or changes only how
+/// the panel looks.
 fn check_property(kind: &str, id: &str, value: &Value, missing: &mut Missing) {
     match (kind, id) {
         (_, "thresholds") => check_count(&value["steps"], "thresholds", missing),

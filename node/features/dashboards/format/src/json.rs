@@ -35,7 +35,7 @@ impl Missing {
         }
     }
 
-    /// Adds a value that is given, and not one of the `known`.
+    /// Adds `value` to what is missing, if it is set and not among the `known` values.
     pub(crate) fn unless_in(&mut self, known: &[&str], what: &str, value: &Value) {
         let name = text(value);
         if !name.is_empty() && !known.contains(&name) {

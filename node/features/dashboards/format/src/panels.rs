@@ -26,7 +26,8 @@ impl Panel<'_> {
 pub(crate) struct Library<'a>(BTreeMap<&'a str, &'a Value>);
 
 impl<'a> Library<'a> {
-    /// `__elements` is an object, or in older files a list. As in the web UI, the `uid` inside an element counts.
+    /// Reads the library panels from `__elements`, which is an object, or in older files a list. As in the web UI, an
+    /// element is identified by the `uid` inside it.
     pub(crate) fn of(dashboard: &'a Value) -> Library<'a> {
         let elements = &dashboard["__elements"];
         let keyed = elements.as_object().into_iter().flat_map(|all| all.values());

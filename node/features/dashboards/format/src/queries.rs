@@ -8,7 +8,7 @@ use crate::sources::{MIXED, Sources, TEMPO, name_of};
 
 /// The keys that hold a query, in targets, variables and annotations.
 const QUERY_KEYS: [&str; 4] = ["expr", "expression", "query", "definition"];
-/// The `query` of these variables holds their values.
+/// The types of variables whose `query` holds their values.
 const LISTING_TYPES: [&str; 5] = ["custom", "interval", "constant", "textbox", "datasource"];
 /// What `current` holds if all values are selected.
 const ALL: &str = "$__all";
@@ -16,33 +16,33 @@ const ALL: &str = "$__all";
 /// The queries of a dashboard, and what goes into them.
 #[derive(Debug, Default)]
 pub struct Queries<'a> {
-    /// Those of all panels, variables and annotations, also of hidden and disabled ones.
+    /// The queries of all panels, variables and annotations, including hidden and disabled ones.
     pub all: Vec<Query<'a>>,
     /// The variables, and the constants of a file that was exported for sharing.
     pub variables: Vec<Variable<'a>>,
     /// The labels that ad hoc filters and groupings add to every query.
     pub added_labels: Vec<String>,
-    /// Whether it refers to a library panel whose queries are not in the file.
+    /// Whether the dashboard refers to a library panel whose queries are not in the file.
     pub lacks_library_panel: bool,
 }
 
 /// One query, with its variables.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Query<'a> {
-    /// As it is written. It need not be valid.
+    /// The text of the query as it is written. It need not be valid.
     pub text: &'a str,
-    /// Whether its data source is known to be no Prometheus.
+    /// Whether the query's data source is known not to be Prometheus.
     pub is_foreign: bool,
 }
 
 /// What a variable can stand for.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Variable<'a> {
-    /// Its name, without `$`.
+    /// The name of the variable, without `$`.
     pub name: &'a str,
     /// The values that the file has, each once. They may refer to other variables.
     pub values: Vec<String>,
-    /// Whether it can have further values, from a query or from the user.
+    /// Whether the variable can have further values, from a query or from the user.
     pub is_open: bool,
 }
 
@@ -114,7 +114,8 @@ enum Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// Grafana's versions differ in whether a panel or its target decides, so a Prometheus in either counts.
+    /// Combines this source with the data source `reference` of a deeper level. Grafana's versions differ in whether a
+    /// panel or its target decides, so Prometheus at either level counts.
     fn with(self, reference: &'a Value, sources: &Sources<'a>) -> Source<'a> {
         let name = name_of(reference);
         if name == MIXED || (name.is_empty() && text(&reference["type"]).is_empty()) {
@@ -150,7 +151,7 @@ impl<'a> Variable<'a> {
     }
 }
 
-/// The values in `a, b\,c, text : value`.
+/// Parses the values in a list such as `a, b\,c, text : value`.
 fn listed(query: &str) -> Vec<String> {
     let value = |entry: &str| {
         let value = entry.rsplit_once(" : ").map_or(entry, |(_, value)| value);

@@ -77,7 +77,7 @@ impl<'a> Sources<'a> {
         sources
     }
 
-    /// The type or name of a data source, unless it can be a Prometheus.
+    /// Returns the type or name of a data source, or `None` if it could be Prometheus.
     pub(crate) fn foreign(&self, reference: &'a Value) -> Option<&'a str> {
         let name = name_of(reference);
         let of_variable = variables_in(name).find_map(|variable| self.types.get(variable).copied());
@@ -92,7 +92,7 @@ impl<'a> Sources<'a> {
         }
     }
 
-    /// The same, unless it can also be a Loki, or Grafana's own store of annotations.
+    /// Like `foreign`, but also returns `None` for Loki and for Grafana's own store of annotations.
     pub(crate) fn foreign_to_annotations(&self, reference: &'a Value) -> Option<&'a str> {
         let foreign = self.foreign(reference);
         foreign.filter(|kind| ![LOKI, "grafana", "-- Grafana --"].contains(kind))

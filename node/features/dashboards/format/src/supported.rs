@@ -14,11 +14,11 @@ type Names = Vec<&'static str>;
     bound(deserialize = "'de: 'static")
 )]
 pub(crate) struct Supported {
-    /// Today's types of panels, with their titles in Grafana.
+    /// The current panel types, with their titles in Grafana.
     pub(crate) panels: BTreeMap<&'static str, &'static str>,
-    /// The types that Grafana converts to them.
+    /// The old panel types that Grafana converts to current ones.
     pub(crate) old_panels: Names,
-    /// The percentiles `p1` to `p99` are supported too.
+    /// The supported calculations. The percentiles `p1` to `p99` are supported too.
     pub(crate) calculations: Names,
     pub(crate) override_matchers: Names,
     pub(crate) comparisons: Names,
@@ -33,7 +33,7 @@ pub(crate) struct Supported {
     /// The ways in which a logs panel finds repeated lines.
     pub(crate) deduplications: Names,
     pub(crate) conditions: Names,
-    /// The web UI applies each override, mapping and threshold to each field.
+    /// The limit on overrides, mappings and thresholds, because the web UI applies each of them to each field.
     pub(crate) max_rules: usize,
     pub(crate) max_transformations: usize,
 }

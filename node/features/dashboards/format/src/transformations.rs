@@ -7,7 +7,7 @@ use crate::json::{Missing, list, named, text};
 use crate::supported::SUPPORTED;
 
 pub(crate) fn check(panel: &Value, missing: &mut Missing) {
-    // Those of other topics are ignored, with a warning.
+    // Transformations with another topic than `series` are ignored, with a warning.
     let is_used = |step: &&Value| {
         step.is_object() && step["disabled"] != true && matches!(text(&step["topic"]), "" | "series")
     };

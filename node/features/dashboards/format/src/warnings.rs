@@ -1,7 +1,7 @@
-//! Names what a dashboard has and the web UI ignores, although it would change what the reader learns.
+//! Warns about what a dashboard has and the web UI ignores, where that would change what the reader learns.
 //!
-//! `settings.json` has every setting of Grafana's schema as honoured, as one that changes only the looks, or as warned of. A test
-//! in `ui/oracle` compares it with the schema.
+//! `settings.json` classifies every setting of Grafana's schema: it is honoured, changes only the looks, or causes a
+//! warning. A test in `ui/oracle` compares that file with the schema.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -20,11 +20,12 @@ const UNKNOWN_VARIABLES: [&str; 5] = ["__namespace", "__org.id", "__theme", "__u
 
 #[derive(Deserialize)]
 struct Settings {
-    /// For the path of each setting, the values that change nothing. Neither do `false` and what is empty.
+    /// For the path of each setting, the values that cause no warning because they change nothing. `false` and empty
+    /// values never cause one.
     warned: BTreeMap<String, Vec<Value>>,
 }
 
-/// By the part of a file, or by the type of a panel.
+/// The settings for each part of a file, and for each type of panel.
 static SETTINGS: LazyLock<BTreeMap<String, Settings>> = LazyLock::new(|| {
     serde_json::from_str(include_str!("../settings.json")).expect("the tests read the table")
 });
@@ -48,7 +49,7 @@ fn at_path<'a>(json: &'a Value, path: &str) -> &'a Value {
 struct Ignored(BTreeMap<(&'static str, &'static str), (String, usize)>);
 
 impl Ignored {
-    /// `value_of` finds a setting by its path.
+    /// Records the ignored settings of `part` that `owner` has. `value_of` finds a setting by its path.
     fn check<'a>(&mut self, part: &str, owner: &str, value_of: impl Fn(&str) -> &'a Value) {
         let Some((part, settings)) = SETTINGS.get_key_value(part) else {
             return;

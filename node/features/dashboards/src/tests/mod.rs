@@ -54,7 +54,7 @@ impl Group {
     }
 }
 
-/// The group doesn't look into `frame`.
+/// Returns a draft whose compressed text is `frame`. Any bytes will do, because the group doesn't decompress them.
 fn draft(uid: &str, frame: &[u8]) -> Draft {
     Draft {
         id: rand::random(),

@@ -11,7 +11,7 @@ use crate::panels::MAX_PANELS;
 const COLUMNS: u64 = 24;
 /// The height of a row of the grid with its gap, in pixels.
 const ROW_PX: u64 = 38;
-/// No position or height is greater, so that their sums can't overflow.
+/// The largest position or height, so that their sums can't overflow.
 const MAX_NUMBER: u64 = 100_000;
 /// The rows and tabs around a row give it at most this many characters of its title.
 const MAX_OUTER_CHARS: usize = 200;
@@ -25,7 +25,7 @@ const UNPLACED: &str = "The file has panels that its layout doesn't place, or pl
 const PLACES: &str =
     "The layout refers to a panel twice, or to one that the file lacks. Those places are left out.";
 
-/// What the rows and tabs around a layout say.
+/// The settings that a layout inherits from the rows and tabs around it.
 #[derive(Clone, Default)]
 struct Around<'a> {
     title: String,
@@ -88,7 +88,7 @@ impl<'a> Flat<'a> {
         }
     }
 
-    /// The parser bounds the depth.
+    /// Adds the panels of a layout. The recursion is safe because the parser bounds the depth.
     fn add(&mut self, layout: &'a Value, around: &Around<'a>) {
         let spec = &layout["spec"];
         let (rows, tabs) = (list(&spec["rows"]), list(&spec["tabs"]));
@@ -104,7 +104,7 @@ impl<'a> Flat<'a> {
     }
 
     fn add_section(&mut self, spec: &'a Value, is_collapsed: bool, outer: &Around<'a>) {
-        // That many are refused anyway.
+        // A dashboard with this many panels is refused anyway.
         if self.panels.len() > MAX_PANELS {
             return;
         }

@@ -53,7 +53,7 @@ fn position(words: &[&str], word: &Value) -> Option<usize> {
     words.iter().position(|known| *known == text(word))
 }
 
-/// An object with the keys of `json`. It is empty if that is something else.
+/// Returns a copy of `json` if it is an object, and otherwise an empty object.
 fn object(json: &Value) -> Value {
     json.as_object().cloned().unwrap_or_default().into()
 }

@@ -6,7 +6,7 @@ use super::{object, position, without_nulls};
 use crate::json::{list, text};
 use crate::sources::MIXED;
 
-/// Before `v2beta1`, the kind of a query, a visualisation or a transformation was its type.
+/// Returns the type of a query, a visualisation or a transformation. Before `v2beta1`, the type was in `kind`.
 fn type_of(json: &Value) -> &Value {
     if json["group"].is_string() {
         &json["group"]
@@ -15,7 +15,7 @@ fn type_of(json: &Value) -> &Value {
     }
 }
 
-/// The data source of a query. Before `v2beta1`, its `owner` had it.
+/// Returns the data source of a query. Before `v2beta1`, it was stored in the query's `owner`.
 fn source_of(query: &Value, owner: &Value) -> Value {
     if owner["datasource"].is_object() {
         return owner["datasource"].clone();
@@ -45,7 +45,7 @@ fn transformation(step: &Value) -> Value {
     classic
 }
 
-/// A panel, without its place.
+/// Converts a panel, without its position on the grid.
 pub(super) fn panel(element: &Value) -> Value {
     let spec = &element["spec"];
     let (data, visualisation) = (&spec["data"]["spec"], &spec["vizConfig"]);
