@@ -34,7 +34,7 @@ use crate::token::{self, TokenHash};
 use crate::{Provider, Refusals, Remote, Subject, Tls, WebLogin};
 pub use presented::Presented;
 
-/// The name of a certificate that may do everything: the first login, and the way back in.
+/// The name of a certificate that may do everything. It serves for the first login, and for regaining access.
 pub const ADMIN: &str = "admin";
 
 /// Authenticates and authorizes requests.
@@ -43,16 +43,17 @@ pub struct AccessControl {
     /// The cluster whose certificates are accepted.
     cluster: Option<String>,
     clock: Arc<dyn Clock>,
-    /// Empty until this node knows the cluster's.
+    /// The cluster's tokens. Empty until this node has loaded them.
     tokens: ArcSwapOption<Tokens>,
-    /// The token of `quorate dev`. It isn't among the others, so it doesn't close an open node.
+    /// The token of `quorate dev`. It is kept apart from the other tokens, so that it doesn't make an open node require
+    /// credentials.
     dev_token: Option<TokenHash>,
     users: ArcSwap<Users>,
-    /// They come before the cluster's tokens and users.
+    /// The declared credentials, which take precedence over the cluster's tokens and users.
     declared: ArcSwap<Declared>,
     declaration_errors: Gauge,
     passwords: Passwords,
-    /// The nodes whose certificates are no login any more.
+    /// The removed nodes, whose certificates are no longer accepted as a login.
     removed_nodes: ArcSwap<BTreeSet<u64>>,
     /// The OpenID Connect provider, if there is one.
     provider: OnceLock<Arc<Provider>>,
@@ -91,13 +92,13 @@ enum Refusal {
     Expired,
     /// This node has not loaded the cluster's tokens yet.
     Starting,
-    /// No such user, or another password.
+    /// The user doesn't exist, or the password is wrong.
     Password,
     /// Too many wrong passwords came from the client's address.
     Throttled,
     /// The token of an identity provider is invalid.
     Oidc(TokenError),
-    /// The cookie is of no session, or of one that has ended.
+    /// The cookie belongs to no session, or to one that has ended.
     Session,
 }
 
@@ -194,11 +195,10 @@ impl AccessControl {
         let _ = self.provider.set(provider);
     }
 
-    /// Must be awaited before [`AccessControl::admit`]. It checks a password, fetches the key of a JWT, or waits for a
-    /// new session.
+    /// Checks a password, fetches the key of a JWT, or waits for a new session. Must be awaited before
+    /// [`AccessControl::admit`].
     ///
-    /// # Errors
-    /// If too many passwords are being checked.
+    /// # Errors If too many passwords are being checked.
     pub async fn learn(&self, presented: &Presented<'_>) -> Result<(), ApiError> {
         for cookie in Vec::from_iter(presented.session_cookies(self.sign_in())) {
             self.sessions.learn(cookie, self.clock.now_ms()).await;
@@ -328,7 +328,7 @@ impl AccessControl {
             .inspect_err(|error| self.note_refusal(presented, &login.who, "role", &error.message))
     }
 
-    /// What the sender of an admitted request may do. It is `None` if the node needs no login.
+    /// Returns what the sender of an admitted request may do, or `None` if the node needs no login.
     pub fn permissions(&self, presented: &Presented<'_>) -> Result<Option<Permissions>, ApiError> {
         if self.is_open() && presented.web.is_none() {
             return Ok(None);
@@ -440,7 +440,7 @@ impl AccessControl {
                     scopes: remote.scopes.clone(),
                 })
             }
-            // A node can write to every Raft log anyway.
+            // A node counts as an administrator, because it can write to every Raft log anyway.
             Subject::Node { cluster, node } if Some(cluster) == self.cluster.as_ref() => {
                 (!self.removed_nodes.load().contains(node)).then(|| admin(format!("node {node}")))
             }
@@ -484,14 +484,16 @@ impl AccessControl {
             Refusal::Missing => ErrorCode::Unauthenticated,
             // The credential may be valid, so the client should retry.
             Refusal::Throttled | Refusal::Oidc(TokenError::Unreachable) => ErrorCode::CredentialRefused,
-            // The sender keeps its samples until somebody has given it another token, or this node knows the new one.
+            // With this code, the sender keeps its samples until somebody has given it another token, or this node
+            // knows the new one.
             _ if need == Need::Tenant(Role::Write) => ErrorCode::CredentialRefused,
             _ => ErrorCode::Unauthenticated,
         };
         ApiError::new(code, what)
     }
 
-    /// Who a refused request says it is. Unknown names are left out: people type passwords there.
+    /// Returns who a refused request claims to be. Unknown user names are left out, because people type passwords into
+    /// that field.
     fn claimed(&self, presented: &Presented<'_>) -> Sender {
         let Some(Ok(text)) = presented.token() else {
             return Sender::named("");
@@ -529,9 +531,9 @@ impl AccessControl {
 /// What a login may do.
 #[derive(Debug)]
 pub struct Permissions {
-    /// Its roles.
+    /// The roles of the login.
     pub scopes: Vec<Scope>,
-    /// The tenant that it reads if a request names none.
+    /// The tenant that the login reads if a request names none.
     pub tenant: String,
 }
 
@@ -572,7 +574,8 @@ impl Login {
             }
             return Err(ApiError::new(ErrorCode::Forbidden, what));
         }
-        // A sender goes on writing to the one tenant that it may write to. Its deletions call `check_writers_tenant`.
+        // Writes aren't checked, so that a sender keeps writing to the one tenant that it may write to. Deletions with
+        // the role `write` call `check_writers_tenant`.
         if let (Need::Tenant(role @ (Role::Rules | Role::Admin)), None) = (need, wanted) {
             self.check_one_tenant(role)?;
         }
@@ -585,8 +588,8 @@ impl Login {
         })
     }
 
-    /// Refuses a request without a tenant if that would mean another tenant with `role` than it does for reading. What was
-    /// read of one tenant would otherwise decide what is deleted in the other.
+    /// Refuses a request without a tenant if the implied tenant for `role` differs from the one for reading. What was
+    /// read from one tenant would otherwise decide what is deleted in the other.
     fn check_one_tenant(&self, role: Role) -> Result<(), ApiError> {
         let (read, changed) = (self.only_tenant(Role::Read), self.only_tenant(role));
         let may_read = self
@@ -605,7 +608,8 @@ impl Login {
         Err(ApiError::new(ErrorCode::Forbidden, what))
     }
 
-    /// A login with a single tenant needn't name it. A login that has the role nowhere is refused for its own tenant.
+    /// Returns the tenant of a request that names none: the only tenant for which the login has `role`, or else the
+    /// default tenant. A login that has the role nowhere gets its own tenant, and is then refused for that.
     fn only_tenant(&self, role: Role) -> &str {
         let includes = |scope: &Scope| scope.role == role || scope.role == Role::Admin;
         let lacks_role = !self.scopes.iter().any(includes);

@@ -5,7 +5,8 @@ use http::header::COOKIE;
 use oauth2::url::Url;
 
 const SESSION: &str = "quorate_session";
-/// A browser sends one for each path that has the name, so a few may be those of other clusters on the same host.
+/// The most cookies with one name that are read. A browser sends one for each path that has the name, so a few may
+/// belong to other clusters on the same host.
 const MAX_OF_A_NAME: usize = 4;
 
 /// The values of a cookie in a request.
@@ -50,7 +51,8 @@ impl Cookie {
     /// The value of `Set-Cookie`. With an age of 0, it removes the cookie.
     pub(crate) fn set(&self, value: &str, max_age_s: i64) -> String {
         let (Cookie { name, path, .. }, secure) = (self, if self.is_secure { "; Secure" } else { "" });
-        // `Strict` would keep the cookie back when somebody follows the link in a notification.
+        // With `SameSite=Strict`, the browser would withhold the cookie when somebody follows the link in a
+        // notification.
         format!("{name}={value}; Path={path}; Max-Age={max_age_s}; HttpOnly; SameSite=Lax{secure}")
     }
 }

@@ -8,21 +8,22 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use quorate_connections::SPARE;
 
-/// What a node has open besides connections and tables of the database: its log, the files that flushes and
-/// merges write, folders, `/proc`, the runtime. About 50 were seen.
+/// The descriptors that a node needs besides connections and tables of the database: its log, the files that flushes
+/// and merges write, folders, `/proc`, and the runtime. About 50 have been observed.
 const OWN: u64 = 128;
 /// Connections with one other node: one for each of seven purposes, in both directions, and some more
 /// while they are replaced.
 const OF_A_PEER: u64 = 20;
-/// Tables of the database that should stay open. Beyond it, they are opened when they are read.
+/// How many tables of the database should stay open. Further tables are opened when they are read.
 const TABLES: u64 = 1_024;
-/// With this many tables the database needs no limit: that is terabytes.
+/// With room for this many tables, which hold terabytes, the database needs no limit.
 const AMPLE_TABLES: u64 = 1 << 16;
 
 /// Room for the connections of this many more nodes is kept if the limit allows it, because nodes join at run time.
 const GROWTH: u64 = 255;
 
-/// The members that the cluster had when this process started. Like the limit, it holds for the whole process.
+/// The number of members that the cluster had when this process started. Like the limit of open files, it applies to
+/// the whole process.
 static MEMBERS: AtomicU64 = AtomicU64::new(0);
 
 /// The shares of a limit of open files.
@@ -36,7 +37,7 @@ pub struct Descriptors {
     pub nodes: u64,
     /// HTTP connections.
     pub http: u32,
-    /// gRPC connections, those of other nodes among them.
+    /// gRPC connections, including those of other nodes.
     pub grpc: u32,
     /// RocksDB's `max_open_files`.
     pub tables: i32,
@@ -65,7 +66,7 @@ impl Descriptors {
         let needed = fixed + http + grpc + TABLES;
         let growth = (limit.saturating_sub(needed) / 2 / OF_A_PEER).min(GROWTH);
         let left = limit.saturating_sub(fixed + growth * OF_A_PEER);
-        // Both ports go down alike, to half of what there is. One connection each is the least that works.
+        // Both ports are scaled down in proportion, to share half of what is left. Each needs at least one connection.
         let room = (left / 2).min(http + grpc);
         let part = |wanted: u64| {
             if limit >= needed {
@@ -113,8 +114,8 @@ impl Descriptors {
     }
 }
 
-/// Raises the limit of open files as far as the process may, which shells leave low for the sake of old
-/// programs, and warns if that is not enough.
+/// Raises the limit of open files as far as the process may, and warns if that is not enough. Shells leave the limit
+/// low for the sake of old programs.
 pub fn raise_limit(config: &Config) {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum {

@@ -15,8 +15,8 @@ use quorate_series::DAY_MS;
 
 /// How long before its end a credential is reported, but at most for the second half of its life.
 const AHEAD_MS: i64 = 30 * DAY_MS;
-/// A credential that lives no longer is renewed by a program, or is meant to end. Others are reported for as long after
-/// their end.
+/// A credential with at most this lifetime isn't reported, because a program renews it or it is meant to end. Any other
+/// credential is still reported for this long after it has expired.
 const SHORT_MS: i64 = 7 * DAY_MS;
 /// The most certificates of clients that are remembered, and the most series of the metric.
 const MAX_KEPT: usize = 1_000;
@@ -28,18 +28,18 @@ pub enum CredentialKind {
     Token,
     /// The last certificate of this name that a client has shown to this node.
     ClientCertificate,
-    /// A file of this node. It has a metric of its own.
+    /// A certificate file of this node. It has a metric of its own.
     NodeCertificate,
 }
 
 /// A credential that expires soon, or has just expired.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Expiring {
-    /// In milliseconds since 1970.
+    /// When the credential expires, in milliseconds since 1970.
     pub expires_ms: i64,
-    /// What it is.
+    /// The kind of the credential.
     pub kind: CredentialKind,
-    /// Its name, or that of its file.
+    /// The name of the credential, or of its file.
     pub name: String,
 }
 
@@ -53,7 +53,8 @@ fn is_reported((begins_ms, ends_ms): (i64, i64), now_ms: i64) -> bool {
 }
 
 impl Expiries {
-    /// Of several tokens with one name, the one that lasts longest counts: it has replaced the others.
+    /// Replaces the known tokens. Among several tokens with one name, the one that lasts longest counts, because it has
+    /// replaced the others.
     pub(crate) fn set_tokens<'a>(&self, tokens: impl Iterator<Item = &'a Token>) {
         let mut known = self.0.lock();
         known.retain(|(kind, _), _| *kind != CredentialKind::Token);

@@ -8,14 +8,14 @@ use rand::RngExt as _;
 use rand::distr::Alphanumeric;
 
 const PREFIX: &str = "qrj_";
-/// 190 bits, as in other tokens.
+/// The length of the secret, which gives 190 bits, as in other tokens.
 const SECRET_LENGTH: usize = 32;
 
 /// A token with which one node can join.
 #[derive(Clone, PartialEq, Eq)]
 pub struct JoinToken {
     secret: String,
-    /// In hexadecimal digits.
+    /// The SHA-256 of the cluster's `ca.crt`, in hexadecimal digits.
     authorities_hash: Option<String>,
 }
 
@@ -54,12 +54,12 @@ impl JoinToken {
         &self.secret
     }
 
-    /// Whether its cluster uses certificates.
+    /// Whether the token's cluster uses certificates.
     pub fn needs_certificates(&self) -> bool {
         self.authorities_hash.is_some()
     }
 
-    /// Whether it was made for a cluster with this `ca.crt`.
+    /// Whether the token was made for a cluster with this `ca.crt`.
     pub fn is_for(&self, authorities: &[u8]) -> bool {
         self.authorities_hash == Some(hash(authorities))
     }

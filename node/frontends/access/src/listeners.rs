@@ -12,8 +12,8 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use crate::{Connection, Connections, Descriptors, ListenAddrs, Tls};
 
-/// Connections that may wait to be accepted; the kernel lowers it to `net.core.somaxconn`. A client beyond it tries
-/// again only after a second, and tokio's 128 are too few when the agents of a dead node all come at once.
+/// How many connections may wait to be accepted; the kernel caps it at `net.core.somaxconn`. A client beyond the
+/// backlog retries only after a second, and tokio's 128 are too few when the agents of a dead node all connect at once.
 const BACKLOG: u32 = 4_096;
 
 /// The bound ports.
@@ -121,7 +121,7 @@ impl GrpcPort {
         }
     }
 
-    /// How its connections are secured.
+    /// Returns how the port's connections are secured.
     pub fn tls(&self) -> &Arc<Tls> {
         &self.tls
     }

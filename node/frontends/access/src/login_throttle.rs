@@ -1,5 +1,5 @@
-//! Counts wrong passwords by address and user. Only different ones count: an agent that repeats its old password locks
-//! nobody out.
+//! Counts wrong passwords by address and user. Only distinct passwords count, so an agent that repeats its old password
+//! locks nobody out.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -70,7 +70,7 @@ impl LoginThrottle {
         }
     }
 
-    /// Whether the login was checked already.
+    /// Whether the login has already been checked and found wrong.
     pub(crate) fn is_wrong(&self, source: LoginSource, login: Key) -> bool {
         let mut failures = self.0.get(&source).into_iter().flatten();
         failures.any(|failure| failure.login == login && failure.is_checked)

@@ -1,5 +1,5 @@
-//! Checks passwords. One takes a tenth of a second of CPU time, on purpose, so that nobody tries many; right ones are
-//! remembered, since agents send theirs with each request.
+//! Checks passwords. A check deliberately takes a tenth of a second of CPU time, so that nobody can try many. Right
+//! passwords are remembered, since agents send theirs with each request.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -20,17 +20,17 @@ use crate::login_throttle::{Key, LoginSource, LoginThrottle};
 
 /// The lengths that a password may have.
 pub const PASSWORD_BYTES: RangeInclusive<usize> = 8..=1_024;
-/// Checks that run or wait. More are refused, so that guessing can't take the node's time.
+/// The most checks that may run or wait. More are refused, so that guessing can't use up the node's time.
 const MAX_WAITING: usize = 32;
 const MAX_REMEMBERED: usize = 4_096;
 /// A hash that matches no password. Checking it makes unknown users take as long as known ones.
 const DUMMY_BCRYPT: &str = "$2b$10$CwTycUXWue0Thq9StjUM0uJ8r1d0Zb8eGJ4gOQ5rYxQwT0bqzqB9W";
-/// The same for users of the cluster.
+/// Like `DUMMY_BCRYPT`, but for users of the cluster.
 pub(crate) const DUMMY_ARGON: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
-/// How our own hashes begin: the algorithm, its version, 19 MiB of memory, two rounds, one thread. That is what OWASP
-/// advises at least.
+/// The prefix of the hashes that Quorate makes: the algorithm, its version, 19 MiB of memory, two rounds and one
+/// thread. That is the minimum that OWASP advises.
 const ARGON: &str = "$argon2id$v=19$m=19456,t=2,p=1$";
 const MEMORY_KIB: u32 = 19_456;
 const ROUNDS: u32 = 2;
@@ -88,7 +88,7 @@ pub(crate) struct Attempt<'a> {
 pub(crate) enum Verdict {
     Right,
     Wrong,
-    /// It was not checked, because too many wrong passwords came from its address.
+    /// The password was not checked, because too many wrong ones came from the client's address.
     Limited,
 }
 
@@ -109,7 +109,8 @@ impl Default for Passwords {
 }
 
 impl Passwords {
-    /// `dummy_hash`: a hash like those that will be checked, of no password.
+    /// Creates a checker. `dummy_hash` must be of the same kind as the hashes that will be checked, and match no
+    /// password.
     pub(crate) fn new(dummy_hash: &'static str) -> Passwords {
         Passwords {
             turn: Arc::new(Semaphore::new(1)),
@@ -121,7 +122,7 @@ impl Passwords {
         }
     }
 
-    /// The verdict, if it takes no hashing. A password counts as a guess until it is found right.
+    /// Returns the verdict if it is known without hashing. A password counts as a guess until it is found to be right.
     pub(crate) fn known(&self, attempt: Attempt<'_>) -> Option<Verdict> {
         let (source, key) = self.keys(attempt);
         let mut throttle = self.throttle.lock();
@@ -145,7 +146,8 @@ impl Passwords {
         let _waiting = self.waiting.try_acquire().map_err(|_| busy())?;
         let turn = self.turn.clone().acquire_owned().await.map_err(|_| busy())?;
         let (source, key) = self.keys(attempt);
-        // The panels of a dashboard come all at once.
+        // The panels of a dashboard send their requests all at once, so another one may have verified the password
+        // meanwhile.
         let is_remembered = self.right.lock().contains(&key);
         let password = attempt.password.to_owned();
         let hash = attempt.hash.unwrap_or(self.dummy_hash).to_owned();
@@ -177,7 +179,7 @@ impl Passwords {
         (source, self.key(&[user, password, hash.unwrap_or_default()]))
     }
 
-    /// Each part with its length: no two logins have the same key.
+    /// Hashes each part together with its length, so that no two logins have the same key.
     fn key(&self, parts: &[&str]) -> Key {
         let mut context = Context::new(&SHA256);
         context.update(&self.salt);
@@ -227,7 +229,7 @@ mod tests {
             assert_eq!(log_in("fd00::1", "secret").await, Verdict::Right);
             assert_eq!(log_in("fd00::1", &failure.to_string()).await, Verdict::Wrong);
         }
-        // Made-up users don't push the count out.
+        // Made-up users don't evict the count.
         for user in 0..5_000 {
             passwords.known(Attempt {
                 from: None,

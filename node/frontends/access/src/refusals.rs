@@ -10,8 +10,8 @@ use quorate_runtime::{Clock as _, SystemClock};
 const MAX_RECORDS: usize = 2_048;
 /// How long a repeated refusal is counted in the same record.
 const SPAN_MS: i64 = 3_600_000;
-/// The maximum records of one name, or else of one address, in that time. Further refusals share one, so that no client evicts
-/// the others.
+/// The most records for one name, or else for one address, within `SPAN_MS`. Further refusals share one record, so that
+/// no client evicts the records of others.
 const MAX_PER_SENDER: usize = 32;
 /// The maximum length of each text in a record. With [`MAX_RECORDS`], all fit into one message.
 const MAX_TEXT_BYTES: usize = 256;
@@ -22,7 +22,7 @@ const REST: [&str; 2] = ["other requests", "too many kinds to list"];
 pub(crate) enum Sender {
     /// A token, a user or a person that the cluster or its identity provider knows. Behind a proxy, many share an address.
     Named(String),
-    /// Anybody can claim this, such as the id of an unknown token. It may be empty.
+    /// An identity that anybody can claim, such as the id of an unknown token. It may be empty.
     Unknown(String),
 }
 
@@ -55,7 +55,7 @@ impl Refusals {
         self.note_at(SystemClock.now_ms(), from, sender, [what, why]);
     }
 
-    /// All that are kept.
+    /// Returns all refusals that are kept.
     pub fn all(&self) -> Vec<RefusedRequests> {
         self.0
             .lock()

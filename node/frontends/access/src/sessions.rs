@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use crate::token::{self, TokenHash};
 
-/// Another node may have stored a session this long ago that this one hasn't heard of yet.
+/// A session that is younger than this may have been stored by another node without having reached this one yet.
 const NEW_MS: u64 = 10_000;
 const LONGEST_WAIT: Duration = Duration::from_secs(2);
 
@@ -22,7 +22,7 @@ pub(crate) fn cookie_value(session: &Session, token: &str) -> String {
     format!("{}.{token}", session.created_ms)
 }
 
-/// The start, the id and the secret.
+/// Splits a cookie into the start of its session, the id and the secret.
 fn parts(cookie: &str) -> Option<(i64, &str, &str)> {
     let (created_ms, text) = cookie.split_once('.')?;
     let (id, secret) = token::parts(text)?;

@@ -1,5 +1,5 @@
-//! Tokens: `qrt_ID_SECRET_CHECKSUM`. The beginning and the checksum let scanners find one that was published by
-//! mistake, and distinguish a mistyped one from a wrong one.
+//! Tokens: `qrt_ID_SECRET_CHECKSUM`. The prefix and the checksum let scanners find a token that was published by
+//! mistake, and distinguish a mistyped token from a wrong one.
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{SHA256, digest};
@@ -8,7 +8,7 @@ use rand::distr::Alphanumeric;
 
 const PREFIX: &str = "qrt_";
 const ID_LENGTH: usize = 8;
-/// 190 bits: nobody guesses it, so a fast hash is enough.
+/// The length of the secret, which gives 190 bits. Nobody can guess that, so a fast hash is enough.
 const SECRET_LENGTH: usize = 32;
 
 /// The SHA-256 of a token's secret, which is all that the cluster keeps of it.
@@ -16,7 +16,7 @@ pub type TokenHash = [u8; 32];
 
 /// A token that was just made.
 pub struct NewSecret {
-    /// The part that is no secret.
+    /// The part of the token that is not secret.
     pub id: String,
     /// The whole token. Shown once.
     pub text: String,

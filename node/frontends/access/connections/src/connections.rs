@@ -22,8 +22,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Connections beyond the limit of a port: those that are being closed, and those that only receive the error that
-/// all others are busy. More wait to be accepted.
+/// How many connections may be open beyond the limit of a port. These are connections that are being closed, or that
+/// only receive the error that all others are busy. Any more wait to be accepted.
 pub const SPARE: usize = 32;
 /// Pause after a failure to accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -43,7 +43,7 @@ pub enum ClientKind {
 
 /// The connections of one port.
 pub struct Connections {
-    /// The configuration key that limits them.
+    /// The configuration key that limits the number of connections.
     key: &'static str,
     max: usize,
     state: Mutex<State>,
@@ -57,9 +57,9 @@ pub struct Connections {
 struct State {
     next: u64,
     open: HashMap<u64, Open>,
-    /// Idle connections by the order in which they became so.
+    /// The idle connections, in the order in which they became idle.
     idle: BTreeMap<u64, u64>,
-    /// How many of the open ones are within the bound.
+    /// How many of the open connections are within the limit.
     within: usize,
 }
 
@@ -67,14 +67,15 @@ struct Open {
     within: bool,
     running: usize,
     idle_since: Option<u64>,
-    /// When its last request ended, unless one is running.
+    /// When the connection's last request ended. `None` while a request is running.
     responded_at: Option<Instant>,
     of_peer: bool,
     close: CancellationToken,
 }
 
 impl Connections {
-    /// At most `max` connections, and a few to spare. The metrics are named after `port`; `open` counts the open ones.
+    /// Allows at most `max` connections, plus a few spare ones. The metrics are named after `port`; `open` counts the
+    /// open connections.
     pub fn new(
         port: &'static str,
         key: &'static str,
@@ -174,12 +175,13 @@ impl Connections {
         }
     }
 
-    /// Whether there is a place within the bound, after an idle connection was closed if need be.
+    /// Whether there is room for a connection within the limit. Closes an idle connection to make room if necessary.
     fn is_room_within(&self, state: &mut State) -> bool {
         state.within < self.max || self.close_idle(state, true)
     }
 
-    /// Closes the connection that was idle longest, of those `within` the bound or of all.
+    /// Closes the connection that was idle longest. If `within` is set, only the connections within the limit are
+    /// considered.
     fn close_idle(&self, state: &mut State, within: bool) -> bool {
         let State {
             idle,
@@ -253,7 +255,7 @@ impl Connection {
                 open.within = true;
             }
         }
-        // Its drop takes the lock.
+        // Release the lock first, because dropping the `Busy` takes it.
         drop(state);
         if has_room || kind != ClientKind::Client {
             Ok(busy)
@@ -311,8 +313,8 @@ pub struct Busy {
 }
 
 impl Busy {
-    /// For how long the connection was idle before this request. It is `None` for its first request, and for one that
-    /// began beside another.
+    /// Returns for how long the connection was idle before this request. Returns `None` for its first request, and for
+    /// a request that began while another was running.
     pub fn idle_for(&self) -> Option<Duration> {
         self.idle_for
     }
@@ -331,7 +333,7 @@ pub struct Sending<B> {
 }
 
 impl<B> Sending<B> {
-    /// `busy` lasts as long as this body.
+    /// Wraps `body`, and keeps `busy` for as long as the body exists.
     pub fn new(body: B, busy: Option<Busy>) -> Sending<B> {
         Sending { body, _busy: busy }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-/// An address that is silent for this long gets the next one as a competitor.
+/// If an address hasn't responded after this long, the next one is tried in parallel.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 /// Tries `addresses` in their order, and returns the first connection or the last error.

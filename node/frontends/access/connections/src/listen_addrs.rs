@@ -9,14 +9,14 @@ use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 
-/// Connections that were passed on and wait for the server.
+/// How many connections that another port has passed on may wait for the server.
 const WAITING: usize = 4;
 
 /// Where the connections of a server come from.
 #[derive(Debug, Default)]
 pub struct ListenAddrs {
     all: Vec<ListenAddr>,
-    /// Addresses are polled first in rotation, so that a busy one doesn't starve the others.
+    /// The address that is polled first. It rotates, so that a busy address doesn't starve the others.
     turn: AtomicUsize,
 }
 

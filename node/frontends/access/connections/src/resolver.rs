@@ -1,4 +1,4 @@
-//! Resolves the names of peers beside the dials, and keeps their last addresses (AVL-5).
+//! Resolves the names of peers independently of the dials, and keeps their last addresses (AVL-5).
 //!
 //! A dial has less time than a look-up may take, and nodes have to reach each other while the name server is down.
 
@@ -16,13 +16,13 @@ use tokio::time::Instant;
 const FRESH_WITHIN: Duration = Duration::from_millis(250);
 /// A look-up that fails is repeated no sooner than this after its start.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
-/// The names that are kept. Beyond that, the one that was asked for longest ago is forgotten.
+/// The most names that are kept. Beyond that, the least recently requested one is forgotten.
 const MAX_NAMES: usize = 4_096;
 
 /// The answers for one name.
 #[derive(Debug, Default)]
 struct Answers {
-    /// Those of the last look-up that has found any.
+    /// The addresses from the last look-up that found any.
     addresses: Vec<SocketAddr>,
     /// Why the last look-up has failed, if it has.
     error: Option<String>,

@@ -21,7 +21,8 @@ use crate::first_connection::first_connection;
 use crate::resolver::{Resolver, look_up};
 use crate::subject::Subject;
 
-/// rustls asks for 4 KiB at a time. Without a buffer below it, each would be a system call.
+/// The size of the read buffer below TLS. rustls reads 4 KiB at a time, and without a buffer each read would be a
+/// system call.
 const READ_BUFFER_BYTES: usize = 32 << 10;
 /// The kernel probes a connection to a peer that has been silent for this long.
 const PROBE_AFTER: Duration = Duration::from_secs(2);
@@ -172,9 +173,9 @@ impl Shown {
 /// The other side of a connection.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Remote {
-    /// Its address.
+    /// The IP address of the other side.
     pub address: Option<IpAddr>,
-    /// Whose certificate it has shown.
+    /// The subject of the certificate that the other side has shown.
     pub subject: Option<Subject>,
     /// The roles that the certificate names.
     pub scopes: Vec<Scope>,
@@ -211,7 +212,8 @@ impl Socket {
         }
     }
 
-    /// A connection whose certificates are no login: one by the web configuration file, or of a node that joins.
+    /// Creates an encrypted connection whose certificates don't log anybody in: one set up by the web configuration
+    /// file, or that of a joining node.
     pub fn without_login(stream: Encrypted) -> Socket {
         Socket {
             remote: Arc::new(Remote {
@@ -255,10 +257,11 @@ impl AsyncRead for Socket {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         if self.shown.as_mut().is_some_and(|shown| !shown.counts(context)) {
-            // As if the other side had closed it.
+            // The certificate is no longer valid, so report the end of the stream, as if the other side had closed it.
             return Poll::Ready(Ok(()));
         }
-        // HTTP/2 asks several times for each message. Mostly there is nothing, and rustls takes long to find that out.
+        // HTTP/2 polls several times for each message. Usually there is nothing to read, and rustls is slow to find
+        // that out.
         if let Stream::Encrypted(stream) = &mut self.stream
             && let (below, session) = stream.get_mut()
             && session.wants_read()

@@ -8,11 +8,12 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use webpki::EndEntityCert;
 
-/// Where the names of nodes end. No DNS server knows them: they stand in certificates alone.
+/// The domain that the names of nodes end in. No DNS server knows these names: they appear only in certificates.
 pub const DOMAIN: &str = "quorate.internal";
 const SCHEME: &str = "quorate://";
 
-/// A node, a person or an authority, by an alternative name in its certificate. Addresses say nothing: they change.
+/// A node, a person or an authority, identified by an alternative name in its certificate. Addresses aren't used,
+/// because they change.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Subject {
     /// A node of a cluster.
@@ -37,7 +38,7 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// Reads a certificate that was verified. `None`: it is for neither.
+    /// Reads the subject of a verified certificate. Returns `None` if it names no subject of a cluster.
     pub fn of(certificate: &CertificateDer<'_>) -> Option<Subject> {
         let certificate = EndEntityCert::try_from(certificate).ok()?;
         let node = certificate.valid_dns_names().find_map(node);

@@ -14,7 +14,7 @@ use crate::token::{TokenHash, hash_secret};
 
 /// How often the directory is read.
 pub(super) const READ_INTERVAL: Duration = Duration::from_secs(2);
-/// Only a fast hash is kept of a token, and attempts aren't throttled.
+/// The shortest token. Tokens must be long, because only a fast hash of them is kept, and attempts aren't throttled.
 const MIN_TOKEN_BYTES: usize = 16;
 const MAX_CREDENTIALS: usize = 1_000;
 const MAX_FILE_BYTES: u64 = 16 << 10;
@@ -23,7 +23,7 @@ const FILES: [&str; 4] = ["token", "username", "password", "roles"];
 /// The texts of [`FILES`] in one subdirectory, or why they can't be read.
 type Entries = Result<[Option<String>; FILES.len()], String>;
 
-/// The credentials of one moment.
+/// A snapshot of the declared credentials.
 #[derive(Default)]
 pub(super) struct Declared {
     /// The name and the roles of each token.
@@ -33,11 +33,12 @@ pub(super) struct Declared {
     pub errors: BTreeMap<String, String>,
 }
 
-/// Reads the directory again and again.
+/// Reads the directory repeatedly, and detects changes.
 pub(super) struct Directory {
     path: PathBuf,
     read: Option<BTreeMap<String, Entries>>,
-    /// By password. Hashing takes long, and a new hash would have every client's password checked again.
+    /// The hash of each password. Hashes are reused because hashing is slow, and a new hash would make every client's
+    /// password be checked again.
     hashes: HashMap<String, String>,
 }
 
@@ -50,7 +51,7 @@ impl Directory {
         }
     }
 
-    /// The credentials, unless they are those of the last call. It blocks.
+    /// Reads the credentials, and blocks meanwhile. Returns `None` if they haven't changed since the last call.
     pub(super) fn read(&mut self) -> io::Result<Option<Declared>> {
         let mut all = BTreeMap::new();
         for entry in fs::read_dir(&self.path)? {
@@ -113,7 +114,7 @@ fn entries(directory: &Path) -> Entries {
 }
 
 impl Declared {
-    /// No error quotes a token or a password.
+    /// Adds the credentials of one subdirectory. No error quotes a token or a password.
     fn add(
         &mut self,
         name: &str,

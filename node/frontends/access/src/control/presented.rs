@@ -58,7 +58,7 @@ impl<'a> Presented<'a> {
         Ok(Some(name))
     }
 
-    /// The cookies of sessions. They don't count beside another credential.
+    /// Returns the session cookies. They are ignored if the request has another credential.
     pub(super) fn session_cookies(
         &self,
         sign_in: Option<SignIn<'a>>,

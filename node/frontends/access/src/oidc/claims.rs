@@ -29,13 +29,14 @@ pub(super) fn name(claims: &Map<String, Value>) -> String {
     name.unwrap_or_default()
 }
 
-/// What the provider says of the address; `None` if it says nothing. Amazon Cognito writes a text.
+/// Whether the provider has verified the email address; `None` if it doesn't say. Amazon Cognito writes this claim as a
+/// string.
 fn is_email_verified(claims: &Map<String, Value>) -> Option<bool> {
     let said = claims.get(EMAIL_VERIFIED)?;
     Some(*said == true || *said == "true")
 }
 
-/// Whether roles are to come from an address that the provider doesn't vouch for.
+/// Whether roles would come from an email address that the provider hasn't verified.
 pub(super) fn has_unverified_address(claims: &Map<String, Value>, config: &OidcConfig) -> bool {
     config.groups_claim == EMAIL && is_email_verified(claims) != Some(true)
 }
@@ -99,7 +100,8 @@ pub(super) fn scopes(claims: &Map<String, Value>, config: &OidcConfig) -> Vec<Sc
     with_groups(scopes, claims, config)
 }
 
-/// The roles of somebody who signs in. Where groups give roles, a claim that may be meant for other applications gives none.
+/// Returns the roles of a person who signs in. If groups are configured to give roles, the roles claim is ignored,
+/// because it may be meant for other applications.
 pub(super) fn scopes_of_person(claims: &Map<String, Value>, config: &OidcConfig) -> Vec<Scope> {
     if config.group_roles.0.is_empty() {
         return scopes(claims, config);
@@ -122,7 +124,7 @@ fn with_groups(mut scopes: Vec<Scope>, claims: &Map<String, Value>, config: &Oid
     scopes
 }
 
-/// A list of texts, or a text with spaces between.
+/// Reads a claim that is a list of strings, or one string of words separated by spaces.
 fn words(claims: &Map<String, Value>, name: &str) -> Vec<String> {
     match find(claims, name) {
         Some(Value::String(text)) => text.split_whitespace().map(str::to_owned).collect(),
@@ -131,7 +133,8 @@ fn words(claims: &Map<String, Value>, name: &str) -> Vec<String> {
     }
 }
 
-/// A claim by its name, which may hold dots, or by its way through objects, as in `realm_access.roles`.
+/// Finds a claim by its name, which may contain dots, or by its path through nested objects, as in
+/// `realm_access.roles`.
 fn find<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
     if let Some(found) = claims.get(name) {
         return Some(found);

@@ -14,7 +14,7 @@ use crate::token::hash_secret;
 
 /// How long a person may take to sign in at the provider.
 pub(super) const LIFETIME_S: i64 = 600;
-/// Browsers keep cookies of 4 KiB.
+/// The longest return path. It has to fit into a cookie, which browsers limit to 4 KiB.
 const MAX_RETURN_BYTES: usize = 2_000;
 
 /// A sign-in that has begun.
@@ -33,7 +33,7 @@ pub(super) fn is_own_path(target: &str) -> bool {
         && target.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-/// Each sign-in has a cookie of its own, so that two tabs don't disturb each other.
+/// Returns the cookie for a sign-in. Each sign-in has its own, so that two tabs don't disturb each other.
 pub(super) fn cookie(state: &str, external_url: &Url) -> Cookie {
     let start: String = state
         .chars()

@@ -84,16 +84,16 @@ pub(crate) struct Identity {
     ends_s: i64,
 }
 
-/// Why a token doesn't count.
+/// Why a token is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TokenError {
-    /// It can't be read, or was signed in a way that isn't taken.
+    /// The token can't be parsed, or was signed with an algorithm that isn't accepted.
     Unreadable,
-    /// None of the provider's keys has signed it.
+    /// None of the provider's keys has signed the token.
     Unsigned,
-    /// It has another audience or another issuer.
+    /// The token has another audience or another issuer.
     Foreign,
-    /// It has expired, or is not valid yet.
+    /// The token has expired, or is not valid yet.
     Expired,
     /// The provider can't be asked for its keys.
     Unreachable,

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::claims;
 
-/// As for a token.
+/// The most roles that a person can have, which is the same as for a token.
 const MAX_SCOPES: usize = 64;
 /// How many of a person's groups an error names.
 const NAMED_GROUPS: usize = 20;

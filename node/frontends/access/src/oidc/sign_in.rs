@@ -33,9 +33,10 @@ use crate::token::{NewSecret, TokenHash};
 /// Looks up a parameter of the callback by its name.
 type Parameter<'a> = dyn Fn(&str) -> Option<String> + Sync + 'a;
 
-/// OpenID Connect allows no longer subject.
+/// The longest subject that OpenID Connect allows.
 const MAX_SUBJECT_BYTES: usize = 255;
-/// Google offers its list of accounts, but no new login. Most other providers do only the latter.
+/// Google's issuer, which is a special case: Google can offer its list of accounts, but can't force a new login. Most
+/// other providers can only do the latter.
 const GOOGLE: &str = "https://accounts.google.com";
 
 type Claims = Map<String, Value>;
@@ -95,7 +96,7 @@ pub enum SignInError {
         "this browser has begun no such sign-in in the last 10 minutes; allow cookies for this site, and begin again"
     )]
     UnknownState,
-    /// The provider has said no.
+    /// The provider has refused the sign-in.
     #[error("the identity provider has refused it: {0:.500}")]
     Refused(String),
     /// The ID token is not for this sign-in.
@@ -112,7 +113,7 @@ pub enum SignInError {
     /// The person is known, but gets no session.
     #[error("{0}")]
     Roles(#[from] NoRoles),
-    /// It may work later.
+    /// The sign-in may work later.
     #[error("the identity provider can't be used: {0:.500}")]
     Unavailable(String),
 }
@@ -127,9 +128,9 @@ fn unavailable(error: impl Into<anyhow::Error>) -> SignInError {
 pub struct Person {
     /// The session that is to be stored.
     pub session: Session,
-    /// The hash of its secret.
+    /// The hash of the session's secret.
     pub hash: TokenHash,
-    /// The value of `Set-Cookie`, once it is stored.
+    /// The value of `Set-Cookie`, to be sent once the session is stored.
     pub cookie: String,
     /// The URL at which the sign-in began.
     pub return_url: String,
@@ -138,9 +139,9 @@ pub struct Person {
 /// With which account somebody wants to sign in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Account {
-    /// The one that the provider remembers, if any.
+    /// The account that the provider remembers, if any.
     Remembered,
-    /// The provider has to ask.
+    /// The provider has to ask which account to use.
     Another,
 }
 
@@ -148,7 +149,7 @@ pub enum Account {
 #[derive(Clone, Copy)]
 pub struct SignIn<'a> {
     provider: &'a Provider,
-    /// No header of a request decides where a browser is sent.
+    /// The base of all redirects. No header of a request decides where a browser is sent.
     external_url: &'a Url,
     session_cookie: &'a Cookie,
 }
@@ -401,7 +402,8 @@ impl<'a> SignIn<'a> {
             )
         };
         let mut verified = verify();
-        // The token has come from the provider itself, so `oidc.refresh_pause` has nothing to protect.
+        // The token came from the provider itself, so the keys are refreshed at once. `oidc.refresh_pause` has nothing
+        // to protect against here.
         if verified == Err(TokenError::Unsigned) {
             self.refresh().await?;
             verified = verify();
@@ -451,7 +453,8 @@ impl<'a> SignIn<'a> {
         }
         let info = match self.user_info(token, endpoints).await {
             Ok(info) => info,
-            // Some providers refuse their own access tokens there, and have said all in the ID token.
+            // Some providers refuse their own access tokens at the userinfo endpoint, and put all claims in the ID
+            // token.
             Err(error) if !claims::scopes_of_person(claims, &self.provider.config).is_empty() => {
                 tracing::warn!(%error, "a person signs in with the claims of the ID token alone");
                 return Ok(());

@@ -131,7 +131,7 @@ impl Publisher {
     }
 }
 
-/// As requests over HTTP do it.
+/// Verifies a token in the way that a request over HTTP does.
 async fn verify(provider: &Provider, token: &str) -> Result<Vec<String>, TokenError> {
     provider.learn(token).await;
     let identity = provider.check(token, NOW_S * 1_000)?;

@@ -10,7 +10,7 @@ use rustls::pki_types::{ServerName, UnixTime};
 use super::folder::{AUTHORITIES, CERTIFICATE, Loaded, REVOKED};
 
 const DAY_S: i64 = 86_400;
-/// The same notice period as the warnings of a running node.
+/// How many days before its expiry a certificate causes a warning. A running node uses the same period.
 const WARNED_DAYS: i64 = 30;
 
 /// Fails if nodes refuse the certificate. Warns if it ends soon, or lacks one of the hosts.

@@ -50,8 +50,8 @@ impl ClusterIds {
         })
     }
 
-    /// The id for whoever has no data, while other nodes say that they are of the clusters `reported`. A former id wins,
-    /// because only data can have given it to a node. Ids of other clusters are ignored.
+    /// Chooses the id for a node without data, given the cluster ids that other nodes have `reported`. A former id
+    /// wins, because a node can only have got it from existing data. Ids of other clusters are ignored.
     pub fn choose(&self, reported: &[String]) -> &str {
         let former = self.former.iter().find(|id| reported.contains(id));
         former

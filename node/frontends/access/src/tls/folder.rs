@@ -22,12 +22,12 @@ use crate::pem::certificates;
 pub(super) const AUTHORITIES: &str = "ca.crt";
 /// The certificate, and those between it and an authority.
 pub(super) const CERTIFICATE: &str = "tls.crt";
-/// Its private key.
+/// The private key of the certificate.
 pub(super) const KEY: &str = "tls.key";
 /// The list of revoked certificates. It may be missing.
 pub(super) const REVOKED: &str = "crl.pem";
 
-/// The files as they are.
+/// The unparsed contents of the files.
 #[derive(PartialEq, Eq)]
 pub(super) struct Files {
     authorities: Vec<u8>,
@@ -69,7 +69,7 @@ pub(super) struct Loaded {
     pub(super) http: Arc<ServerConfig>,
     pub(super) grpc: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
-    /// The cluster whose certificates are accepted.
+    /// Verifies the certificates of clients.
     pub(super) trusted: Arc<dyn ClientCertVerifier>,
     /// Verifies the nodes that this node calls.
     pub(super) trusted_servers: Arc<WebPkiServerVerifier>,
@@ -80,7 +80,7 @@ pub(super) struct Loaded {
     pub(super) replaced: CancellationToken,
     /// Whom the certificate is for.
     pub(super) subject: Subject,
-    /// Its last second, since 1970.
+    /// The last second in which the certificate is valid, since 1970.
     pub(super) expires: i64,
     /// The last second of the authority that expires first.
     pub(super) authorities_expire: i64,
@@ -118,7 +118,7 @@ impl Loaded {
             CertificateRevocationListDer::pem_slice_iter(&files.revoked).collect::<Result<Vec<_>, _>>();
         let revoked = revoked.with_context(|| format!("{REVOKED} can't be read"))?;
         let mut provider = rustls::crypto::aws_lc_rs::default_provider();
-        // The fastest one first, as Go and browsers have it.
+        // The fastest cipher suite comes first, as in Go and in browsers.
         provider
             .cipher_suites
             .order_by_key(|one| one.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
@@ -158,7 +158,8 @@ struct Secured {
 }
 
 impl Secured {
-    /// Takes clients without a certificate too: what they may do is decided for each request.
+    /// Returns the verifier of clients. It also accepts clients without a certificate: what they may do is decided for
+    /// each request.
     fn clients(&self) -> anyhow::Result<Arc<dyn ClientCertVerifier>> {
         let clients = WebPkiClientVerifier::builder_with_provider(self.roots.clone(), self.provider.clone())
             .with_crls(self.revoked.iter().cloned())
@@ -174,7 +175,7 @@ impl Secured {
             .with_safe_default_protocol_versions()?
             .with_client_cert_verifier(self.clients()?)
             .with_single_cert(self.chain.clone(), self.key.clone_key())?;
-        // Go's clients refuse gRPC over a connection on which it wasn't agreed.
+        // Go's clients refuse gRPC over a connection on which the protocol wasn't negotiated with ALPN.
         config.alpn_protocols = vec![protocol.to_vec()];
         Ok(Arc::new(config))
     }

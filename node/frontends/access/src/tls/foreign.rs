@@ -60,7 +60,7 @@ pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(ClusterIds, 
     if let Some(id) = parts.key_id {
         issuer.key_identifier_method = KeyIdMethod::PreSpecified(id);
     }
-    // 0.6.0 hashed the subject also of a CA that names its cluster.
+    // Release 0.6.0 hashed the subject even for a CA that names its cluster.
     let hashes: Vec<String> = encodings(&subject)
         .iter()
         .map(|tags| hash(&subject, tags))

@@ -23,7 +23,7 @@ use super::{ClusterIds, Subject, foreign};
 
 const AUTHORITY_KEY: &str = "ca.key";
 const SIGNED: &str = "signed.txt";
-/// Clocks of nodes may be behind this one.
+/// How far the start of a certificate's validity is backdated, because the clocks of nodes may be behind this one.
 const VALID_BEFORE: Duration = Duration::from_secs(3_600);
 
 /// An uncompressed point of P-256: this byte, and two coordinates of 32 bytes.
@@ -93,7 +93,7 @@ impl Authority {
             KeyPair::from_pem(&key).with_context(|| folder.join(AUTHORITY_KEY).display().to_string())?;
         let mut name = name_of(&cluster, &key);
         if !der.windows(name.len()).any(|bytes| bytes == name.as_bytes()) {
-            // The first authorities have no more in their names.
+            // Older authorities have only the cluster's id in their names.
             name = format!("Quorate cluster {cluster}");
         }
         Ok(Authority {
@@ -127,22 +127,22 @@ impl Authority {
         Ok((authority, ids))
     }
 
-    /// From now on, the certificates that it signs name this cluster.
+    /// Makes the certificates that the authority signs from now on name this cluster.
     pub fn sign_for(&mut self, cluster: &str) {
         cluster.clone_into(&mut self.cluster);
     }
 
-    /// Its private key, as PEM.
+    /// Returns the authority's private key, as PEM.
     pub fn private_key(&self) -> String {
         self.key.serialize_pem()
     }
 
-    /// The certificates that it tells others to trust, as PEM.
+    /// Returns the certificates that the authority tells others to trust, as PEM.
     pub fn certificate(&self) -> &str {
         &self.certificate
     }
 
-    /// Writes certificate and key, what was signed with them and what of it was revoked. To be called after each change.
+    /// Writes the certificate and the key, and the lists of what was signed and revoked. Call this after each change.
     pub fn save(&self, folder: &Path) -> anyhow::Result<()> {
         fs::create_dir_all(folder).with_context(|| format!("can't create {}", folder.display()))?;
         write(&folder.join(AUTHORITY_KEY), &self.key.serialize_pem(), 0o600)?;
@@ -156,8 +156,8 @@ impl Authority {
         write(&folder.join(SIGNED), &self.signed.text(), 0o644)
     }
 
-    /// Ends all certificates that somebody has so far. Returns how many that are. It takes effect where the new list of
-    /// revoked certificates lies.
+    /// Revokes all certificates that `subject` has so far, and returns how many there are. The revocation takes effect
+    /// wherever the new list of revoked certificates is installed.
     pub fn revoke(&mut self, subject: &Subject) -> usize {
         self.signed.revoke(subject, now())
     }
@@ -184,7 +184,7 @@ impl Authority {
     /// Fails unless a node that joins may get a certificate for these hosts and this key.
     pub fn check_request(hosts: &[String], public_key: &[u8]) -> anyhow::Result<()> {
         for host in hosts {
-            // Such a name could make it another node.
+            // With such a name, the node could pose as another node.
             ensure!(
                 !host.contains('*') && !host.to_ascii_lowercase().contains(DOMAIN),
                 "a node that joins gets no certificate for `{host}`; advertise another name"
@@ -208,7 +208,7 @@ impl Authority {
         self.sign_node_since(Duration::ZERO, node, hosts, public_key, lifetime)
     }
 
-    /// The same for a certificate that has been valid for the time `age` already.
+    /// Like `sign_node`, but backdates the certificate as if it had been valid for `age` already.
     pub(super) fn sign_node_since(
         &mut self,
         age: Duration,
@@ -310,8 +310,8 @@ impl Authority {
         Ok(params.signed_by(key, &issuer)?.pem())
     }
 
-    /// Writes a certificate with its key and this authority into a folder, as a node or a client reads it. What is there
-    /// is replaced. A running node takes the files over once they fit together.
+    /// Writes a certificate with its key and this authority into a folder, in the form that a node or a client reads.
+    /// Existing files are replaced. A running node loads the files once they fit together.
     pub fn save_issued(&self, issued: &Issued, folder: &Path) -> anyhow::Result<()> {
         fs::create_dir_all(folder).with_context(|| format!("can't create {}", folder.display()))?;
         write(&folder.join(AUTHORITIES), &self.certificate, 0o644)?;
@@ -321,8 +321,9 @@ impl Authority {
     }
 }
 
-/// Two authorities of a cluster need two names: a list of revoked certificates is found by the name of its issuer, and
-/// with the list of the other one no certificate would count.
+/// Returns a name that is unique to an authority's key. Two authorities of a cluster need different names: a list of
+/// revoked certificates is found by the name of its issuer, and with the other authority's list no certificate would be
+/// accepted.
 fn name_of(cluster: &str, key: &KeyPair) -> String {
     format!(
         "Quorate cluster {cluster} {:08x}",
@@ -330,7 +331,8 @@ fn name_of(cluster: &str, key: &KeyPair) -> String {
     )
 }
 
-/// What issued certificates say of their issuer follows from this, so it has to stay the same.
+/// Returns the parameters of an authority's certificate. They must not change, because they determine how issued
+/// certificates name their issuer.
 fn authority_params(cluster: &str, name: &str) -> anyhow::Result<CertificateParams> {
     let subject = Subject::Authority {
         cluster: cluster.to_owned(),
@@ -350,7 +352,7 @@ fn valid(params: &mut CertificateParams, lifetime: Duration) {
     params.not_after = now + lifetime;
 }
 
-/// Since 1970, in whole seconds: certificates know no others.
+/// Returns the time since 1970 in whole seconds, which is the precision of certificates.
 fn now() -> Duration {
     Duration::from_secs(SystemClock.now_ms().unsigned_abs() / 1_000)
 }
@@ -369,7 +371,7 @@ pub(super) fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         fs::rename(&aside, path)?;
-        // A node that joins can't get its key back after a power cut.
+        // The folder is synced too, because a joining node couldn't get its key back after a power cut.
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
         File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
     };

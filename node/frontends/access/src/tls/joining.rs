@@ -108,7 +108,8 @@ impl ServerCertVerifier for AnyServer {
     }
 }
 
-/// The private key of a node that waits for its certificate. It lies in `certificates_dir`, and never leaves the node.
+/// The private key of a node that waits for its certificate. It is stored in `certificates_dir`, and never leaves the
+/// node.
 pub struct NodeKey(KeyPair);
 
 impl NodeKey {
@@ -168,9 +169,9 @@ impl NodeKey {
 
 /// The certificate that a node had before it joined.
 pub struct NodeCertificate {
-    /// The cluster that it is for.
+    /// The cluster that the certificate is for.
     pub cluster: String,
-    /// The node that it is for.
+    /// The node that the certificate is for.
     pub node: u64,
     client: Arc<ClientConfig>,
 }

@@ -10,7 +10,8 @@ use super::folder::Loaded;
 use super::{Certificates, Remote, Socket, Subject, expiry, subject};
 use crate::expiries::CredentialKind;
 
-/// The socket of an encrypted connection, which was begun by the files `verified_by`.
+/// Returns the socket for an encrypted connection, with the login that its certificate gives. `verified_by` are the
+/// files that were used for the handshake.
 pub(super) fn by_certificate(stream: Encrypted, own: &Arc<Certificates>, verified_by: &Loaded) -> Socket {
     let (connection, session) = stream.get_ref();
     let mut remote = Remote {
@@ -31,7 +32,7 @@ pub(super) fn by_certificate(stream: Encrypted, own: &Arc<Certificates>, verifie
                 SystemClock.now_ms(),
             );
         }
-        // Nodes keep their connections: an expiry must not part a cluster.
+        // Nodes keep their connections, because an expiry must not partition a cluster.
         let is_node = matches!(remote.subject, Some(Subject::Node { .. }));
         let last_s = expiry::of(certificate).filter(|_| !is_node);
         let (certificate, between, own) = (certificate.clone(), between.to_vec(), own.clone());

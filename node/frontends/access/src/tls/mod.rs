@@ -1,4 +1,4 @@
-//! How connections are secured: whose certificates count, and whether others are taken.
+//! How connections are secured: whose certificates are accepted, and whether other connections are.
 //!
 //! Enforces ACC-4.
 
@@ -47,7 +47,8 @@ use socket::Wire;
 /// The first byte of a connection that is encrypted.
 const HANDSHAKE: u8 = 0x16;
 
-/// For HTTP without encryption where that isn't taken. With a status of 4xx, senders would drop their samples.
+/// The response to plain HTTP on a port that doesn't accept it. The status is 503, because senders would drop their
+/// samples on a 4xx.
 const USE_HTTPS: &[u8] = b"HTTP/1.0 503 Service Unavailable\r\ncontent-type: text/plain\r\n\r\nthis port speaks only TLS; use https://\n";
 
 /// What is spoken on a port.
@@ -63,7 +64,7 @@ pub enum Protocol {
 pub struct Tls {
     certificates: Option<Arc<Certificates>>,
     web: Option<Arc<WebConfig>>,
-    /// Whether connections that aren't encrypted are taken, and made where the other side can't do better.
+    /// Whether unencrypted connections are accepted, and made to nodes that don't support TLS.
     plain: bool,
     refusals: Arc<Refusals>,
 }
@@ -162,7 +163,7 @@ impl Tls {
         &self.refusals
     }
 
-    /// Where the ends of certificates are noted.
+    /// Returns the record of when certificates expire.
     pub(crate) fn expiries(&self) -> Option<Arc<Expiries>> {
         Some(self.certificates.as_ref()?.expiries.clone())
     }
@@ -172,7 +173,7 @@ impl Tls {
         self.certificates.as_ref().map(|own| own.cluster.as_str())
     }
 
-    /// Notes whether the task that issues this node's certificate, as a pod has one, fails to renew it.
+    /// Records whether the task that issues this node's certificate, which a pod has, is failing to renew it.
     pub fn set_issuer_failing(&self, is_failing: bool) {
         if let Some(own) = &self.certificates {
             own.is_issuer_failing.store(is_failing, Ordering::Relaxed);
@@ -189,7 +190,7 @@ impl Tls {
         Some(self.certificates.as_ref()?.current.load().trust_files.clone())
     }
 
-    /// Begins a connection that a port has taken.
+    /// Sets up a connection that a port has accepted.
     pub async fn accept(&self, mut stream: TcpStream, protocol: Protocol) -> io::Result<Socket> {
         if protocol == Protocol::Http
             && let Some(config) = self.web.as_ref().and_then(|web| web.tls())
@@ -281,7 +282,8 @@ impl Tls {
         }
     }
 
-    /// Whether the certificate that a caller has shown makes it `node`. `None`: it has shown none, and needs none.
+    /// Whether the certificate that a caller has shown identifies it as `node`. Returns `None` if the caller has shown
+    /// none, and needs none.
     pub fn is_node(&self, subject: Option<&Subject>, node: Option<u64>) -> Option<bool> {
         let Some(own) = &self.certificates else {
             return None;
@@ -296,7 +298,7 @@ impl Tls {
     }
 }
 
-/// Tells a client that speaks plain HTTP what to do, and fails then.
+/// Tells a client that speaks plain HTTP what to do, and then fails.
 async fn require_https(stream: &mut TcpStream) -> io::Result<()> {
     if begins_encrypted(stream).await? {
         return Ok(());

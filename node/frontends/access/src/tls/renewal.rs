@@ -21,8 +21,9 @@ pub struct Renewable {
 }
 
 impl Renewable {
-    /// Has `authority` sign its successor, as PEM. It refuses a certificate that it has revoked, even if no node has the
-    /// list yet. It is also valid if the clock turns out to be ahead by up to `clock_error`.
+    /// Signs the successor of the certificate with `authority`, and returns it as PEM. The authority refuses a
+    /// certificate that it has revoked, even if no node has the list yet. The new certificate is also valid if the
+    /// clock turns out to be ahead by up to `clock_error`.
     pub fn renew(
         &self,
         authority: &mut Authority,
@@ -44,7 +45,7 @@ impl Renewable {
     }
 }
 
-/// Whether the certificate is one of a node that has joined, and `sixths` of its life have passed.
+/// Whether the certificate belongs to a node that has joined, and `sixths` sixths of its lifetime have passed.
 fn is_due(certificate: &CertificateDer<'_>, cluster: &str, sixths: i64, now_ms: i64) -> bool {
     let joined = joined_name(cluster);
     let has_joined = EndEntityCert::try_from(certificate)
@@ -77,13 +78,13 @@ impl Tls {
             Subject::of(&certificate) == Some(Subject::Node { cluster, node }),
             "the certificate isn't that of node {node}"
         );
-        // Half of the life leaves room for clocks that differ.
+        // Requiring only half of the lifetime leaves room for clocks that differ.
         ensure!(
             is_due(&certificate, &own.cluster, 3, now_ms),
             "only a certificate that a node got by joining is renewed, and only in the second half of its life"
         );
         let parsed = EndEntityCert::try_from(&certificate).context("the certificate can't be read")?;
-        // The point is the end of the structure.
+        // The public key's curve point is at the end of the structure.
         let key = parsed.subject_public_key_info();
         let public_key = key.last_chunk::<PUBLIC_KEY_BYTES>();
         Ok(Renewable {

@@ -1,5 +1,5 @@
-//! What an authority has signed, so that it can take it back: a line for each certificate with its serial number, its
-//! subject, and when it was revoked.
+//! Records what an authority has signed, so that it can be revoked. Each certificate has a line with its serial number,
+//! its subject, and when it was revoked.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub(super) struct Signed(Vec<Entry>);
 struct Entry {
     serial: u128,
     subject: String,
-    /// Seconds since 1970.
+    /// When the certificate was revoked, in seconds since 1970.
     revoked: Option<u64>,
 }
 
@@ -60,7 +60,7 @@ impl Signed {
 
     /// A serial number for a new certificate.
     pub(super) fn add(&mut self, subject: &Subject) -> SerialNumber {
-        // Positive, as the standard wants it.
+        // The standard requires a positive serial number.
         let serial = rand::random::<u128>() >> 1;
         self.0.push(Entry {
             serial,
@@ -70,7 +70,7 @@ impl Signed {
         number(serial)
     }
 
-    /// Revokes what a subject has so far. Returns how many certificates that are.
+    /// Revokes all certificates that a subject has so far, and returns how many there are.
     pub(super) fn revoke(&mut self, subject: &Subject, now: Duration) -> usize {
         let name = subject.name();
         let held = self
@@ -97,7 +97,7 @@ impl Signed {
         held.filter_map(|entry| entry.revoked).max()
     }
 
-    /// The signed list of revoked certificates, as PEM. `None`: there are none.
+    /// Returns the signed list of revoked certificates as PEM, or `None` if none is revoked.
     pub(super) fn revoked(
         &self,
         issuer: &Issuer<'_, &KeyPair>,
@@ -118,7 +118,8 @@ impl Signed {
         }
         let list = CertificateRevocationListParams {
             this_update: time(now),
-            // There is no other place to get a newer one from.
+            // The list stays valid for as long as an authority, because there is no other place to get a newer one
+            // from.
             next_update: time(now + DAY * AUTHORITY_DAYS),
             crl_number: number(u128::from(now.as_secs())),
             issuing_distribution_point: None,

@@ -37,7 +37,7 @@ impl Tls {
     }
 }
 
-/// The first word of a gRPC server.
+/// The first frame that a gRPC server sends.
 const SETTINGS: &[u8] = b"\0\0\0\x04\0\0\0\0\0";
 
 /// Dials a node that has no certificates.
@@ -70,7 +70,7 @@ async fn meet(client: &Tls, server: &Tls) -> io::Result<(Socket, Socket)> {
     };
     let (near, far) = tokio::join!(greet, accept);
     let (mut near, mut far) = (near?, far?);
-    // With TLS 1.3 a client only learns from the first response whether its certificate was taken.
+    // With TLS 1.3 a client only learns from the first response whether its certificate was accepted.
     far.write_all(SETTINGS).await?;
     far.flush().await?;
     near.read_exact(&mut [0; SETTINGS.len()]).await?;
@@ -124,7 +124,7 @@ async fn a_revoked_certificate_loses_its_connections_and_gets_no_others() {
 async fn an_authority_is_replaced_while_nodes_run() {
     let folders = Folders(tempfile::tempdir().unwrap());
     let (mut old, mut new) = (Authority::new("c").unwrap(), Authority::new("c").unwrap());
-    // The old one's list of revoked certificates stays in the folders.
+    // The old authority's list of revoked certificates stays in the folders.
     folders.issue(&mut old, 3);
     old.revoke(&Subject::Node {
         cluster: "c".into(),

@@ -27,7 +27,7 @@ struct Which {
 }
 
 impl Tls {
-    /// Looks after the certificates for as long as the node runs.
+    /// Reloads the certificates and warns of their expiry, for as long as the node runs.
     pub fn watch(self: Arc<Self>, metrics: Arc<Metrics>) -> BoxFuture<'static, ()> {
         Box::pin(self.follow_files(metrics))
     }

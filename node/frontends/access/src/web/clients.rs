@@ -1,4 +1,4 @@
-//! TLS as the file asks for it, with Go's names.
+//! Sets up TLS as the web configuration file asks, which uses Go's names for the settings.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ const CURVES: [(&str, &str); 4] = [
     ("CurveP384", "secp384r1"),
     ("CurveP521", "secp521r1"),
 ];
-/// From the oldest on. The first two are refused by every client of today.
+/// The TLS versions, the oldest first. Every current client refuses the first two.
 const VERSIONS: [&str; 4] = ["TLS10", "TLS11", "TLS12", "TLS13"];
 
 /// The server's side of TLS.
@@ -69,7 +69,7 @@ fn provider(section: &TlsSection) -> anyhow::Result<CryptoProvider> {
                 "tls_server_config.cipher_suites: unknown cipher {wanted}"
             );
         }
-        // As in Go, the list is about TLS 1.2.
+        // As in Go, the list of cipher suites applies only to TLS 1.2.
         provider
             .cipher_suites
             .retain(|suite| suite.tls13().is_some() || wanted.contains(&name(suite)));
@@ -147,7 +147,7 @@ fn clients(
     let mut roots = RootCertStore::empty();
     let authorities = authorities.unwrap_or_default();
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authorities).filter_map(Result::ok));
-    // Without an authority, nobody's certificate can be checked, so none is taken.
+    // Without an authority, no certificate can be checked, so none is accepted.
     let chain = (is_checked && !roots.is_empty())
         .then(|| WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build())
         .transpose()?;

@@ -10,7 +10,7 @@ use quorate_config::duration;
 use quorate_yaml::{Node, Value};
 use serde::Deserialize;
 
-/// Headers that may be set, with the values that each takes; none: any.
+/// The headers that may be set, with the values that each accepts. An empty list accepts any value.
 const HEADERS: [(&str, &[&str]); 5] = [
     ("Strict-Transport-Security", &[]),
     ("X-Content-Type-Options", &["nosniff"]),
@@ -19,7 +19,7 @@ const HEADERS: [(&str, &[&str]); 5] = [
     ("Content-Security-Policy", &[]),
 ];
 
-/// The file. A section without content is as good as none.
+/// The web configuration file. An empty section counts as absent.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct File {
@@ -49,7 +49,7 @@ pub(super) struct TlsSection {
     _prefer_server_cipher_suites: Option<bool>,
 }
 
-/// What the files hold that the section names.
+/// The contents of the files that the TLS section names.
 #[derive(PartialEq, Eq)]
 pub(super) struct Material {
     pub(super) certificate: Vec<u8>,
@@ -60,7 +60,7 @@ pub(super) struct Material {
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct HttpSection {
-    /// This server speaks HTTP/1.1, which every client of HTTP/2 can.
+    /// Ignored: this server speaks HTTP/1.1, which every client of HTTP/2 supports too.
     #[serde(rename = "http2")]
     _http2: Option<bool>,
     headers: Option<BTreeMap<String, String>>,
@@ -80,7 +80,7 @@ pub(super) struct Rate {
     pub(super) interval: Duration,
 }
 
-/// A text that stands in the file, or in another one that it names.
+/// Returns a text that is given either inline, or in another file that the configuration names.
 fn text(inline: Option<&String>, file: Option<&PathBuf>, folder: &Path) -> anyhow::Result<Option<Vec<u8>>> {
     match (file.filter(|file| !file.as_os_str().is_empty()), inline) {
         (Some(file), _) => {
@@ -127,7 +127,7 @@ fn key_at(node: &Node, place: (u64, u64)) -> Option<&str> {
 }
 
 impl File {
-    /// An error shows no value, since any may be a secret.
+    /// Parses the file. Errors quote no values, since any of them may be a secret.
     pub(super) fn parse(text: &str) -> anyhow::Result<File> {
         let expected = "a key of Prometheus's web configuration, with a value of its kind";
         let file = quorate_yaml::deserialize(text, expected).map_err(|error| {

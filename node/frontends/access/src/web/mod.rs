@@ -1,4 +1,4 @@
-//! Prometheus's web configuration file, for the HTTP port: TLS, passwords, headers, and how many requests are taken.
+//! Prometheus's web configuration file, for the HTTP port: TLS, passwords, headers, and the rate limit.
 
 mod clients;
 mod file;
@@ -26,7 +26,7 @@ pub struct WebConfig {
     path: PathBuf,
     current: ArcSwap<Current>,
     passwords: Passwords,
-    /// When the next request would be taken if none had been saved up.
+    /// The state of the rate limit: when the next request would be accepted if no burst had been saved up.
     next: Mutex<Option<Instant>>,
 }
 
@@ -48,11 +48,11 @@ struct Seen {
 /// The result of checking a request against the file's users.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WebLogin {
-    /// This user.
+    /// The request has the password of this user.
     User(Arc<str>),
-    /// Nobody that the file knows: another credential is needed.
+    /// The request is from nobody that the file knows, so it needs another credential.
     Needed,
-    /// Somebody who has sent too many wrong passwords.
+    /// The client has sent too many wrong passwords.
     Limited,
 }
 
@@ -71,8 +71,8 @@ impl WebConfig {
         })
     }
 
-    /// Reloads the file only if it or one that it names has changed: after each reload, clients have to begin their
-    /// encrypted sessions anew. After an error the one before stays in force.
+    /// Reloads the file, but only if it or a file that it names has changed, because clients have to set up their
+    /// encrypted sessions again after each reload. After an error, the previous configuration stays in force.
     pub(crate) fn reload(&self) -> anyhow::Result<()> {
         let changed = Current::read(&self.path, Some(&self.current.load().seen))?;
         if let Some(changed) = changed {
@@ -91,7 +91,7 @@ impl WebConfig {
         self.current.load().headers.clone()
     }
 
-    /// Looks at user and password of a request. `None`: the file has no users.
+    /// Checks the user and the password of a request. Returns `None` if the file has no users.
     pub async fn login(
         &self,
         basic: Option<(String, String)>,
@@ -136,7 +136,7 @@ impl WebConfig {
 }
 
 impl Current {
-    /// `None`: nothing is different from what was seen before.
+    /// Reads the file and those that it names. Returns `None` if nothing differs from `before`.
     fn read(path: &Path, before: Option<&Seen>) -> anyhow::Result<Option<Current>> {
         let place = || format!("web_config_file {}", path.display());
         let text = quorate_config::read_file(path).context("web_config_file")?;

@@ -3,7 +3,7 @@ use std::process::Command;
 use super::*;
 use crate::Authority;
 
-/// A file, whether Prometheus takes it, and a part of our complaint.
+/// Each case is a file, whether Prometheus accepts it, and a part of Quorate's error.
 const FILES: &[(&str, bool, &str)] = &[
     ("", true, ""),
     ("tls_server_config:\n", true, ""),
