@@ -18,7 +18,7 @@ use crate::otlp::{LOGS_SERVICE, METRICS_SERVICE, TRACE_SERVICE};
 /// The call that agents keep open.
 pub(super) const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
 
-/// What a method needs of its caller. `None`: there is no such method.
+/// Returns what a method requires of its caller, or `None` if there is no such method.
 fn need(path: &str) -> Option<Need> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     Some(match (service, method) {
@@ -64,7 +64,7 @@ fn need(path: &str) -> Option<Need> {
             | "AcknowledgeAlerts"
             | "UnacknowledgeAlerts",
         ) => Need::Tenant(Role::Rules),
-        // Comparing reveals whether a secret was guessed.
+        // This needs an administrator, because a comparison reveals whether a secret was guessed.
         ("quorate.v1.Alerts", "CompareConfig" | "RestoreSilences") => Need::Tenant(Role::Admin),
         ("quorate.v1.Membership", "ListEndpoints") => Need::Login,
         ("quorate.v1.Membership", "GetMembership" | "PlanMoves") => Need::Cluster(Role::Read),
@@ -114,7 +114,7 @@ fn need(path: &str) -> Option<Need> {
             | "quorate.internal.v1.Certificates",
             _,
         ) => Need::Nothing,
-        // They check the tokens and certificates of their callers themselves.
+        // These services check the tokens and certificates of their callers themselves.
         ("quorate.internal.v1.Join" | "quorate.internal.v1.Locator", _) => Need::Nothing,
         _ => return None,
     })
@@ -164,7 +164,7 @@ where
         let presented = Presented::of(request.headers(), request.extensions()).asking("gRPC", path);
         match self.access.admit(need, &presented) {
             Ok(grant) => {
-                // The call of a stream returns before its first message.
+                // A stream gets no span, because its call returns before its first message.
                 let span = if is_stream {
                     Span::none()
                 } else {

@@ -15,7 +15,7 @@ use tonic::{Request, Response, Status};
 use super::Frontend;
 use super::caller::grant;
 
-/// A request for a plan has a survey of each node.
+/// The size limit of a recovery request. A request for a plan contains a survey of each node.
 pub(super) const MAX_RECOVERY_BYTES: usize = 32 << 20;
 
 /// Both services.

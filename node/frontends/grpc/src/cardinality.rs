@@ -1,4 +1,4 @@
-//! What the series on this node look like, as `quorate tsdb analyze` asks for it.
+//! Statistics on the series on this node, for `quorate tsdb analyze`.
 
 use quorate_api::{Cardinality, ChunkStats, Churn, Counts, Percentiles};
 use quorate_proto::v1;

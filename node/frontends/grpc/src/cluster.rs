@@ -41,7 +41,7 @@ impl ClusterService {
         Ok(apis)
     }
 
-    /// Has a backup made before the change `what`, unless the caller refuses it.
+    /// Makes a backup before the change `what`, unless the caller opts out.
     async fn back_up<T>(&self, request: &Request<T>, what: &str) -> Result<(), ApiError> {
         if flag(request, NO_BACKUP_HEADER)? {
             Ok(())
@@ -74,7 +74,7 @@ impl Cluster for ClusterService {
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let api = &self.0.apis()?.cluster;
         let mut status = api.status()?;
-        // Only its replicas know who leads a shard.
+        // Only the replicas of a shard know who leads it.
         if status
             .groups
             .iter()
@@ -166,7 +166,8 @@ impl Cluster for ClusterService {
         let what = format!("move the leadership of group {group} to node {to_node}");
         let apis = self.0.apis()?;
         let (access, by) = (apis.access.clone(), grant(&request)?.clone());
-        // An unhealthy cluster needs this, and may be unable to write its audit log. The node's log has it anyway.
+        // The transfer doesn't wait for its audit record: an unhealthy cluster needs transfers, and may be unable to
+        // write its audit log. The node's own log has the record anyway.
         tokio::spawn(async move { access.record(&by, what).await });
         apis.cluster.transfer_leader(group, to_node).await?;
         Ok(Response::new(TransferLeaderResponse {}))
@@ -273,7 +274,7 @@ impl Cluster for ClusterService {
         request: Request<RevokeTokenRequest>,
     ) -> Result<Response<RevokeTokenResponse>, Status> {
         let (api, id) = (&self.0.apis()?.access, &request.get_ref().id);
-        // Other records know a token by its name.
+        // Other audit records refer to a token by its name.
         let name = api
             .tokens()?
             .into_iter()

@@ -5,7 +5,7 @@ use quorate_promql::value::MatrixSeries;
 use quorate_proto::v1;
 use quorate_series::SampleColumns;
 
-/// Takes the histograms out of the columns, which hold numbers only afterwards.
+/// Removes the histograms from the columns and returns them. The columns hold only floats afterwards.
 pub(super) fn take(columns: &mut SampleColumns) -> Vec<v1::Histogram> {
     let taken = columns.take_histograms();
     taken
@@ -14,7 +14,7 @@ pub(super) fn take(columns: &mut SampleColumns) -> Vec<v1::Histogram> {
         .collect()
 }
 
-/// A series of a response: numbers in columns, histograms aside.
+/// Converts a series for a response, with its floats in columns and its histograms in a separate list.
 pub(super) fn split(series: MatrixSeries) -> v1::MatrixSeries {
     let mut columns = SampleColumns {
         timestamps: series.timestamps_ms,

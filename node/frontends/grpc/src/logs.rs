@@ -221,7 +221,8 @@ fn line_messages(entries: Vec<Entry>) -> Vec<v1::LogLine> {
     })
 }
 
-/// The lines as they are. The tenant's limits don't apply, because a truncated line would differ from its stored copy.
+/// Decodes the lines unchanged. The tenant's limits don't apply, because a truncated line would differ from its stored
+/// copy.
 fn decode(messages: Vec<v1::LogLine>) -> Result<DecodedLines, ApiError> {
     let (mut decoded, mut streams) = (DecodedLines::default(), HashSet::<Arc<LineStream>>::new());
     for (at, message) in messages.into_iter().enumerate() {
@@ -255,7 +256,7 @@ fn decode(messages: Vec<v1::LogLine>) -> Result<DecodedLines, ApiError> {
     Ok(decoded)
 }
 
-/// `None` if a name is empty or repeated.
+/// Converts labels. Returns `None` if a name is empty or repeated.
 fn named_once(labels: Vec<v1::Label>) -> Option<Vec<Label>> {
     let mut names = HashSet::from([""]);
     let is_valid = labels.iter().all(|label| names.insert(&label.name));

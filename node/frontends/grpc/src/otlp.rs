@@ -55,7 +55,7 @@ impl<const SIGNAL: u8> Service<http::Request<Body>> for OtlpService<SIGNAL> {
         let frontend = self.0.clone();
         Box::pin(async move {
             let max_bytes = match frontend.apis() {
-                // The same for all tenants.
+                // This limit is the same for all tenants.
                 Ok(apis) => apis.write.decode_limits(DEFAULT_TENANT).max_decompressed_bytes,
                 Err(error) => return Ok(Status::from(error).into_http()),
             };
@@ -69,7 +69,8 @@ impl<const SIGNAL: u8> Service<http::Request<Body>> for OtlpService<SIGNAL> {
             };
             let response = grpc.unary(service_fn(export), request).await;
             Ok(match Status::from_header_map(response.headers()) {
-                // This is tonic's code for a message that is too large. Exporters would send it again and again.
+                // `OutOfRange` is tonic's code for a message that is too large. It is replaced because exporters would
+                // retry such a message for ever.
                 Some(status) if status.code() == Code::OutOfRange => {
                     Status::resource_exhausted(status.message()).into_http()
                 }

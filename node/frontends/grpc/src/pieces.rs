@@ -1,15 +1,15 @@
-//! Cuts responses into messages that every client takes: by default, they refuse more than 4 MiB.
+//! Splits responses into messages that every client accepts. By default, clients refuse more than 4 MiB.
 
 use prost::Message;
 use quorate_proto::v1;
 
 /// A message is closed before it grows beyond this.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// A series is cut only if its samples are larger. Its labels have up to 1 MiB.
+/// A series is split only if its samples are larger than this. Its labels add up to 1 MiB.
 const SERIES_BYTES: usize = 2 << 20;
-/// The most that a number takes with its timestamp.
+/// The largest encoded size of a float with its timestamp.
 const SAMPLE_BYTES: usize = 18;
-/// The most that an item takes beside its content.
+/// The largest encoding overhead of an item, beyond its content.
 const TAG_BYTES: usize = 6;
 
 /// The items of each message, with whether it is the last one. There is at least one message.

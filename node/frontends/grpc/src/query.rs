@@ -355,8 +355,9 @@ fn read_responses(part: RawPart) -> impl Iterator<Item = v1::ReadResponse> {
     })
 }
 
-/// A stream with a message for each part, which `put` puts into it. The last message is `last`, and the others are
-/// empty otherwise. The request counts as running until the client has taken them, or has gone.
+/// Returns a stream with one message for each part, which `put` stores in the message. The last message is based on
+/// `last`, and the others on an empty message. The request counts as running until the client has received them all, or
+/// has disconnected.
 pub(super) fn in_messages<M: Default + Send + 'static, P: 'static>(
     inside: Inside,
     mut last: M,
@@ -396,7 +397,7 @@ fn meta_params(
     }
 }
 
-/// 0 is not given: a client that wants the epoch's first millisecond alone can say 1.
+/// Treats an end of 0 as not given. A client that wants only the epoch's first millisecond can pass 1.
 fn end_or_all(end_ms: i64) -> i64 {
     if end_ms == 0 { i64::MAX } else { end_ms }
 }

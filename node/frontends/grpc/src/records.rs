@@ -1,4 +1,4 @@
-//! What the services of traces and of logs check alike.
+//! The checks that the services for traces and for logs share.
 
 use prost::Message;
 use quorate_api::ApiError;

@@ -4,26 +4,27 @@ use std::collections::HashMap;
 
 use quorate_ingest::{DecodeError, grpc};
 
-/// Which message had each series last. Messages are numbered from 1.
+/// Tracks the last message that contained each series. Messages are numbered from 1.
 #[derive(Default)]
 pub(super) struct StreamOrder {
-    /// By a hash of the labels. A collision only makes a message wait.
+    /// The number of the last message for each hash of labels. A collision only makes a message wait.
     last: HashMap<u64, u64>,
     messages: u64,
     /// At this size, the series of answered messages are forgotten.
     prune_at: usize,
 }
 
-/// The place of a message in its stream.
+/// The position of a message in its stream.
 pub(super) struct StreamPosition {
-    /// The number that the client has given it.
+    /// The number that the client has given the message.
     pub(super) sequence: u64,
-    /// How many messages must be answered before it is stored.
+    /// How many messages must be answered before this one is stored.
     pub(super) after: u64,
 }
 
 impl StreamOrder {
-    /// Takes note of the next message, when `answered` earlier ones are answered.
+    /// Records the next message and returns its position. `answered` is the number of earlier messages that have been
+    /// answered.
     pub(super) fn next(&mut self, message: &[u8], answered: u64) -> Result<StreamPosition, DecodeError> {
         let prunes = self.last.len() >= self.prune_at;
         if prunes {

@@ -1,4 +1,4 @@
-//! `quorate.v1.StreamingQuery`: the responses of `Query` that have one message, in as many as they need.
+//! `quorate.v1.StreamingQuery`: the single-message responses of `Query`, split into as many messages as they need.
 
 use std::mem::take;
 

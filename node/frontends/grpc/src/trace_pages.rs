@@ -46,14 +46,14 @@ pub(super) fn search_position(token: &[u8]) -> Result<Option<SearchPosition>, Ap
     Ok(numbers(token)?.map(|(time_ns, id)| (time_ns, TraceId(id))))
 }
 
-/// The page of a search for `limit` traces that has begun `after` a position.
+/// Builds the page for the result of a search for `limit` traces that began at the position `after`.
 pub(super) fn id_page(
     mut result: SearchResult,
     limit: usize,
     after: Option<SearchPosition>,
 ) -> Result<ListTraceIdsResponse, ApiError> {
     let next = match result.searched_back_to_ns {
-        // Only some of the traces at that time were searched, so the next page has all of them.
+        // Only some of the traces at `reached_ns` were searched, so all of them are left to the next page.
         Some(reached_ns) => {
             result.traces.retain(|found| found.time_ns > reached_ns);
             let next = (reached_ns.saturating_add(1), TraceId(0));

@@ -115,7 +115,7 @@ fn write_stream(
         };
         let mut replies = std::pin::pin!(
             messages
-                // A stopping node takes no more messages; those before are answered.
+                // A stopping node accepts no more messages, but still answers the earlier ones.
                 .take_until(frontend.gate.closing())
                 .map(in_turn)
                 .buffered(STREAM_IN_FLIGHT)
@@ -128,7 +128,8 @@ fn write_stream(
             }
         }
         if frontend.gate.closed() {
-            // Tells the sender that what it sent since was not taken. It may have gone.
+            // Tell the sender that its later messages were not accepted. An error is ignored, because the sender may
+            // have disconnected.
             let _ = out.send(Err(stopping())).await;
         }
     });
@@ -143,7 +144,7 @@ async fn store_streamed(
 ) -> WriteOutcome {
     let outcome = match stream_credentials.admit() {
         Ok(grant) => {
-            // The stream's own timeout bounds the stream; each message has its time.
+            // The stream's own timeout bounds the whole stream, so each message gets a deadline of its own.
             let caller = Caller {
                 tenant: grant.tenant,
                 deadline: std::time::Instant::now() + frontend.write_timeout,

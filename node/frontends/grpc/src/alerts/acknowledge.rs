@@ -1,4 +1,4 @@
-//! Acknowledges alerts, and takes that back.
+//! Acknowledges alerts, and withdraws acknowledgements.
 
 use quorate_api::ApiError;
 use quorate_proto::v1::{self, AcknowledgeAlertsResponse};
@@ -10,7 +10,8 @@ use super::{AlertsService, count, shortened, unexpected};
 use crate::caller::grant;
 
 impl AlertsService {
-    /// Without a comment, not even an empty one, the acknowledgements are taken back.
+    /// Acknowledges the selected alerts. If `comment` is `None`, as opposed to empty, their acknowledgements are
+    /// withdrawn instead.
     pub(super) async fn acknowledge<T>(
         &self,
         request: &Request<T>,

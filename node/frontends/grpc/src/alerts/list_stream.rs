@@ -11,7 +11,8 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::Stream;
 
-/// A message is sent once it has this many bytes. It is small, because the connection buffers a few messages without a charge.
+/// A message is sent once it has this many bytes. The size is small because the connection buffers a few messages
+/// without charging them to the tenant.
 const BATCH_BYTES: usize = 64 << 10;
 /// A client that takes no message for this long loses the rest of the list.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);

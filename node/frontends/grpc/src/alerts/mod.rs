@@ -40,15 +40,16 @@ use tonic::{Request, Response, Status};
 use super::Frontend;
 use super::caller::{caller, grant};
 
-/// In the response of `SearchRules`: why alerting has stopped, if it has.
+/// The header in the response of `SearchRules` that says why alerting has stopped, if it has.
 const STOPPAGE_HEADER: &str = "quorate-alerting-stoppage";
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The largest request has rule files, and the names of their namespaces.
+/// The size limit of a request. The largest one has rule files, and the names of their namespaces.
 pub(super) const MAX_REQUEST_BYTES: usize = MAX_RULE_BYTES + (1 << 20);
 /// The maximum number of a file's diagnostics that an error names.
 const MAX_DIAGNOSTICS: usize = 20;
-/// An error travels in a header, of which clients take 8 KiB, and a byte may take three there.
+/// The size limit of an error message. It is sent in a header, for which clients accept 8 KiB, and escaping may turn
+/// one byte into three.
 const MAX_ERROR_BYTES: usize = 2_000;
 
 type Stream<T> = BoxStream<'static, Result<T, Status>>;
@@ -172,8 +173,8 @@ impl AlertsService {
             .ok_or_else(|| ApiError::new(ErrorCode::NotFound, none))
     }
 
-    /// The matchers of a silence. One that is sent back as it was listed keeps its own, since not every value can be
-    /// written in the syntax of matchers.
+    /// Returns the matchers of a silence. A silence that is sent back as it was listed keeps its stored matchers, since
+    /// not every value can be written in the syntax of matchers.
     async fn matchers<T>(
         &self,
         request: &Request<T>,
@@ -511,7 +512,7 @@ impl Alerts for AlertsService {
             .into_iter()
             .map(|(name, text)| TemplateFile { name, text })
             .collect();
-        // Of two templates with one name, the later file's counts: always the same one.
+        // If two templates have the same name, the one in the later file wins. Sorting makes that always the same one.
         templates.order_by(|a, b| a.name.cmp(&b.name));
         self.put_config(
             &request,

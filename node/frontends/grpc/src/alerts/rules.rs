@@ -22,7 +22,8 @@ use tonic::Request;
 
 use super::{AlertsService, MAX_DIAGNOSTICS, bad, count, unexpected};
 
-/// How long a change waits for the rules in force, only to say what it replaces. It is made without them too.
+/// How long a change waits for the rules in force. They are only needed to report what it replaces, so the change is
+/// made without them too.
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Namespaces = BTreeMap<String, Vec<RuleGroup>>;
@@ -103,7 +104,7 @@ impl AlertsService {
                 rest.len()
             ),
         };
-        // Its clients see the groups of both languages, and so do their revisions.
+        // The clients of this call see the groups of both languages, and their revisions cover both.
         let change = RulerRequest::ChangeRules(changes).in_languages(&Language::ALL);
         self.change(request, what, change).await.map(drop)
     }
@@ -160,7 +161,8 @@ impl AlertsService {
     }
 }
 
-/// The languages whose stored groups give way to `groups`: those that are named, or else those of the groups themselves.
+/// Returns the languages whose stored groups are replaced by `groups`: those in `named`, or else those of the groups
+/// themselves.
 pub(super) fn replaced_languages<'a>(
     named: &[String],
     groups: impl IntoIterator<Item = &'a RuleGroup>,
@@ -182,7 +184,7 @@ pub(super) fn replaced_languages<'a>(
     Ok(languages.into_iter().collect())
 }
 
-/// Each line of the error begins with `prefix`.
+/// Returns the error for a file's diagnostics. Each of its lines begins with `prefix`.
 fn invalid(prefix: &str, diagnostics: &[impl std::fmt::Display]) -> ApiError {
     let lines = diagnostics.iter().take(MAX_DIAGNOSTICS);
     let lines: Vec<String> = lines.map(|diagnostic| format!("{prefix}{diagnostic}")).collect();
@@ -218,7 +220,8 @@ fn describe(namespaces: &Namespaces, prune: bool) -> String {
 }
 
 fn change(mut namespaces: Namespaces, prune: bool) -> RulerRequest {
-    // During an upgrade, a leader of the last release can still take one namespace.
+    // A single namespace is sent in the form that a leader of the last release accepts too, so that this works during
+    // an upgrade.
     if !prune
         && namespaces.len() == 1
         && let Some((namespace, groups)) = namespaces.pop_first()

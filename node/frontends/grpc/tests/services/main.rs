@@ -220,7 +220,7 @@ async fn writes_that_fail_say_how_and_when_to_come_back() {
         assert_eq!(status.message(), "2 of 3 replicas are gone");
         assert_eq!(wait_ms(&status), Some(&*wait));
     }
-    // A part of it is stored.
+    // Part of the write is stored.
     *served.fake.write_outcome.lock() = failed(vec![RECEIPT], gone.retry_after(2_001));
     let answer = client.write(write_request(1, 1)).await.unwrap().into_inner();
     let error = answer.error.unwrap();

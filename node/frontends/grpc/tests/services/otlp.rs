@@ -1,4 +1,4 @@
-//! What OpenTelemetry's exporters are answered.
+//! The responses to OpenTelemetry's exporters.
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
@@ -32,7 +32,8 @@ async fn call(served: &Served, path: &str, frame: Vec<u8>) -> (Code, Bytes) {
 
 #[tokio::test]
 async fn exporters_resend_exactly_what_could_still_be_stored() {
-    // Of the specification's list. `ResourceExhausted` is on it only with details that we don't send.
+    // These codes are on the specification's list of retryable ones. `ResourceExhausted` is on it only with details
+    // that Quorate doesn't send.
     let resends = |code| matches!(code, Code::Unavailable | Code::DeadlineExceeded);
     assert!(resends(export(&Served::starting().await, &[0; 5]).await.0));
     let served = Served::up().await;

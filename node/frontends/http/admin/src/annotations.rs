@@ -25,10 +25,10 @@ use serde::{Deserialize, Serialize};
 use crate::dashboards::respond_with;
 
 const MAX_BODY_BYTES: u64 = 256 << 10;
-/// Grafana's default.
+/// The default of `limit`, as in Grafana.
 const DEFAULT_LIMIT: usize = 100;
 const MAX_LIMIT: usize = 1_000;
-/// A time with twelve digits is in milliseconds.
+/// The bound for a time in seconds. A time with twelve digits is in milliseconds.
 const MAX_SECONDS: i64 = 100_000_000_000;
 /// The most tags of a search.
 const MAX_TAGS: usize = 100;

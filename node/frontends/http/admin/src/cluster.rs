@@ -141,7 +141,7 @@ struct Replica<'a> {
 
 async fn cluster(State(app): State<App>) -> JsonResult<ClusterState<'static>> {
     let apis = match app.backend.apis() {
-        // The cluster forms, or this node reads its log. The response says what the node waits for.
+        // The cluster is forming, or this node is reading its log. The response says what the node waits for.
         Err(error) if error.code == ErrorCode::Starting => {
             let id = app.limits.settings.iter().find(|(key, _)| key == "node_id");
             return Envelope::of(&ClusterState::Starting(RespondingNode {

@@ -195,7 +195,8 @@ async fn save(State(app): State<App>, request: Request) -> Response {
     with_412(response)
 }
 
-/// A precondition is checked against this revision, which the leader then requires for the change.
+/// Returns the revision of a stored dashboard. A precondition is checked against this revision, which the leader then
+/// requires for the change.
 async fn stored_revision(app: &App, tenant: &str, uid: &str) -> Result<Option<u64>, ApiError> {
     let summaries = app.backend.apis()?.dashboards.list(tenant).await?;
     let stored = summaries.iter().find(|summary| summary.uid == uid);

@@ -87,7 +87,7 @@ fn configured(app: &App) -> Result<SignIn<'_>, ApiError> {
         .ok_or_else(|| ApiError::new(ErrorCode::NotFound, what))
 }
 
-/// Also keeps a record of the failure, for administrators.
+/// Returns the error for a failed sign-in, and keeps a record of the failure for administrators.
 fn refusal(app: &App, head: &Parts, error: &SignInError) -> ApiError {
     let code = match error {
         SignInError::ForeignReturn | SignInError::UnknownState | SignInError::Invalid(_) => {
@@ -216,7 +216,7 @@ fn error_page(app: &App, error: &ApiError) -> Response {
             CONTENT_SECURITY_POLICY,
             "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'",
         ),
-        // The URL may have a code.
+        // The URL may contain an authorization code.
         (REFERRER_POLICY, "no-referrer"),
     ];
     (response::status_of(error), headers, page).into_response()

@@ -52,7 +52,7 @@ pub(super) fn section() -> Section {
     }
 }
 
-/// The Prometheus whose API this is. Grafana switches features by it.
+/// The build info, with the version of Prometheus whose API this is. Grafana enables features by that version.
 const BUILD_INFO: &str = concat!(
     "{\"version\":\"3.14.0\",\"revision\":\"quorate-",
     env!("CARGO_PKG_VERSION"),

@@ -23,7 +23,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 const DEFAULT_LIMIT: usize = 10;
-/// Prometheus's bound.
+/// The largest `limit`, as in Prometheus.
 const MAX_LIMIT: usize = 10_000;
 /// The longest that `clean_tombstones` waits. It rewrites whole days, for which the timeout of queries is too short.
 const CLEANING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3600);
@@ -113,7 +113,7 @@ async fn tsdb(State(app): State<App>, head: Parts) -> JsonResult<TsdbStatus> {
     let cluster = &app.backend.apis()?.cluster;
     let mut stats = cluster.head_stats(grant.tenant.clone(), limit).await?;
     if !grant.reads_all {
-        // They are counted over all tenants.
+        // The chunks are counted over all tenants.
         stats.chunks = 0;
     }
     Envelope::of(&tsdb_status(stats))
@@ -221,7 +221,7 @@ async fn delete_series(State(app): State<App>, request: Request) -> Result<Statu
     delete.parse()?;
     let what = delete.in_words(&caller.tenant);
     if params.flag("no_backup")? != Some(true) {
-        // The backup has a limit of its own.
+        // The backup has its own time limit, so its duration doesn't count against the request's deadline.
         let began = Instant::now();
         apis.backups.before(what.clone()).await?;
         caller.deadline += began.elapsed();

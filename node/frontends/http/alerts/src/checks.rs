@@ -104,7 +104,7 @@ pub(crate) async fn notifications(State(app): State<App>, request: Request) -> J
         .await
         .map_err(ApiError::from)?;
     off_worker(true, || {
-        // The text is read with its masks, because the one with the secrets has other lines.
+        // The text is parsed with its secrets masked, because the text with the secrets has different line numbers.
         let config = match NotifyConfig::read(&with_plain_masks(&source.text), &source.templates) {
             Ok(config) => config,
             Err(errors) => return respond(errors, Vec::new(), None),

@@ -18,7 +18,8 @@ use crate::call::{RulerCall, unexpected};
 use crate::filters::{ReceiverPattern, Search, matchers};
 use crate::json::{List, Time};
 
-/// Without it, an event that was dropped would pass for one that never happened.
+/// The header that says when the history begins. Without it, an event that was dropped would look like one that never
+/// happened.
 const START_HEADER: &str = "quorate-history-start";
 
 #[derive(Serialize, JsonSchema)]
@@ -35,7 +36,7 @@ pub(crate) struct AlertEvent<'a> {
 #[schemars(rename = "EventKind", extend("enum" = EventKind::ALL.map(EventKind::as_str)))]
 pub(crate) struct KindName(&'static str);
 
-/// The newest first.
+/// Lists the events, the newest first.
 pub(crate) async fn events(State(app): State<App>, request: Request) -> Response {
     let mut start = None;
     let events = async {

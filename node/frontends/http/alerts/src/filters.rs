@@ -19,7 +19,7 @@ pub(super) fn includes(params: &Params, name: &str) -> Result<bool, ApiError> {
     Ok(params.flag(name)?.unwrap_or(true))
 }
 
-/// The parameter `receiver`: a regular expression for the whole name, or the name itself, since links have it so.
+/// The parameter `receiver`: a regular expression for the whole name, or the literal name, which is what links contain.
 pub(super) struct ReceiverPattern(Matcher);
 
 impl ReceiverPattern {

@@ -25,7 +25,7 @@ impl Serialize for LabelSet<'_> {
 pub(super) struct Time(pub(super) i64);
 
 impl Time {
-    /// `None` for 0, which stands for no time.
+    /// Converts a time. Returns `None` for 0, which stands for no time.
     pub(super) fn given(time_ms: i64) -> Option<Time> {
         (time_ms != 0).then_some(Time(time_ms))
     }

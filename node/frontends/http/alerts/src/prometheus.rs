@@ -1,6 +1,7 @@
 //! `/api/v1/rules` and `/api/v1/alerts`, in Prometheus's form.
 //!
-//! With `limit_alerts`, each list of alerts is cut to that length, has those that fire first, and `totals` beside it.
+//! With `limit_alerts`, each list of alerts is cut to that length, has the firing alerts first, and comes with
+//! `totals`.
 
 use std::collections::BTreeMap;
 
@@ -45,12 +46,12 @@ pub(crate) async fn logql_alerts(
 #[derive(Clone, Copy)]
 enum Languages {
     Only(Language),
-    /// Those of the parameter `language`, which has this default.
+    /// The groups in the language of the parameter `language`, which has this default.
     ByDefault(&'static str),
 }
 
 impl Languages {
-    /// `None` stands for all.
+    /// Returns the language whose groups are listed, or `None` for all languages.
     fn chosen(self, params: &Params) -> Result<Option<Language>, ApiError> {
         let name = match self {
             Languages::Only(language) => return Ok(Some(language)),
@@ -164,7 +165,7 @@ pub(crate) struct RuleAlert<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     keep_firing_since: Option<Time>,
     value: String,
-    /// The language of its rule.
+    /// The language of the alert's rule.
     #[schemars(extend("enum" = ["promql", "logql"]))]
     language: &'static str,
 }
@@ -304,7 +305,8 @@ fn page<'a>(params: &Params, mut groups: Vec<RuleGroup<'a>>) -> Result<RuleGroup
     })
 }
 
-/// It names a group and not its place, so that a change between two pages skips no group.
+/// Returns the page token for a group. The token names the group and not its index, so that a change between two pages
+/// skips no group.
 fn token_of(group: &RuleGroup<'_>) -> String {
     let file_hash = xxh3_64(group.file.as_bytes());
     format!("{:016x}", xxh3_64_with_seed(group.name.as_bytes(), file_hash))

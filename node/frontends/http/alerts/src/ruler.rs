@@ -46,7 +46,8 @@ async fn groups<D: Dialect>(app: &App, call: &RulerCall) -> Result<Vec<LoadedGro
     }
 }
 
-/// Loki's parameter `labels` returns parts of groups. A client that got whole ones instead would act on the wrong rules.
+/// Refuses Loki's parameter `labels`, which would return parts of groups. A client that got whole groups instead would
+/// act on the wrong rules.
 fn refuse_label_filter<D: Dialect>(call: &RulerCall) -> Result<(), ApiError> {
     if D::LANGUAGE == Language::LogQl && call.params()?.get("labels").is_some() {
         return Err(invalid(

@@ -171,9 +171,9 @@ impl Call {
         }
     }
 
-    /// Reads pages until it has the limit of the search or all lines, because Loki's clients take fewer lines than their
-    /// limit for the end. It skips the lines within `interval_ns` of the one before. As in Loki, the end of the window is
-    /// excluded.
+    /// Reads pages until it has the limit of the search or all lines, because Loki's clients treat fewer lines than
+    /// their limit as the end. Lines within `interval_ns` of the previous one are skipped. As in Loki, the end of the
+    /// window is excluded.
     pub(crate) async fn find(&self, mut search: LineSearch, interval_ns: u64) -> Result<Found, ApiError> {
         let mut found = Found {
             entries: Vec::new(),
@@ -205,7 +205,7 @@ impl Call {
                 return Ok(found);
             }
             match found.entries.last().filter(|_| interval_ns > 0) {
-                // A cursor would lead through all the skipped lines.
+                // Move the window instead of using the cursor, which would read all the skipped lines.
                 Some(last) => match beyond(&search, last.time_ns, interval_ns) {
                     Some(window) => (search.window, search.cursor) = (window, None),
                     None => return Ok(found),
@@ -282,7 +282,7 @@ fn beyond(search: &LineSearch, time_ns: u64, distance_ns: u64) -> Option<Window>
     (window.start_ns <= window.end_ns).then_some(window)
 }
 
-/// Says so if a list of `what` may lack entries.
+/// Returns a warning if a list of `what` may lack entries.
 pub(crate) fn list_warnings<T>(what: &str, listed: &Listed<T>) -> Vec<String> {
     let warning = || {
         format!(

@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::call::{Call, failure, respond};
 use crate::times::MAX_SECONDS_DIGITS;
 
-/// The digits of a time in nanoseconds since 2001.
+/// The number of digits that a time in nanoseconds has had since 2001.
 const NANOSECONDS_DIGITS: usize = 19;
 
 /// A node that may still have bytes of deleted lines. Loki's clients read it as a deletion that is not finished.
@@ -70,7 +70,7 @@ fn selection(call: &Call) -> Result<LineSelection, ApiError> {
     })
 }
 
-/// Milliseconds and microseconds would be read as nanoseconds in 1970.
+/// Whether a time looks like milliseconds or microseconds, which would be read as nanoseconds in 1970.
 fn is_ambiguous(time: &str) -> bool {
     time.parse::<u64>().is_ok() && (MAX_SECONDS_DIGITS + 1..NANOSECONDS_DIGITS).contains(&time.len())
 }

@@ -21,7 +21,7 @@ use crate::call::{Call, LONG_WORK_BYTES, respond};
 const DEFAULT_LIMIT: usize = 1_000;
 const MAX_LIMIT: usize = 10_000;
 const ERROR: &str = "__error__";
-/// A query's stages add them, so they are no fields of a line.
+/// The labels that a query's stages add for errors. They are not fields of a line.
 const ERROR_LABELS: [&str; 3] = [ERROR, "__error_details__", "__preserve_error__"];
 
 #[derive(Serialize, JsonSchema)]
@@ -227,7 +227,8 @@ fn extract(parser: &mut Pipeline, batch: &LineBatch) -> Option<Vec<Label>> {
 }
 
 impl Kind {
-    /// Logs Drilldown compares and averages a field that is no string, which fails on any value of another type.
+    /// Returns the kind that all values have. Logs Drilldown compares and averages a field that is not a string, which
+    /// fails on any value of another type.
     fn of_all(values: &BTreeSet<Text>) -> Kind {
         let kinds = values
             .iter()

@@ -125,7 +125,7 @@ pub(crate) async fn detected(State(app): State<App>, request: Request) -> Respon
     .await
 }
 
-/// Whether it is a number or a UUID.
+/// Whether a value is a number or a UUID.
 fn is_id(value: &str) -> bool {
     let digits = || value.bytes().filter(|byte| *byte != b'-');
     value.parse::<f64>().is_ok() || (digits().count() == 32 && digits().all(|byte| byte.is_ascii_hexdigit()))

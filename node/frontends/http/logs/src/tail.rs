@@ -30,25 +30,25 @@ use crate::call::{Call, failure};
 use crate::streams::{self, Stream};
 use crate::times;
 
-/// The label of its requests in metrics and in a shutdown.
+/// The label of tail requests in metrics and during a shutdown.
 pub(crate) const LABEL: &str = "loki_tail";
 const MAX_TAILS: usize = 100;
 const MAX_TAILS_PER_TENANT: usize = 20;
 /// How long a request waits for another tail to end, such as the one that it replaces.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Proxies close a connection that is silent for long.
+/// How often a ping is sent, because proxies close a connection that is silent for long.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a client may take for a message.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
-/// For how long a tail goes on while all its reads fail.
+/// For how long a tail keeps retrying while all its reads fail.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(300);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// A message ends with the line that brings its lines to this much memory.
+/// A message is complete once its lines take this much memory.
 const MESSAGE_BYTES: usize = 64 << 10;
-/// A client has only control frames to send.
+/// The most bytes that are accepted from a client, which has only control frames to send.
 const MAX_RECEIVED_BYTES: usize = 1 << 10;
-/// What a close frame holds of a reason, by RFC 6455.
+/// The longest reason that fits into a close frame, by RFC 6455.
 const MAX_REASON_BYTES: usize = 123;
 
 /// A message of a tail.
@@ -154,7 +154,7 @@ fn close_frame(error: &ApiError) -> CloseFrame {
 
 /// The newest lines since the start of a request, with the oldest first.
 pub(crate) async fn newest(call: &Call, limit: usize) -> Result<LinePage, ApiError> {
-    // The clocks of the client and of senders may be ahead of ours, so now is no bound.
+    // The clocks of the client and of senders may be ahead of this node's, so the current time is not an upper bound.
     let start_ns = match times::time_ns(&call.params, "start")? {
         Some(start_ns) => start_ns,
         None => call.range()?.start_ns,

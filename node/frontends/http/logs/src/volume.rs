@@ -68,7 +68,7 @@ async fn matchers(call: &Call) -> Result<Vec<Matcher>, ApiError> {
     if text.replace(' ', "") == "{}" {
         return Ok(Vec::new());
     }
-    // A selector of PromQL in braces is one of LogQL.
+    // A PromQL selector that is entirely in braces is also a valid LogQL selector.
     if !(text.trim_start().starts_with('{') && text.trim_end().ends_with('}')) {
         return Err(invalid(
             "query",
@@ -81,7 +81,7 @@ async fn matchers(call: &Call) -> Result<Vec<Matcher>, ApiError> {
     Ok(matchers)
 }
 
-/// LogQL can't quote the name of a label.
+/// Refuses label names that need quotes, because LogQL can't quote the name of a label.
 fn check_names<'a>(parameter: &str, mut names: impl Iterator<Item = &'a str>) -> Result<(), ApiError> {
     match names.find(|name| !is_plain(name, false)) {
         Some(name) => Err(invalid(
@@ -105,7 +105,7 @@ fn selector(matchers: &[Matcher], required: &[&str]) -> String {
     let required = required.iter().map(|name| format!("{name}!=\"\""));
     let mut parts = Vec::from_iter(matchers.iter().map(written).chain(required));
     if parts.is_empty() {
-        // Every stream has it.
+        // Every stream has this label.
         parts.push(format!("{SERVICE_NAME}!=\"\""));
     }
     format!("{{{}}}", parts.join(", "))

@@ -9,9 +9,10 @@ use quorate_records_api::NS_PER_MS;
 use quorate_series::show_time_ms;
 
 const DEFAULT_RANGE_MS: i64 = 3_600_000;
-/// The year 2262, where nanoseconds end. Unix milliseconds that were meant as seconds are far beyond it.
+/// The latest time that is accepted: the year 2262, where nanoseconds overflow. Unix milliseconds that are read as
+/// seconds are far beyond it.
 const LATEST_MS: i64 = i64::MAX / NS_PER_MS as i64;
-/// A range without a step has at most this many, so that a day has one for each minute.
+/// The most steps of a range for which no step is given. A day then has one for each minute.
 const DEFAULT_STEPS: i64 = 1_440;
 const ROUND_STEPS_S: [i64; 11] = [15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 21_600, 86_400];
 
@@ -83,7 +84,7 @@ pub(crate) fn duration_ms(name: &str, text: Option<&str>) -> Result<Option<i64>,
 }
 
 impl Range {
-    /// The same times for spans and lines. The last millisecond is included as a whole.
+    /// Converts the range to a window for spans and lines. The whole last millisecond is included.
     pub(crate) fn window(self) -> Window {
         Window {
             start_ns: self.start_ms.unsigned_abs() * NS_PER_MS,
@@ -115,7 +116,7 @@ impl Range {
 pub(crate) struct Words(Vec<String>);
 
 impl Words {
-    /// More would make the search of a long list slow.
+    /// The most words of a search. More would make the search of a long list slow.
     const MAX: usize = 10;
 
     pub(crate) fn of(search: Option<&str>) -> Result<Words, ApiError> {

@@ -129,7 +129,7 @@ fn check_head(app: &App, head: &Parts) -> Result<(), ApiError> {
 /// What a message leads to.
 struct Reply {
     status: StatusCode,
-    /// A notification has none.
+    /// The body of the response, or `None` for a notification.
     body: Option<Value>,
     counted: Option<CountedAs>,
 }

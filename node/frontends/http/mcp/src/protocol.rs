@@ -76,7 +76,8 @@ impl ProtocolError {
 }
 
 pub(crate) fn error_response(id: &Value, code: i32, message: &str) -> Value {
-    // The schema would leave out an id that is not known, but the official Python client shows the message only with a null.
+    // The schema says to leave out an unknown id, but the official Python client shows the message only if the id is
+    // null.
     json!({"jsonrpc": "2.0", "id": id, "error": {"code": code, "message": message}})
 }
 
@@ -98,7 +99,7 @@ pub(crate) fn id_of(message: &Value) -> Option<&Value> {
 #[derive(Debug, Deserialize)]
 pub(crate) struct Message {
     jsonrpc: String,
-    /// It is null in a notification.
+    /// The id of a request. It is null in a notification.
     #[serde(default)]
     pub(crate) id: Value,
     pub(crate) method: String,
@@ -124,7 +125,7 @@ impl Message {
         given.unwrap_or(&Value::Null)
     }
 
-    /// The tool that it calls.
+    /// Returns the name of the tool that the message calls.
     pub(crate) fn tool(&self) -> Option<&str> {
         self.param("name")
             .as_str()
@@ -190,8 +191,8 @@ impl Era {
         result
     }
 
-    /// The error of a method or a tool that doesn't exist. Legacy clients take a 404 for the end of their session, and any
-    /// other failed status for a broken connection.
+    /// Returns the error for a method or a tool that doesn't exist. Legacy clients treat a 404 as the end of their
+    /// session, and any other error status as a broken connection.
     pub(crate) fn refusal(self, code: Code, message: String) -> ProtocolError {
         let status = match (self, code) {
             (Era::Legacy, _) => StatusCode::OK,
@@ -205,7 +206,8 @@ impl Era {
     }
 }
 
-/// A proxy may have routed or allowed the request by this header, so it must say what the body says.
+/// Fails unless the header `name` agrees with the body, because a proxy may have routed or allowed the request by that
+/// header.
 fn check_header(headers: &HeaderMap, name: &str, in_body: &str) -> Result<(), ProtocolError> {
     let mut values = headers.get_all(name).iter();
     let text = values.next().and_then(|value| value.to_str().ok());

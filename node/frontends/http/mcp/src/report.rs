@@ -14,7 +14,7 @@ use crate::call::Range;
 
 /// The largest result. It is about 10,000 tokens, from which clients begin to warn.
 pub(crate) const MAX_RESULT_BYTES: usize = 24 << 10;
-/// The part of it that is kept free for the notes.
+/// The part of a result that is kept free for the notes.
 const NOTES_BYTES: usize = 2 << 10;
 /// The largest item of a list, unless even the last of [`CUTS`] leaves more.
 const MAX_ITEM_BYTES: usize = 8 << 10;
@@ -44,7 +44,7 @@ pub(crate) struct List {
     advice: &'static str,
     /// Whether there may be more items than were read.
     is_open: bool,
-    /// It may take this part of the bytes that are left.
+    /// The share of the remaining bytes that the list may take, in percent.
     percent: usize,
 }
 
@@ -59,7 +59,8 @@ impl List {
         }
     }
 
-    /// For items of which only a few more than the limit were read, so that their number says nothing.
+    /// Marks a list of which only a few more items than the limit were read, so that their number says nothing about
+    /// the total.
     pub(crate) fn uncounted(self) -> List {
         List {
             is_open: true,
@@ -82,7 +83,7 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// A result that begins with the range that was read, because a model knows no clock.
+    /// Creates a result that begins with the range that was read, because a model doesn't know the current time.
     pub(crate) fn of_range(range: Range) -> Report {
         let mut report = Report::default();
         report.field("start", time(range.start_ms));

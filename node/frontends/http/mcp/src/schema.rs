@@ -108,7 +108,8 @@ impl Property {
         }
     }
 
-    /// Takes a number for a string and the reverse, since both mean the same: `"limit": "5"`, `"time": 1763726400`.
+    /// Converts a value to the type of the schema. A number is accepted for a string and the reverse, since both mean
+    /// the same: `"limit": "5"`, `"time": 1763726400`.
     fn convert(&self, value: &Value) -> Option<Value> {
         let text = match value {
             Value::String(text) => text.clone(),

@@ -9,7 +9,7 @@ use quorate_series::Matcher;
 use quorate_series::number::format_decimal;
 use serde_json::{Value, json};
 
-/// Recurses as deep as the tree is high.
+/// Converts an expression to JSON. The recursion is as deep as the tree is high.
 pub(super) fn translate(expr: &Expr) -> Value {
     match expr {
         Expr::Number(node) => json!({"type": "numberLiteral", "val": format_decimal(node.value)}),
@@ -115,7 +115,7 @@ fn selector(kind: &str, selector: &VectorSelector, range: Option<&DurationValue>
     value
 }
 
-/// What isn't known before the evaluation shows as 0, as in Prometheus.
+/// Returns a duration in milliseconds. As in Prometheus, one that isn't known before the evaluation shows as 0.
 fn millis(duration: Option<&DurationValue>) -> Value {
     match duration {
         Some(DurationValue::Millis(millis)) => (*millis).into(),
@@ -123,7 +123,7 @@ fn millis(duration: Option<&DurationValue>) -> Value {
     }
 }
 
-/// Null for a plain duration.
+/// Returns the expression of a computed duration, or null for a plain duration.
 fn arithmetic(duration: Option<&DurationValue>) -> Value {
     match duration {
         Some(DurationValue::Expr(expr)) => duration_expr(expr),

@@ -52,7 +52,7 @@ pub(super) async fn metadata(State(app): State<App>, request: Request) -> Respon
     query::respond(&app, request, async |_, call: QueryCall| {
         let QueryCall { apis, caller, params } = call;
         let limit = number(&params, "limit")?;
-        // There is one description of a metric, the last one: this bounds nothing.
+        // Only the last description of a metric is stored, so this parameter is validated but limits nothing.
         number(&params, "limit_per_metric")?;
         let wanted = MetadataParams {
             family: params.get("metric").map(str::to_owned),

@@ -214,8 +214,8 @@ where
     }
 }
 
-/// The parameters of a request for series or labels, and how many results to return. Of selectors that can't be
-/// understood, Prometheus names the parameter for series alone: `explain` does.
+/// Reads the parameters of a request for series or labels, and how many results to return. `explain` adapts the error
+/// for an invalid selector, because Prometheus names the parameter in it only for requests for series.
 async fn meta_params(
     QueryCall { caller, params, .. }: &QueryCall,
     explain: impl Fn(ApiError) -> ApiError,

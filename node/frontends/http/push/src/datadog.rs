@@ -7,19 +7,19 @@ use http::StatusCode;
 use quorate_http_server::body;
 use serde_json::json;
 
-/// Access control has checked the API key already.
+/// Confirms that the API key is valid. Access control has checked it already.
 pub(crate) async fn validate() -> Response {
     Json(json!({"valid": true})).into_response()
 }
 
-/// Datadog's events, service checks and descriptions of hosts.
+/// Accepts and discards Datadog's events, service checks and descriptions of hosts.
 pub(crate) async fn discard(request: Request) -> Response {
     let (head, unread) = request.into_parts();
     body::refuse(&head.headers, unread).await;
     (StatusCode::ACCEPTED, Json(json!({"status": "ok"}))).into_response()
 }
 
-/// After a 404 the agent would send them again and again, from the queue that its series need.
+/// Refuses sketches. After a 404 the agent would retry them again and again, from the queue that its series need.
 pub(crate) async fn refuse_sketches(request: Request) -> Response {
     discard(request).await;
     let errors = ["sketches are not taken; send distributions to sockets.statsd_listen"];

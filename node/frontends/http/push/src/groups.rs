@@ -23,7 +23,7 @@ use super::headers::encoding;
 use super::receiver::parameters;
 
 pub(crate) async fn change(State(app): State<App>, request: Request) -> Response {
-    // Clients take no other status for a success, not even 204.
+    // Clients treat no other status as a success, not even 204.
     let done = match *request.method() {
         Method::DELETE => StatusCode::ACCEPTED,
         _ => StatusCode::OK,
@@ -115,7 +115,7 @@ pub(crate) async fn list(State(app): State<App>, head: Parts) -> Response {
     }
 }
 
-/// In the Pushgateway's shape. The values of pushed metrics are left to queries.
+/// Returns a group in the Pushgateway's JSON. The values of pushed metrics are left out; queries provide them.
 fn show(group: &PushedGroup) -> Value {
     let families = group
         .families

@@ -17,7 +17,7 @@ pub(super) fn encoding(headers: &HeaderMap) -> Result<Option<Encoding>, ApiError
         "deflate" | "zlib" => Ok(Some(Encoding::Deflate)),
         "snappy" | "x-snappy-framed" => Ok(Some(Encoding::Snappy)),
         "lz4" => Ok(Some(Encoding::Lz4)),
-        // The second is the name in Datadog's API.
+        // `zstd1` is the name in Datadog's API.
         "zstd" | "zstd1" => Ok(Some(Encoding::Zstd)),
         other => {
             let what = format!(
@@ -35,7 +35,8 @@ pub(super) fn media_type(headers: &HeaderMap) -> String {
     media.trim().to_ascii_lowercase()
 }
 
-/// OTLP and Datadog have two formats at one path. Clients of the other protocols send arbitrary content types.
+/// Chooses the format by the content type, for OTLP and Datadog, which have two formats at one path. Clients of the
+/// other protocols send arbitrary content types.
 pub(super) fn by_content_type(format: Format, headers: &HeaderMap) -> Result<Format, ApiError> {
     let media = media_type(headers);
     match (format, media.as_str()) {

@@ -1,5 +1,5 @@
-//! What clients of InfluxDB ask before they write. A write needs no organization, bucket or database here, so
-//! whichever a client asks for is there, and creating one changes nothing.
+//! The requests that clients of InfluxDB send before they write. A write needs no organization, bucket or database
+//! here, so whichever one a client asks for is reported to exist, and creating one changes nothing.
 
 use axum::Json;
 use axum::extract::{Request, State};
@@ -16,7 +16,7 @@ use super::replies::INFLUX_VERSION;
 
 /// Clients check that an id has 16 hexadecimal digits, not all of them 0.
 const ID: &str = "0000000000000001";
-/// Each statement can make the response as long as the request.
+/// The most statements in a query, because each can make the response as long as the request.
 const MAX_STATEMENTS: usize = 20;
 const NO_INFLUXQL: &str = "Quorate answers no InfluxQL; ask in PromQL at /api/v1/query";
 
@@ -37,7 +37,8 @@ pub(crate) async fn health(State(app): State<App>) -> Response {
         .into_response()
 }
 
-/// Telegraf creates its database first, and others look whether it is there.
+/// Answers the InfluxQL that clients send before they write: Telegraf creates its database, and others check whether it
+/// exists.
 pub(crate) async fn query(State(app): State<App>, request: Request) -> Response {
     let (head, form, _charge) = match read(&app, request).await {
         Ok(read) => read,
@@ -80,7 +81,7 @@ pub(crate) async fn query(State(app): State<App>, request: Request) -> Response 
     respond(StatusCode::OK, json!({"results": results}))
 }
 
-/// What semicolons outside of quotes separate.
+/// Splits a text at the semicolons outside of quotes.
 fn statements(text: &str) -> impl Iterator<Item = &str> {
     let (mut quote, mut is_escaped) = (None, false);
     let parts = text.split(move |sign: char| {

@@ -59,7 +59,8 @@ fn parameters(request: Request) -> (Vec<(String, String)>, Request) {
     (parameters, Request::from_parts(head, body))
 }
 
-/// These senders expect 204, so only the marks of the lines and the node's metrics show a truncation.
+/// Responds without a body. These senders expect 204, so only the marks of the lines and the node's metrics show a
+/// truncation.
 fn without_content(outcome: Result<Option<String>, ApiError>) -> Response {
     match outcome {
         Ok(_) => StatusCode::NO_CONTENT.into_response(),
@@ -75,7 +76,8 @@ async fn receive(
 ) -> Result<Option<String>, ApiError> {
     let described = format.and_then(|format| Ok((format, encoding(request.headers())?)));
     let (format, mut request, body) = records::read(app, described, request).await?;
-    // To Loki, `deflate` is without zlib's header. That begins with the method 8, which no deflate stream does.
+    // For Loki, `deflate` means a raw stream without zlib's header. That header begins with the method 8, which no raw
+    // deflate stream does.
     if matches!(request.encoding, Some(Encoding::Deflate)) && body.first().is_some_and(|byte| byte & 15 != 8)
     {
         request.encoding = Some(Encoding::RawDeflate);

@@ -98,7 +98,7 @@ struct Push<'a> {
     format: Format,
     dialect: Dialect,
     encoding: Option<Encoding>,
-    /// Nothing is stored if a line is wrong.
+    /// Whether one wrong line keeps the whole request from being stored.
     is_all_or_nothing: bool,
     parameters: &'a [(String, String)],
     body_outcome: &'a mut BodyOutcome,

@@ -10,7 +10,8 @@ use quorate_http_server::body;
 use quorate_intake::records;
 use quorate_runtime::Encoding;
 
-/// `described` is the format and the encoding that the headers name. If it is an error, the body is not kept.
+/// Reads the body of a request. `described` is the format and the encoding that the headers name. If it is an error,
+/// the body is not kept.
 pub(super) async fn read<F>(
     app: &App,
     described: Result<(F, Option<Encoding>), ApiError>,

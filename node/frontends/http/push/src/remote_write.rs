@@ -61,7 +61,8 @@ pub(super) async fn remote_write(State(app): State<App>, request: Request) -> Re
     response
 }
 
-/// Says how much is stored. Remote write 2.0 wants that with every response; 1.0 doesn't have it.
+/// Adds the headers that say how much was stored. Remote write 2.0 requires them in every response; 1.0 doesn't have
+/// them.
 fn say_written(headers: &mut HeaderMap, report: &WriteReport) {
     let samples = report.stored.saturating_add(report.duplicates);
     for (name, count) in [
@@ -80,7 +81,7 @@ fn unsupported(message: String) -> ApiError {
     ApiError::new(ErrorCode::UnsupportedMedia, message)
 }
 
-/// Which message the body claims to be. Like Prometheus, takes a missing header for 1.0.
+/// Returns which message the body claims to be. As in Prometheus, a missing header means 1.0.
 fn message_of(headers: &HeaderMap) -> Result<Message, ApiError> {
     let Some(value) = headers.get(CONTENT_TYPE) else {
         return Ok(Message::V1);
@@ -114,7 +115,7 @@ fn message_of(headers: &HeaderMap) -> Result<Message, ApiError> {
     Ok(found)
 }
 
-/// Checks that the body claims to be compressed with snappy. Like Prometheus, takes a missing header for that.
+/// Checks that the body claims to be compressed with snappy. As in Prometheus, a missing header means snappy.
 fn check_encoding(headers: &HeaderMap) -> Result<(), ApiError> {
     match headers.get(CONTENT_ENCODING) {
         Some(value) if !value.as_bytes().eq_ignore_ascii_case(b"snappy") => {

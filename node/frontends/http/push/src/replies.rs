@@ -1,5 +1,5 @@
-//! The responses of each write protocol. Whatever may still be stored is a 503 with `Retry-After`: the one status
-//! after which all of them send again (ACK-5).
+//! The responses of each write protocol. Anything that a retry may still store gets a 503 with `Retry-After`, the only
+//! status after which the senders of all protocols retry (ACK-5).
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -24,7 +24,7 @@ pub(crate) enum Dialect {
     Datadog,
     Zabbix,
     Plain,
-    /// The same for senders that take 204 for an error: collectd, and clients of the Pushgateway.
+    /// Like `Plain`, but for senders that treat 204 as an error: collectd, and clients of the Pushgateway.
     Plain200,
 }
 
@@ -60,7 +60,7 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    /// For a request with spans or lines, which has no data points.
+    /// Returns the reply for a request with spans or lines, which has no data points.
     pub(super) fn to_records(dialect: Dialect, is_json: bool) -> Reply {
         Reply {
             dialect,
@@ -71,7 +71,7 @@ impl Reply {
         }
     }
 
-    /// Every sample is stored or refused for good.
+    /// Returns the response to a write in which every sample is either stored or refused for good.
     pub(super) fn resolved(&self, report: &WriteReport) -> Response {
         match (self.dialect, report.refusals()) {
             (Dialect::Otlp, _) => self.otlp(
@@ -104,7 +104,7 @@ impl Reply {
             (Dialect::Influx1 | Dialect::Influx2, Some(why)) => {
                 self.error(StatusCode::BAD_REQUEST, format!("partial write: {why}"))
             }
-            // Its clients know a partial write by exactly these words.
+            // Clients of InfluxDB 3 recognize a partial write by exactly these words.
             (Dialect::Influx3, Some(why)) => {
                 let line = self.wrong_line.as_ref().map(|line| line.described(&why));
                 let data = [line.unwrap_or_else(|| json!({"error_message": why}))];

@@ -402,7 +402,7 @@ fn imports() -> Vec<Route> {
     ]
 }
 
-/// The label `handler` of all probes. It is released, like every label value.
+/// The label `handler` of all probes. Like every label value that has been released, it must not change.
 const PROBE: &str = "greeting";
 
 pub(super) fn probes() -> Section {

@@ -15,7 +15,7 @@ use quorate_proto::ErrorCode;
 
 /// Reads the body of a request that brings samples.
 pub(super) trait Decoder {
-    /// The name of its protocol in metrics.
+    /// Returns the name of the decoder's protocol in metrics.
     fn protocol(&self) -> &'static str;
 
     /// Whether clients resend after a failure. If they don't, the node retries for as long as a write may take.
@@ -34,9 +34,9 @@ pub(super) trait Decoder {
     ) -> Result<Option<Decoded>, ApiError>;
 }
 
-/// Stores what a request brings. `decoder` follows from its headers. `Ok` means that every sample is
-/// resolved: stored, there already or refused for good. Whatever a retry could still change is an `Err` with a
-/// retryable code, and resending is harmless.
+/// Stores the samples of a request. `decoder` is chosen by its headers. `Ok` means that every sample is resolved:
+/// stored, already present or refused for good. Whatever a retry could still change is an `Err` with a retryable code,
+/// and resending is harmless.
 pub(super) async fn receive(
     app: &App,
     decoder: Result<impl Decoder, ApiError>,
@@ -82,7 +82,7 @@ pub(super) async fn receive(
     let received = quorate_intake::receive(&*api, &app.metrics, request, move |limits, batch, charge| {
         decoder.decode(&body, limits, batch, charge)
     });
-    // A response has one status. While a part may still be stored, it has to be the status of that part.
+    // A response has only one status. If a retry may still store some part, the status has to be that of this part.
     let outcome = in_time(app, deadline, received).await?.outcome;
     let refused = !outcome.report.rejections.is_empty();
     match outcome.failure {

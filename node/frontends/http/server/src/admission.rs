@@ -15,8 +15,8 @@ use super::app::{App, grant, tenant};
 use super::origins::OfWriteOrigin;
 use super::{body, response, rpc};
 
-/// The web UI sends it with every request. Pages of other origins can't: it isn't among the headers that
-/// CORS allows them.
+/// The header that the web UI sends with every request. Pages of other origins can't send it, because it isn't among
+/// the headers that CORS allows them.
 pub const PAGE_HEADER: &str = "quorate-page";
 
 /// Admits a request if it has the role that its route needs.
@@ -73,8 +73,8 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
     Err(ApiError::new(ErrorCode::Forbidden, why))
 }
 
-/// Checks that the request that has opened a WebSocket would still be admitted, since its credential may have expired or
-/// been revoked.
+/// Checks that the request that has opened a WebSocket would still be admitted, since its credential may have expired
+/// or been revoked.
 pub async fn admit_again(app: &App, need: Need, head: &Parts) -> Result<(), ApiError> {
     let mut extensions = head.extensions.clone();
     extensions.remove::<WebLogin>();
@@ -96,8 +96,8 @@ pub async fn admit_again(app: &App, need: Need, head: &Parts) -> Result<(), ApiE
     }
 }
 
-/// Browsers apply no CORS to WebSockets, so the node does: a page of another site must match `http_cors_origin`, and can't
-/// use a password or a certificate that the browser adds.
+/// Checks the origin of a WebSocket request, because browsers apply no CORS to WebSockets. A page of another site must
+/// match `http_cors_origin`, and can't use a password or a certificate that the browser adds.
 pub fn check_websocket_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
     let Some(origin) = head.headers.get(ORIGIN) else {
         return Ok(());
@@ -133,8 +133,8 @@ pub fn check_listed_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
     Err(ApiError::new(ErrorCode::Forbidden, why))
 }
 
-/// Whether the page has a name that its owner may have pointed at this machine (DNS rebinding). The browser takes such a
-/// page for one of this node.
+/// Whether the page has a name that its owner may have pointed at this machine (DNS rebinding). The browser treats such
+/// a page as one of this node's.
 fn may_be_rebound(headers: &HeaderMap) -> bool {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
     let Some(authority) = origin.and_then(|origin| origin.strip_prefix("http://")) else {
@@ -153,7 +153,7 @@ fn is_of_foreign_page(headers: &HeaderMap) -> bool {
     if let Some(from) = headers.get("sec-fetch-site") {
         return from != "same-origin" && from != "none";
     }
-    // Without encryption, browsers say only this, and only where the page is not of this machine.
+    // Over plain HTTP, browsers send only `Origin`, unless the page is on this machine.
     let Some(origin) = headers.get(ORIGIN) else {
         return false;
     };
@@ -174,19 +174,20 @@ pub(super) async fn refused(need: Need, error: &ApiError, request: Request) -> R
         _ => response::failure(error),
     };
     if error.code == ErrorCode::Unauthenticated {
-        // The web UI asks for credentials itself. For `Basic`, the browser would ask before it.
+        // The web UI asks for credentials itself. With `Basic`, the browser would show its own dialog first.
         let headers = response.headers_mut();
         if !head.headers.contains_key(PAGE_HEADER) {
             let basic = HeaderValue::from_static("Basic realm=\"quorate\", charset=\"UTF-8\"");
             headers.append(WWW_AUTHENTICATE, basic);
         }
-        // On a line of its own: Chromium understands no line with two schemes.
+        // This scheme gets its own header line, because Chromium can't parse a line with two schemes.
         headers.append(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     }
     response
 }
 
-/// An API key of Elasticsearch is `ID:TOKEN` in base64, like a user and a password. Some clients send any key as it is given.
+/// Translates an API key of Elasticsearch, which is `ID:TOKEN` in base64, like a user and a password. Some clients send
+/// any key as it is given.
 fn translate_api_key(request: &mut Request) -> Option<()> {
     let (scheme, key) = request
         .headers()
@@ -206,7 +207,8 @@ fn translate_api_key(request: &mut Request) -> Option<()> {
     Some(())
 }
 
-/// Clients of InfluxDB, Datadog and Elasticsearch have their own places for a token. Puts it where access control looks.
+/// Moves a token to where access control looks for it. Clients of InfluxDB, Datadog and Elasticsearch send it in places
+/// of their own.
 pub(crate) async fn find_token(mut request: Request) -> Request {
     translate_api_key(&mut request);
     let header = |name: &str| request.headers().get(name)?.to_str().ok();

@@ -20,8 +20,8 @@ use crate::long_uri::HeadLimits;
 use crate::origins::Origins;
 use crate::proxy::Proxy;
 
-/// The lists that are being read and serialised. Each holds a copy of its tenant's state. The states of all tenants are
-/// bounded together, so a limit for each tenant bounds the copies.
+/// The queue for the lists that are being read and serialised. Each holds a copy of its tenant's state. The states of
+/// all tenants are bounded together, so a limit for each tenant bounds the copies.
 const ALERT_RESPONSES: QueueOptions = QueueOptions {
     max_running_per_tenant: Bound::fixed(4),
     max_waiting_per_tenant: Bound::fixed(256),

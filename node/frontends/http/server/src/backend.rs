@@ -1,6 +1,6 @@
-//! What stands behind the frontends: nothing while the node starts, then the core, then nothing again
-//! while it stops. Frontends listen all the while, so that readiness can be probed and senders get
-//! a `Retry-After` instead of a closed port.
+//! The backend of the frontends: nothing while the node starts, then the core, then nothing again while it stops.
+//! Frontends listen the whole time, so that readiness can be probed and senders get a `Retry-After` instead of a closed
+//! port.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,9 +14,9 @@ use tokio::sync::Notify;
 
 /// How long clients are asked to wait for a node that starts or stops, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
-/// Why a node isn't ready that was ready before its cluster lost the quorum.
+/// The reason why a node that was ready is no longer, after its cluster has lost the quorum.
 pub const NO_QUORUM: &str = "no shard has a leader that is followed by a majority";
-/// The same if only some shards have lost it. Their ids follow.
+/// The reason why a node isn't ready if only some shards have lost their quorum. Their ids follow.
 pub const SHARDS_WITHOUT_QUORUM: &str = "these shards have no leader that is followed by a majority";
 
 /// The core once it has started, and the requests that are running in it.
@@ -50,7 +50,7 @@ impl Backend {
         }
     }
 
-    /// From now on new requests are refused and the node is not ready. Running requests go on.
+    /// Refuses new requests from now on, and marks the node as not ready. Running requests continue.
     pub fn stop(&self) {
         self.stopping.store(true, Ordering::SeqCst);
         self.finished.notify_waiters();
@@ -84,7 +84,8 @@ impl Backend {
         }
     }
 
-    /// The core's interfaces. [`ErrorCode::Starting`] or [`ErrorCode::ShuttingDown`] without it.
+    /// Returns the core's interfaces. Fails with [`ErrorCode::Starting`] or [`ErrorCode::ShuttingDown`] if there is no
+    /// core.
     pub fn apis(&self) -> Result<&Apis, ApiError> {
         if self.stopping() {
             let error = ApiError::new(ErrorCode::ShuttingDown, "the node is stopping, use another");

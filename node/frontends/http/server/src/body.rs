@@ -20,7 +20,7 @@ const MIN_GZIP_BYTES: usize = 1_024;
 /// How much of a refused request's body is read and thrown away, so that the client gets to read the
 /// response instead of a reset connection.
 const DRAIN_BYTES: usize = 1 << 20;
-/// How long that may take.
+/// How long the body of a refused request is read at most.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// A body that keeps coming at this pace or faster has all the time it needs.
 const MIN_BYTES_PER_SECOND: u64 = 1 << 10;
@@ -30,7 +30,7 @@ const MIN_BYTES_PER_SECOND: u64 = 1 << 10;
 pub struct BodyLimits {
     /// The size of the largest body.
     pub max_bytes: u64,
-    /// Longest time to take, and a second more for each `MIN_BYTES_PER_SECOND` that came.
+    /// How long the body may take to arrive. It gets one more second for each `MIN_BYTES_PER_SECOND` bytes received.
     pub timeout: Duration,
 }
 
@@ -154,7 +154,7 @@ pub async fn refuse(headers: &HeaderMap, mut body: Body) {
     let _elapsed = tokio::time::timeout(DRAIN_TIMEOUT, drain).await;
 }
 
-/// Whether the client takes gzip.
+/// Whether the client accepts gzip.
 pub fn takes_gzip(headers: &HeaderMap) -> bool {
     headers
         .get_all(ACCEPT_ENCODING)
@@ -173,8 +173,8 @@ pub fn takes_gzip(headers: &HeaderMap) -> bool {
         })
 }
 
-/// A body made of `pieces`, each produced when the client has taken the one before. Compressed if
-/// `gzip`, unless it is small; the response says whether it is.
+/// Returns a body made of `pieces`, each produced when the client has received the one before, and whether it is
+/// compressed. It is compressed if `gzip` is set, unless it is small.
 pub fn write<P>(pieces: impl Iterator<Item = P> + Send + 'static, gzip: bool) -> (Body, bool)
 where
     P: AsRef<[u8]> + Into<Bytes> + Send + 'static,

@@ -1,4 +1,4 @@
-//! What every response below `/elasticsearch` needs, also one from access control.
+//! Adapts every response below `/elasticsearch` to its clients, including the responses from access control.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use axum::response::Response;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderValue, StatusCode};
 
-/// rsyslog retries at once if the node is healthy otherwise, so the node makes the pause.
+/// How long the node delays a failure for rsyslog, which retries at once if the node is otherwise healthy.
 const RSYSLOG_PAUSE: Duration = Duration::from_secs(1);
 
 /// Who has sent a request of Elasticsearch's API.
@@ -34,10 +34,11 @@ impl Sender {
     }
 
     pub(crate) fn adapt(self, response: &mut Response) {
-        // Without it, clients report an unknown product in place of the response.
+        // Without this header, clients report an unknown product instead of the response.
         let product = HeaderValue::from_static("Elasticsearch");
         response.headers_mut().insert("x-elastic-product", product);
-        // rsyslog ignores the status. After any complete response it takes the lines from its queue.
+        // rsyslog ignores the status, and removes the lines from its queue after any complete response. So the response
+        // is broken off.
         if self == Sender::Rsyslog && response.status() == StatusCode::SERVICE_UNAVAILABLE {
             let failure = async {
                 tokio::time::sleep(RSYSLOG_PAUSE).await;

@@ -1,5 +1,5 @@
-//! Names that aren't plain identifiers, where only those can be written: in URL paths, and for scrapers that read no
-//! others.
+//! Escapes names that aren't plain identifiers where only those are allowed: in URL paths, and for scrapers that can't
+//! read others.
 
 use std::borrow::Cow;
 use std::fmt::Write;
@@ -25,19 +25,19 @@ impl Escaping {
         ("values", Escaping::Values),
     ];
 
-    /// By the name that it has in `Accept` and `Content-Type`.
+    /// Parses the name that an escaping has in `Accept` and `Content-Type`.
     pub fn from_name(name: &str) -> Option<Escaping> {
         let known = Self::NAMES.iter().find(|(known, _)| *known == name);
         known.map(|(_, escaping)| *escaping)
     }
 
-    /// Its name in the parameter `escaping` of a media type.
+    /// Returns the escaping's name in the parameter `escaping` of a media type.
     pub fn name(self) -> &'static str {
         let known = Self::NAMES.iter().find(|(_, escaping)| *escaping == self);
         known.map_or("", |(name, _)| name)
     }
 
-    /// A name of a metric or, without colons, of a label. Plain ones stay as they are.
+    /// Escapes the name of a metric or, if `colons` is false, of a label. Plain names stay as they are.
     pub fn escape(self, name: &str, colons: bool) -> Cow<'_, str> {
         if self == Escaping::None || is_plain(name, colons) {
             return name.into();
@@ -90,7 +90,7 @@ fn unescape(escaped: &str) -> Option<String> {
     while let Some((plain, after)) = rest.split_once('_') {
         out.push_str(plain);
         match after.strip_prefix('_') {
-            // A double underscore is one.
+            // A double underscore stands for a single one.
             Some(after) => {
                 out.push('_');
                 rest = after;

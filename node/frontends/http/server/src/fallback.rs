@@ -22,7 +22,7 @@ pub(super) async fn not_found(State(app): State<App>, mut request: Request) -> R
     if request.method() == Method::OPTIONS && request.uri().path().starts_with("/api/v1/") {
         return preflight();
     }
-    // A file with users hides which paths there are, as in Prometheus.
+    // As in Prometheus, a web configuration file with users hides which paths exist.
     if let Err(error) = admission::admit(&app, Need::Nothing, &mut request).await {
         return admission::refused(Need::Nothing, &error, request).await;
     }
@@ -31,7 +31,8 @@ pub(super) async fn not_found(State(app): State<App>, mut request: Request) -> R
     (StatusCode::NOT_FOUND, text).into_response()
 }
 
-/// The path exists, for another method. Browsers ask for it with `OPTIONS` before they send what they may not.
+/// Responds to a request whose path exists only for another method. That includes the `OPTIONS` preflight that browsers
+/// send before a request that they may not send unasked.
 pub(super) async fn wrong_method(method: Method) -> Response {
     if method == Method::OPTIONS {
         return preflight();
@@ -39,7 +40,8 @@ pub(super) async fn wrong_method(method: Method) -> Response {
     (StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n").into_response()
 }
 
-/// Says in the text of a 405 which methods the path takes. The router adds that header after all handlers and layers.
+/// Adds the methods that the path accepts to the text of a 405. The router adds the `Allow` header only after all
+/// handlers and layers.
 pub(super) fn naming_methods(mut response: Response) -> Response {
     if response.status() == StatusCode::METHOD_NOT_ALLOWED
         && let Some(Ok(methods)) = response.headers().get(ALLOW).map(HeaderValue::to_str)

@@ -11,7 +11,7 @@ use super::escape::Escaping;
 pub enum Format {
     /// Prometheus's text.
     Text,
-    /// OpenMetrics of the requested version: what is written here is the same in both.
+    /// OpenMetrics 1.0. What is written here is the same in both versions of OpenMetrics.
     OpenMetrics1,
     /// OpenMetrics 0.0.1.
     OpenMetrics0,
@@ -20,7 +20,7 @@ pub enum Format {
 }
 
 impl Format {
-    /// As `Accept` and `Content-Type` name it.
+    /// Returns the media type, as `Accept` and `Content-Type` name it.
     fn media(self) -> &'static str {
         match self {
             Format::Text => "text/plain; version=0.0.4",
@@ -32,7 +32,7 @@ impl Format {
         }
     }
 
-    /// Whether a part of `Accept` means this.
+    /// Whether one entry of `Accept` means this format.
     fn fits(self, offer: &str) -> bool {
         let mut wanted = parts(self.media());
         let media = wanted.next().unwrap_or_default();
@@ -66,8 +66,8 @@ pub struct Wanted {
 }
 
 impl Wanted {
-    /// The most wanted of the formats that there are, else text. Names are escaped with underscores unless the client says
-    /// that it reads others.
+    /// Chooses the client's most preferred format among `formats`, or else text. Names are escaped with underscores
+    /// unless the client says that it reads other names.
     pub fn of(headers: &HeaderMap, formats: &[Format]) -> Wanted {
         let values = headers.get_all(ACCEPT).iter();
         let mut offers: Vec<(f32, &str)> = values
@@ -92,7 +92,7 @@ impl Wanted {
         wanted
     }
 
-    /// Says what the response is written in, and on what that depended.
+    /// Sets the headers that say what the response is written in, and which request headers decided that.
     pub fn describe(self, headers: &mut HeaderMap) {
         let charset = match self.format {
             Format::Protobuf => "",

@@ -12,7 +12,7 @@ use quorate_series::number::{push_decimal, push_float_timestamp, push_timestamp,
 /// Size from which a piece is handed on, in bytes.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// What stands under `data`.
+/// The content of the field `data`.
 #[derive(Debug)]
 pub enum Data {
     /// The result of `query` or `query_range`.
@@ -73,7 +73,7 @@ impl Success {
         }
     }
 
-    /// The same with what the query cost, as JSON.
+    /// Adds the cost of the query, as JSON.
     pub fn with_stats(self, stats: Option<String>) -> Success {
         Success { stats, ..self }
     }
@@ -128,7 +128,7 @@ impl Success {
         State::Item { item: 0, point: 0 }
     }
 
-    /// Writes one item, or one point of one, and says what follows. `None` after the last item.
+    /// Writes one item, or one point of an item, and returns the next state. Returns `None` after the last item.
     fn item(&self, out: &mut String, item: usize, point: usize) -> Option<State> {
         let next = State::Item {
             item: item + 1,
@@ -192,7 +192,7 @@ impl Success {
     }
 }
 
-/// Writes a point that is a number into the list of its series, which the first of them opens and the last closes.
+/// Writes a float point into the list of its series. The first such point opens the list, and the last closes it.
 fn push_number_of(out: &mut String, series: &MatrixSeries, point: usize, timestamp_ms: i64, value: f64) {
     let histograms_before = series.histograms.partition_point(|(index, _)| *index < point);
     let is_histogram = series
@@ -268,7 +268,7 @@ pub fn report(report: &ReadReport) -> String {
     out
 }
 
-/// What precedes the item at this position of a list.
+/// Writes the comma before a list item, unless it is the first.
 pub fn push_comma(out: &mut String, position: usize) {
     if position > 0 {
         out.push(',');

@@ -21,12 +21,14 @@ use crate::routes::route::{READ_ALL, Section, group, route};
 use crate::routes::schema::Schema::Text;
 use crate::{body, response, tenant_links, ui};
 
-/// The process runs. Says nothing about whether it can serve: restarting it wouldn't help.
+/// Reports that the process runs. This says nothing about whether it can serve requests, because a restart wouldn't
+/// help with that.
 async fn healthy() -> Response {
     "quorate is healthy.\n".into_response()
 }
 
-/// Whether requests should be sent here; if not, what the node waits for, a line each.
+/// Reports whether requests should be sent here. If not, the response has a line for each thing that the node waits
+/// for.
 async fn ready(State(app): State<App>, uri: http::Uri) -> Response {
     let mut pending = app.backend.pending();
     // All nodes lose the quorum or run out of room together, and a load balancer without nodes would hide the web UI when it

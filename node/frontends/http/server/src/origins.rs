@@ -4,11 +4,11 @@ use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, VARY};
 use http::{HeaderMap, HeaderValue, Uri};
 use quorate_series::GoRegex;
 
-/// Marks a request of a page of `http_write_origin` to a route that is open to it.
+/// Marks a request that a page of `http_write_origin` sends to a route that is open to such pages.
 #[derive(Clone)]
 pub(super) struct OfWriteOrigin;
 
-/// Adds the CORS headers to the response to such a request, or to its preflight.
+/// Adds the CORS headers to the response to a request with `OfWriteOrigin`, or to its preflight.
 pub(super) fn add_headers_for_writes(origin: HeaderValue, headers: &mut HeaderMap) {
     headers.append(VARY, HeaderValue::from_static("Origin"));
     headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);

@@ -138,7 +138,8 @@ impl Params {
         Ok(Duration::from_millis(u64::try_from(requested_ms).unwrap_or(0)).min(max))
     }
 
-    /// `lookback_delta`, in milliseconds. Without one above 0, that of the configuration counts, as in Prometheus.
+    /// Returns `lookback_delta` in milliseconds. As in Prometheus, the configured value applies unless this one is
+    /// above 0.
     pub fn lookback_ms(&self) -> Result<Option<i64>, ApiError> {
         let Some(text) = self.get("lookback_delta") else {
             return Ok(None);
@@ -148,8 +149,11 @@ impl Params {
         Ok(Some(lookback_ms).filter(|lookback_ms| *lookback_ms > 0))
     }
 
-    /// `read` and `max_staleness`, of which either alone will do, as a bound asks for a bounded read; `partial_response`,
-    /// as Thanos has it, `push_down`, and `nocache` of VictoriaMetrics.
+    /// Reads the options of a read:
+    /// - `read` and `max_staleness`. Either is enough alone, because a bound on staleness implies a bounded read.
+    /// - `partial_response`, as in Thanos.
+    /// - `push_down`.
+    /// - `nocache`, as in VictoriaMetrics.
     pub fn read_options(&self) -> Result<ReadOptions, ApiError> {
         let max_staleness_ms = match self.duration_ms("max_staleness")? {
             None => None,
@@ -243,8 +247,8 @@ pub fn parse_time_ms(text: &str) -> Result<i64, String> {
     date_ms(text).ok_or_else(unreadable)
 }
 
-/// RFC 3339, up to the last second of the year 9999, with which some clients mean for ever: a `jiff::Timestamp` ends
-/// a day before.
+/// Parses RFC 3339 up to the last second of the year 9999, which some clients use to mean for ever. A `jiff::Timestamp`
+/// ends a day before that.
 fn date_ms(text: &str) -> Option<i64> {
     let pieces = Pieces::parse(text).ok()?;
     let offset = pieces.to_numeric_offset()?;

@@ -22,8 +22,8 @@ fn sent_path<'a>(extensions: &'a Extensions, uri: &'a Uri) -> &'a str {
     extensions.get::<SentPath>().map_or(uri.path(), |sent| &sent.0)
 }
 
-/// The address of `path` relative to a request's. It holds behind a proxy that strips a prefix, and can't name another
-/// host.
+/// Returns the address of `path` relative to that of the request. Such an address works behind a proxy that strips a
+/// prefix, and can't name another host.
 pub(super) fn relative(extensions: &Extensions, uri: &Uri, path: &str) -> String {
     let depth = sent_path(extensions, uri).matches('/').count().saturating_sub(1);
     let up = if depth == 0 {
@@ -34,9 +34,9 @@ pub(super) fn relative(extensions: &Extensions, uri: &Uri, path: &str) -> String
     up + path.trim_start_matches('/')
 }
 
-/// Leaves out slashes that come twice or at the end. They come from clients that append `/api/v1/…` to
-/// `http://host:port/`. Prometheus redirects such requests; then senders of samples give up, and forms get lost.
-/// Here both paths mean the same.
+/// Removes repeated and trailing slashes. They come from clients that append `/api/v1/…` to `http://host:port/`.
+/// Prometheus redirects such requests, which makes senders of samples give up and loses forms. Here both paths mean the
+/// same.
 pub(super) async fn tidy(State(proxy): State<Arc<Proxy>>, mut request: Request) -> Result<Request, Response> {
     if let Some(mut path) = tidied(request.uri().path()) {
         let sent = request.uri().path().to_owned();
@@ -58,7 +58,7 @@ pub(super) async fn strip_prefix(
     let Some(path) = proxy.below(request.uri().path()).map(str::to_owned) else {
         return Ok(request);
     };
-    // Behind a proxy that strips /q and guards /q/api/v1/admin/, this was sent as /q/q/api/v1/admin/.
+    // Otherwise a request for /q/q/api/v1/admin/ would get past a proxy that strips /q and guards /q/api/v1/admin/.
     if path.starts_with(GUARDED) && !proxy.keeps_prefix {
         let text = "the admin API is below a prefix only if http_route_prefix names it\n";
         return Err((StatusCode::NOT_FOUND, text).into_response());
@@ -90,7 +90,7 @@ fn settle(mut request: Request) -> Result<Request, Response> {
     let (extensions, uri) = (request.extensions(), request.uri());
     let (path, sent) = (uri.path(), sent_path(extensions, uri));
     let to = |status, path| Err(redirect(status, &relative(extensions, uri, path), uri));
-    // A proxy that looks at paths has to see the one that it knows.
+    // A proxy that guards the admin API by its path has to see the canonical path.
     if path != sent && path.starts_with(GUARDED) {
         return to(StatusCode::PERMANENT_REDIRECT, path);
     }
@@ -103,7 +103,8 @@ fn settle(mut request: Request) -> Result<Request, Response> {
     if let Some(view) = dashboard_view(uri) {
         return Err((StatusCode::FOUND, [(LOCATION, relative(extensions, uri, &view))]).into_response());
     }
-    // Prometheus 3 has its view of queries where Influx's clients ask, with `q`.
+    // In Prometheus 3, the query view has the path to which Influx's clients send their queries, with the parameter
+    // `q`.
     let has = |wanted: &str| {
         let mut parameters = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
         parameters.any(|(name, _)| name == wanted)
@@ -121,7 +122,7 @@ fn settle(mut request: Request) -> Result<Request, Response> {
     Ok(request)
 }
 
-/// Grafana puts the names of tags and services into these paths without escaping their slashes.
+/// Escapes the slashes in the name of a tag or a service. Grafana puts such names into paths without escaping them.
 fn with_escaped_name(path: &str) -> Option<String> {
     const AROUND_NAMES: [(&str, &str); 3] = [
         ("/tempo/api/v2/search/tag/", "/values"),
@@ -144,7 +145,7 @@ fn redirect(status: StatusCode, path: &str, uri: &Uri) -> Response {
     (status, [(LOCATION, with_query(path, uri))]).into_response()
 }
 
-/// The request keeps its path if the new one is too long.
+/// Replaces the path of a request. The request keeps its path if the new one is too long.
 fn set_path(request: &mut Request, path: &str) {
     let mut parts = request.uri().clone().into_parts();
     parts.path_and_query = PathAndQuery::try_from(with_query(path, request.uri())).ok();
@@ -155,7 +156,7 @@ fn set_path(request: &mut Request, path: &str) {
     }
 }
 
-/// `None` if nothing is to be left out.
+/// Returns the path without repeated and trailing slashes, or `None` if it has none.
 fn tidied(path: &str) -> Option<String> {
     if path == "/" || !(path.contains("//") || path.ends_with('/')) {
         return None;

@@ -36,7 +36,7 @@ fn revisions(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Revisions>
             let what = format!("expected {name}: * or an ETag with its double quotes, found `{tag:.100}`");
             return Err(ApiError::new(ErrorCode::BadData, what));
         };
-        // A tag that is no revision matches nothing.
+        // A tag that is not a revision matches nothing.
         revisions.extend(text.parse::<u64>().ok());
     }
     Ok(Some(Revisions::OneOf(revisions)))

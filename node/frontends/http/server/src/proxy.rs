@@ -8,7 +8,8 @@ use super::long_uri::escaped;
 pub(super) struct Proxy {
     /// The path below which every route is served too, such as `/quorate`. Empty if there is none.
     prefix: String,
-    /// Whether `http_route_prefix` names it. Otherwise it is the path of the external URL, which a proxy may strip.
+    /// Whether `http_route_prefix` names the prefix. Otherwise it is the path of the external URL, which a proxy may
+    /// strip.
     pub(super) keeps_prefix: bool,
     /// The origin of the external URL, as browsers write it.
     origin: Option<String>,

@@ -24,11 +24,12 @@ impl App {
     pub(crate) fn router(&self, sections: Vec<Section>) -> Router {
         let (proxy, mut routes) = (&self.limits.proxy, self.routes(sections));
         if !proxy.prefix().is_empty() {
-            // Only where no route has the whole path, so that a prefix such as /metrics hides none.
+            // The prefix is stripped only if no route has the whole path, so that a prefix such as /metrics hides no
+            // route.
             let strip = middleware::map_request_with_state(proxy.clone(), paths::strip_prefix);
             routes = routes.clone().fallback_service(strip.layer(routes));
         }
-        // Around the routes, since a layer of theirs sees a request only when its route is chosen.
+        // This wraps the whole router, because a layer on the routes sees a request only after its route is chosen.
         let tidy = middleware::map_request_with_state(proxy.clone(), paths::tidy);
         Router::new().fallback_service(tidy.layer(routes))
     }

@@ -33,9 +33,9 @@ use super::proxy::Proxy;
 use super::routes::route::Section;
 use super::{body, fallback, response};
 
-/// How long a client may take nothing of a response.
+/// How long a client may go without reading any of a response.
 const WRITE_STALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a connection that is to be closed may take for that, unless it is busy.
+/// How long a connection may take to close, unless it is busy.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The service that handles the requests of a connection.
@@ -45,8 +45,8 @@ struct Frontend {
     proxy: Arc<Proxy>,
 }
 
-/// Serves the routes of `sections` on `listener` until `stop`, then lets each connection finish the request it is at.
-/// Returns when the last is closed; drop the future to close them at once.
+/// Serves the routes of `sections` on `listener` until `stop`, then lets each connection finish its current request.
+/// Returns when the last connection is closed; drop the future to close them at once.
 pub fn serve(
     listener: ListenAddrs,
     tls: Arc<Tls>,
@@ -133,7 +133,7 @@ async fn connection(
                     Ok(outcome) => break outcome,
                     // A response is on its way.
                     Err(_) if slot.is_busy() || unsent.load(Ordering::Relaxed) => {}
-                    // Half a request's headers came, and may never be more.
+                    // Only part of a request's headers has arrived, and the rest may never come.
                     Err(_) => return,
                 }
             }
@@ -200,7 +200,7 @@ fn respond(
 async fn refuse_overloaded(error: &ApiError, request: Request<Incoming>) -> Response<Body> {
     let (head, body) = request.into_parts();
     body::refuse(&head.headers, Body::new(body)).await;
-    // A prefix may come before them.
+    // These paths may have a prefix.
     let writes = ["/api/v1/write", "/api/v1/push", "/api/v1/receive"];
     let mut response = if writes.iter().any(|path| head.uri.path().ends_with(path)) {
         response::refused(error)
@@ -212,8 +212,8 @@ async fn refuse_overloaded(error: &ApiError, request: Request<Incoming>) -> Resp
     response
 }
 
-/// A stream whose writes fail once the other side has taken nothing for a while. Without it, a client
-/// that reads no more would hold its response in memory for ever.
+/// A stream whose writes fail once the other side has read nothing for a while. Without it, a client that stops reading
+/// would hold its response in memory for ever.
 struct StallGuard<S> {
     stream: S,
     timeout: Duration,

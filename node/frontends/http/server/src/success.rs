@@ -67,7 +67,8 @@ impl Success {
         }
     }
 
-    /// The JSON of a large response. `charge` covers it until it is sent, in place of what it was made of.
+    /// Returns the JSON of a large response. Until it is sent, `charge` covers the JSON instead of the data that it was
+    /// made from.
     pub fn charged_json(body: &impl Serialize, mut charge: ResponseCharge) -> Result<Success, ApiError> {
         let body = to_json(body)?.into_bytes();
         charge.grow((body.len() as u64).saturating_sub(charge.bytes()))?;
@@ -112,7 +113,7 @@ impl Success {
     }
 }
 
-/// A warning may quote a query, and a header can hold only printable ASCII.
+/// Escapes a warning for a header. A warning may quote a query, and a header can hold only printable ASCII.
 fn printable(text: &str) -> String {
     let escaped = |sign: char| match sign {
         ' '..='~' => sign.to_string(),

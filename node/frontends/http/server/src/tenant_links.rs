@@ -28,7 +28,7 @@ pub(super) async fn redirect(Path(link): Path<Link>, request: Request) -> Respon
     }
 }
 
-/// The address has no fragment, so the browser keeps the one of the link.
+/// Returns the target of the redirect. It has no fragment, so the browser keeps the fragment of the link.
 fn location(Link { tenant, view }: &Link, head: &Parts) -> Result<String, ApiError> {
     check_tenant(tenant)?;
     if !view.is_empty() && !VIEWS.iter().any(|known| known.strip_prefix('/') == Some(view)) {

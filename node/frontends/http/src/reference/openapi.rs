@@ -16,7 +16,7 @@ use super::facts::{
 };
 use super::schemas::Schemas;
 
-/// A struct, so that the keys keep the order in which people read them.
+/// The OpenAPI document. It is a struct, so that the keys keep the order in which people read them.
 #[derive(Serialize)]
 struct Document {
     openapi: &'static str,

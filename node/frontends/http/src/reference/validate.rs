@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use super::schemas::{Schemas, alternatives, required, type_name};
 
-/// The places where `value` differs from `schema`. A field that the schema lacks is one.
+/// Returns the places where `value` differs from `schema`. A field that the schema lacks counts as a difference.
 pub(crate) fn violations(schema: Schema, value: &Value, at: &str) -> Vec<String> {
     let schemas = Schemas::default();
     let schema = schemas.generate(schema);

@@ -217,7 +217,7 @@ fn each_route_lets_in_who_has_its_role_and_nobody_else() {
             missing,
             "{route:?} without a credential"
         );
-        // Senders keep their samples while somebody corrects it.
+        // Senders keep their samples while somebody corrects the credential.
         let wrong = if is_write { 503 } else { missing };
         for credential in [&expired, &foreign, "Bearer x", "Basic x"] {
             assert_eq!(
@@ -245,7 +245,7 @@ fn each_route_lets_in_who_has_its_role_and_nobody_else() {
     }
 }
 
-/// The paths of a router. It tells them only when it is printed.
+/// Returns the paths of a router, which reveals them only in its `Debug` output.
 pub(super) fn paths(router: &impl std::fmt::Debug) -> Vec<String> {
     let printed = format!("{router:?}");
     let paths = printed
@@ -254,8 +254,7 @@ pub(super) fn paths(router: &impl std::fmt::Debug) -> Vec<String> {
     paths.map(|path| path.replace(['{', '}', '*'], "")).collect()
 }
 
-/// Also those paths and methods that the table above lacks.
-/// Checks ACC-1.
+/// Covers also the paths and methods that the table above lacks. Checks ACC-1.
 #[test]
 fn no_route_is_open_unless_the_table_says_so() {
     let server = server();
@@ -431,7 +430,7 @@ fn pages_of_write_origins_may_send_otlp_and_zipkin_and_nothing_else() {
             }
         }
     }
-    // The origin is no credential, and the page can read that.
+    // The origin is not a credential, and the page can read the refusal.
     let mut tokens = Tokens::new();
     token(&mut tokens, "write@a", NOW_MS + 1);
     server.access.set_tokens(tokens);
@@ -439,7 +438,7 @@ fn pages_of_write_origins_may_send_otlp_and_zipkin_and_nothing_else() {
     assert_eq!((refused.status, &*allowed(&refused)[0]), (401, "http://shop"));
 }
 
-/// Otherwise the browser asks for a password before the page can.
+/// With a `Basic` challenge, the browser would ask for a password before the page can.
 #[test]
 fn the_page_is_not_answered_with_a_dialogue_of_the_browser() {
     let server = server();

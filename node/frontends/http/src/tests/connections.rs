@@ -142,7 +142,7 @@ fn a_write_says_for_how_long_its_connection_was_idle() {
 #[test]
 fn idle_connections_make_room_the_longest_idle_first() {
     let server = server_with(|config| config.http_max_connections = 3);
-    // One that was used, one that says nothing, one that says half a thing, and the first again.
+    // Open a connection and use it, then a silent one and one with half a request, and then use the first again.
     let used = server.raw("");
     assert!(is_healthy(&used));
     let silent = server.raw("");
@@ -161,7 +161,7 @@ fn idle_connections_make_room_the_longest_idle_first() {
     let metrics = server.get("/metrics");
     let line = "quorate_http_connections_closed_idle_total ";
     let closed = metrics.text().lines().find_map(|found| found.strip_prefix(line));
-    // The one that asks closes another.
+    // The connection that asks for the metrics closes another one.
     assert_eq!(closed, Some("3"), "{}", metrics.text());
 }
 

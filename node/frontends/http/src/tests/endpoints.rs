@@ -187,7 +187,7 @@ fn a_remote_read_that_is_none_is_refused() {
     let server = server();
     let reply = server.post("/api/v1/read", &[], b"junk");
     assert_eq!(reply.status, 400);
-    // Text, which a Prometheus that reads puts into its own error.
+    // The error is plain text, which a Prometheus that reads remotely puts into its own error.
     assert!(
         reply.text().contains("not a valid snappy block"),
         "{}",

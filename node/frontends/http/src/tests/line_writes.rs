@@ -12,7 +12,7 @@ const PUSH: &str = "/loki/api/v1/push";
 const IMPORT: &str = "/api/v1/import/logs";
 const PROTOBUF: (&str, &str) = ("content-type", MEDIA);
 const JSON: (&str, &str) = ("content-type", "application/json; charset=utf-8");
-/// Each of these has one line with the text `a`.
+/// A request in Loki's protobuf. Like the constants after it, it has one line with the text `a`.
 const LOKI: &[u8] = b"\x0a\x09\x0a\x02{}\x12\x03\x12\x01a";
 const LOKI_JSON: &[u8] = br#"{"streams":[{"stream":{},"values":[["1","a"]]}]}"#;
 const OTLP: &[u8] = b"\x0a\x09\x12\x07\x12\x05\x2a\x03\x0a\x01a";

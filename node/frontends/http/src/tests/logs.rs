@@ -41,7 +41,7 @@ fn logs(entries: Vec<Entry>) -> Logs {
     serve_lines(FakeLines::default(), entries, |_| {})
 }
 
-/// Its pages end after two lines.
+/// Returns a server whose pages end after two lines.
 fn short_pages(entries: Vec<Entry>) -> Logs {
     let lines = FakeLines {
         page_lines: Some(2),

@@ -1,4 +1,4 @@
-//! What of the Model Context Protocol needs a socket. Its own crate tests the rest.
+//! The tests of the Model Context Protocol that need a socket. Its own crate tests the rest.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What agents are answered, and what they do then.
+//! The responses that agents get, and what they do then.
 
 use flate2::Compression;
 use flate2::read::{GzEncoder, ZlibEncoder};
@@ -8,7 +8,7 @@ use super::*;
 
 /// A sample of value 7, and what its senders do with a response.
 struct Sender {
-    /// How its paths end.
+    /// The suffix of the protocol's paths.
     path: &'static str,
     body: &'static str,
     /// Statuses after which every known client sends again.

@@ -1,4 +1,4 @@
-//! Remote write: what is taken, and how the rest is refused.
+//! Remote write: what is accepted, and how the rest is refused.
 
 use prost::Message as _;
 use quorate_proto::v1::{Label, Sample, TimeSeries};
@@ -268,7 +268,7 @@ fn a_body_that_does_not_arrive_is_503_so_that_it_is_sent_again() {
     assert!(text.starts_with("HTTP/1.1 503"), "{text}");
     assert!(text.to_lowercase().contains("retry-after: 1\r\n"), "{text}");
     assert!(text.contains("took more than 200 ms"), "{text}");
-    // The uplink breaks, and what lies between closes its half.
+    // The uplink breaks, and a middlebox closes its half of the connection.
     for start in [head, &format!("{CHUNKED}5\r\nab")] {
         let stream = server.raw(start);
         stream.shutdown(std::net::Shutdown::Write).unwrap();

@@ -108,7 +108,7 @@ impl Call {
         Ok((trace, charge))
     }
 
-    /// These traces in their order, as far as they fit into one response.
+    /// Reads these traces in their order, as far as they fit into one response.
     pub(super) async fn traces(&self, ids: Vec<TraceId>) -> Result<Fetched, ApiError> {
         let mut fetched = Fetched {
             traces: Vec::new(),
@@ -176,7 +176,7 @@ impl Call {
         let found = self.apis.traces.search(&caller, search, self.read).await?;
         let ids = found.traces.iter().map(|found| found.summary.trace_id);
         let mut fetched = self.traces(ids.collect()).await?;
-        // They were deleted or have expired since the search.
+        // The unknown traces were deleted or have expired since the search.
         fetched.unknown.clear();
         fetched.warnings.extend(search_warnings(&found));
         Ok(fetched)
@@ -219,7 +219,7 @@ impl Call {
     }
 }
 
-/// About the memory of spans.
+/// Estimates the memory of spans.
 fn charged_bytes(spans: &[Span]) -> u64 {
     let mut streams = HashSet::new();
     let bytes = spans.iter().map(|span| {

@@ -197,8 +197,9 @@ pub(crate) async fn dependencies(State(app): State<App>, request: Request) -> Re
     .await
 }
 
-/// Counts the requests between each two services. `increase` extrapolates, and can double the count of a new series, so
-/// it serves only for series with a reset. The range includes the sample before it, from which the first one has grown.
+/// Returns the query that counts the requests between each pair of services. `increase` extrapolates, and can double
+/// the count of a new series, so it is used only for series with a reset. The range is extended to include the previous
+/// sample, which is the baseline for the first one.
 fn requests_query(lookback_ms: i64) -> String {
     let range = format!("{REQUESTS}[{}ms]", lookback_ms + REQUESTS_INTERVAL_MS);
     format!(
@@ -222,7 +223,7 @@ fn milliseconds(params: &Params, name: &str) -> Result<Option<i64>, ApiError> {
     params.get(name).map(parse).transpose()
 }
 
-/// Jaeger's UI takes this status to mean that its tab Monitor has no data source.
+/// Refuses Jaeger's metrics queries, with the status that its UI takes to mean that the Monitor tab has no data source.
 pub(crate) async fn metrics() -> Response {
     let message = "Jaeger's metrics queries are not supported; query traces_spanmetrics_calls_total and \
                    traces_spanmetrics_latency with PromQL instead";

@@ -58,7 +58,7 @@ fn process(stream: &Stream) -> Json {
     json!({"serviceName": stream.service(), "tags": Vec::from_iter(others.into_iter().map(Tag::of))})
 }
 
-/// A response has thousands of tags, so spans are written without a tree of JSON values.
+/// A span in Jaeger's JSON. A response has thousands of tags, so spans are written without a tree of JSON values.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct JaegerSpan<'a> {

@@ -84,7 +84,7 @@ pub(crate) async fn trace(State(app): State<App>, Path(id): Path<String>, reques
 pub(crate) async fn search(State(app): State<App>, request: Request) -> Response {
     respond(&app, request, Protocol::JaegerV3, async |call: Call| {
         let fetched = call.search_whole(read_search(&call.params)?).await?;
-        // An incomplete search doesn't show that there are none.
+        // An incomplete search doesn't prove that no trace matches.
         if fetched.traces.is_empty() && fetched.warnings.is_empty() {
             Err(ApiError::new(ErrorCode::NotFound, "No traces found"))
         } else {

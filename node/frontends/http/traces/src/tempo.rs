@@ -28,7 +28,7 @@ use super::response::{PROTOBUF, Protocol, enclosed, warnings_field};
 use super::result_attributes::ResultAttributes;
 use super::tag_query;
 
-/// The Tempo whose API this is. Grafana switches features by it.
+/// The version of Tempo whose API this is. Grafana enables features by it.
 const VERSION: &str = "2.8.0";
 /// Tempo's defaults of `limit` and `spss`.
 const DEFAULT_TRACES: usize = 20;
@@ -42,7 +42,7 @@ const MANY_SPANS: usize = 500;
 /// The fields of `tempopb.TraceByIDResponse`. `tempopb.Trace` is encoded like OTLP's request.
 #[derive(Clone, PartialEq, prost::Message)]
 struct TraceByIdResponse {
-    /// It is always present, because Grafana reads it without a check.
+    /// The encoded trace. It is always present, because Grafana reads it without a check.
     #[prost(bytes = "vec", optional, tag = "1")]
     trace: Option<Vec<u8>>,
     /// The enum `PartialStatus`, in which `PARTIAL` is 1.
@@ -71,7 +71,8 @@ fn wants_protobuf(request: &Request) -> bool {
         .any(|offer| offer.contains(PROTOBUF))
 }
 
-/// Grafana shows no spans of a resource without attributes.
+/// Gives a service name to the resources that have none, because Grafana shows no spans of a resource without
+/// attributes.
 fn name_unknown_services(spans: &mut [Span]) {
     let mut named = HashMap::new();
     for span in spans {
@@ -222,7 +223,7 @@ fn read_search(params: &Params) -> Result<Search, ApiError> {
     })
 }
 
-/// Tempo's counts have 32 bits, and its clients fail to decode larger ones.
+/// Caps a count at 32 bits. Tempo's counts have that size, and its clients fail to decode larger ones.
 fn count(number: u64) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }

@@ -22,7 +22,7 @@ use super::parameters::{SECONDS, window};
 use super::response::Protocol;
 use super::unfinished_query::without_open_comparisons;
 
-/// Tempo's scope of the fields that are no attributes.
+/// Tempo's scope for the fields that are not attributes.
 const INTRINSIC: &str = "intrinsic";
 
 /// A request for a list, and the warnings that it has caused.
@@ -47,8 +47,8 @@ impl<'a> Listing<'a> {
         })
     }
 
-    /// Editors send the query that is being typed. As in Tempo, its complete conditions still apply. If it is invalid
-    /// even without the others, it narrows nothing down.
+    /// Lists items for the query that an editor sends while it is still being typed. As in Tempo, the query's complete
+    /// conditions still apply. If it is invalid even without its unfinished conditions, it is ignored.
     async fn list<T>(&mut self, ask: impl Fn(Selection) -> Reply<'a, Listed<T>>) -> Result<Vec<T>, ApiError> {
         let mut listed = ask(self.spans.clone()).await;
         if let Some(query) = self.spans.query.clone()
@@ -83,7 +83,8 @@ impl<'a> Listing<'a> {
         entries
     }
 
-    /// The names of tags by scope. `with_intrinsics` says whether those count when the request names no scope.
+    /// Returns the names of tags by scope. `with_intrinsics` says whether the intrinsic fields are included when the
+    /// request names no scope.
     async fn tags(&mut self, with_intrinsics: bool) -> Result<Vec<(&'static str, Vec<String>)>, ApiError> {
         let call = self.call;
         let intrinsics = (INTRINSIC, INTRINSICS.iter().map(ToString::to_string).collect());
@@ -158,7 +159,7 @@ pub(crate) async fn tags_v2(State(app): State<App>, request: Request) -> Respons
     .await
 }
 
-/// Grafana escapes a tag twice, so that a slash in it survives its own proxy.
+/// Unescapes a tag a second time. Grafana escapes it twice, so that a slash in it survives Grafana's own proxy.
 fn unescaped(tag: String) -> String {
     let again = percent_decode_str(&tag).decode_utf8().map(String::from);
     again.unwrap_or(tag)
@@ -166,7 +167,7 @@ fn unescaped(tag: String) -> String {
 
 fn field(tag: &str) -> Result<Vec<Field>, ApiError> {
     match tag {
-        // The values of roots are not stored apart, so those of all spans are suggested.
+        // The values of root spans are not stored separately, so those of all spans are suggested.
         "rootServiceName" | "trace:rootService" => Ok(vec![Field::Service]),
         "rootName" | "trace:rootName" => Ok(vec![Field::Name]),
         _ => parse_field(tag)
@@ -174,7 +175,7 @@ fn field(tag: &str) -> Result<Vec<Field>, ApiError> {
     }
 }
 
-/// Grafana joins a scope and a key without the quotes that TraceQL needs, as in `span.my key`.
+/// Parses a scope and a key that Grafana has joined without the quotes that TraceQL needs, as in `span.my key`.
 fn unquoted_attribute(tag: &str) -> Option<Vec<Field>> {
     let (name, key) = tag.split_once('.').filter(|(_, key)| !key.is_empty())?;
     let scopes = match name {
@@ -189,7 +190,7 @@ fn unquoted_attribute(tag: &str) -> Option<Vec<Field>> {
     )
 }
 
-/// In this version, the name of a tag has no scope.
+/// Lists the values of a tag. In this version of the API, the name of a tag has no scope.
 pub(crate) async fn values(State(app): State<App>, Path(tag): Path<String>, request: Request) -> Response {
     respond(&app, request, Protocol::Tempo, async move |call: Call| {
         let fields = match unescaped(tag).as_str() {

@@ -23,7 +23,8 @@ use crate::call::RulerCall;
 use crate::filters::{ReceiverPattern, includes, matchers};
 use crate::json::{DeliveryJson, LabelSet, List, Time};
 
-/// An alert of a rule ends when the rule says so, but clients want a time: it is this far ahead.
+/// How far in the future the reported end of a rule's alert is. Such an alert ends when the rule says so, but clients
+/// want a time.
 const UNTIL_FURTHER_NOTICE_MS: i64 = 300_000;
 
 /// Which alerts are wanted.
@@ -42,7 +43,7 @@ struct Filter {
 impl Filter {
     async fn of(app: &App, call: &RulerCall) -> Result<Filter, ApiError> {
         let params = call.params()?;
-        // An alert is routed in the step that takes it, so none is ever unprocessed.
+        // An alert is routed in the same step that accepts it, so none is ever unprocessed.
         includes(&params, "unprocessed")?;
         Ok(Filter {
             matchers: matchers(&params, "filter")?,
@@ -169,7 +170,8 @@ pub(crate) async fn groups(State(app): State<App>, request: Request) -> Response
     respond(list(&app, request, show).await)
 }
 
-/// The time intervals that keep an alert from a receiver: none if one of its routes there is open.
+/// Returns the time intervals that mute an alert for a receiver, or none if one of its routes to that receiver isn't
+/// muted.
 fn muted_by<'a>(routed: &'a DispatchedAlert, receiver: &str) -> &'a [String] {
     let deliveries = routed
         .deliveries

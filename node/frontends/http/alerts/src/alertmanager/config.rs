@@ -22,7 +22,8 @@ use serde_json::json;
 use super::bad;
 use crate::call::{HandlerResult, RulerCall, not_found, unexpected};
 
-/// Grafana takes a 404 for an empty configuration only if it has the words in brackets, which are Mimir's.
+/// The error for a tenant without a configuration. Grafana treats a 404 as an empty configuration only if it has the
+/// words in parentheses, which are Mimir's.
 const NO_CONFIG: &str = "there is no notification configuration (alertmanager storage object not found)";
 
 /// The audit log's description of a new configuration.
@@ -136,7 +137,8 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     respond_yaml(put.await)
 }
 
-/// The gaps of schedules, and what has no effect, in a configuration that was accepted, perhaps by a leader of an older version.
+/// Returns warnings about gaps in schedules and about settings without effect. The configuration was already accepted,
+/// perhaps by a leader of an older version.
 fn warnings(source: &NotifySource, now_ms: i64) -> Vec<String> {
     let read = NotifyConfig::read_stored(&source.text, &source.templates);
     let all = read.map_or_else(|diagnostics| diagnostics, |config| config.warnings_at(now_ms));

@@ -31,7 +31,7 @@ fn done(result: Result<(), ApiError>) -> Response {
     result.map_or_else(|error| failure(&error), |()| StatusCode::OK.into_response())
 }
 
-/// Alertmanager's errors are a text in JSON.
+/// Responds with an error as Alertmanager does: the body is a JSON string.
 fn failure(error: &ApiError) -> Response {
     let status = status_of(error);
     let text = serde_json::Value::from(error.message.as_str()).to_string();

@@ -79,8 +79,9 @@ const POSTED_SILENCE: Schema = Named(
     ]),
 );
 
-/// Grafana repeats the prefix when it takes the node for a Mimir. Its test of a data source fails if Alertmanager's own paths
-/// respond too, so only `/mimir` passes that.
+/// Also serves a route below the prefixes that Grafana needs. Grafana repeats the prefix `/alertmanager` when it takes
+/// the node for Mimir. Its test of a data source fails if Alertmanager's own paths respond too, so only `/mimir` passes
+/// that test.
 fn for_grafana_too(route: Route) -> Route {
     route.also_below("/alertmanager").also_below("/mimir")
 }

@@ -144,7 +144,7 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
         let call = RulerCall::read(&app, request).await?;
         let posted = off_worker(call.body.len() > SLOW_TO_PARSE_BYTES, || read_silence(&call.body));
         let PostedSilence { id, mut silence } = posted.map_err(|error| bad(error.to_string()))?;
-        // The web UI doesn't know whose credential it sends.
+        // The author is set here, because the web UI doesn't know whose credential it sends.
         if call.head.headers.contains_key(PAGE_HEADER) && &*call.grant.who != Grant::ANYBODY {
             silence.created_by = call.grant.who.to_string();
         }

@@ -20,11 +20,12 @@ use super::{SLOW_TO_PARSE_BYTES, respond};
 use crate::call::RulerCall;
 use crate::filters::matchers;
 
-/// The newest Alertmanager whose API is here in full. 0.32 added annotations of silences, which nodes don't store.
+/// The newest version of Alertmanager whose API is fully implemented. 0.32 added annotations of silences, which nodes
+/// don't store.
 const VERSION: &str = "0.31.1";
 const REVISION: &str = concat!("quorate-", env!("CARGO_PKG_VERSION"));
 
-/// What it means to have no configuration. Alertmanager always has a route, and its clients count on that.
+/// The configuration that is shown if there is none. Alertmanager always has a route, and its clients rely on that.
 const NO_CONFIG: &str = "route: {receiver: none}\nreceivers: [{name: none}]\n";
 
 /// The configuration that is in force, without its secrets.
@@ -41,7 +42,8 @@ impl ShownConfig {
     fn of(text: &str, fragments: &[Fragment]) -> ShownConfig {
         let original = mask_for_amtool(text, fragments);
         ShownConfig {
-            // `amtool config routes` reads this text, and older ones insist that a webhook's URL is one.
+            // `amtool config routes` parses this text, and its older versions insist that a webhook's URL is a valid
+            // URL.
             original: original.replace("url: \"<secret>\"\n", "url: \"https://<secret>\"\n"),
             fragments: fragments.iter().map(mask_fragment).collect(),
         }
@@ -71,7 +73,8 @@ pub(crate) async fn status(State(app): State<App>, request: Request) -> Response
     respond(status.await)
 }
 
-/// Grafana offers to write a tenant's first configuration only if `application` has this value.
+/// Responds with the build info. Grafana offers to write a tenant's first configuration only if `application` has this
+/// value.
 pub(crate) async fn build_info() -> Response {
     let info = json!({
         "application": "Grafana Mimir", "version": VERSION, "revision": REVISION, "branch": "", "goVersion": "",

@@ -25,11 +25,11 @@ use crate::call::RulerCall;
 use crate::checks::posted_group;
 use crate::json::{LabelSet, Time};
 
-/// The most evaluations of all rules together: a day of one rule at each second.
+/// The most evaluations of all rules together. It allows a day of one rule that is evaluated every second.
 const MAX_EVALUATIONS: i64 = 100_000;
-/// How many alerts are listed. The counts have all.
+/// How many alerts are listed. The counts include all of them.
 const MAX_LISTED: usize = 1_000;
-/// How long the notifications are followed at most.
+/// The time limit for simulating the notifications.
 const NOTIFICATIONS_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Serialize, JsonSchema)]
@@ -67,7 +67,7 @@ struct PreviewedRecipient {
     receiver: String,
     /// Who was on call.
     person: Option<String>,
-    /// It is null if the receiver has no integration, so that nobody is notified.
+    /// The integration, or null if the receiver has none, so that nobody is notified.
     integration: Option<&'static str>,
     is_escalation: bool,
     /// The notifications with firing alerts, or without an integration the alerts.

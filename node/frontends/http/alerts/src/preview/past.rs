@@ -1,4 +1,4 @@
-//! Evaluates rules over stored data. Their queries are a client's, so the tenant's limits apply.
+//! Evaluates rules over stored data. Their queries count as a client's, so the tenant's limits apply.
 
 use std::time::{Duration, Instant};
 
@@ -18,13 +18,14 @@ use quorate_series::{Labels, show_time_ms};
 const MAX_RESULTS: usize = 2_000_000;
 /// The most alerts, and the most bytes of their labels.
 const MAX_ALERTS: (usize, usize) = (50_000, 32 << 20);
-/// The usual number of results in a piece, and its most ticks.
+/// The usual number of results in a piece of the range, and the most ticks in a piece.
 const PIECE: (usize, i64) = (100_000, 2_000);
 const MAX_WARNINGS: usize = 10;
-/// How long a preview computes before it looks whether its client is still there.
+/// How long a preview computes before it checks whether its client is still there.
 const SLICE: Duration = Duration::from_millis(20);
 
-/// Repeats `step` for a short time. Returns `false` once it does.
+/// Repeats `step` for a short time. Returns `false` once `step` has returned `false`, and `true` if the time ran out
+/// first.
 pub(super) fn for_a_slice(mut step: impl FnMut() -> bool) -> bool {
     let began = Instant::now();
     while step() {

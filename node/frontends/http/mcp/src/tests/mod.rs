@@ -41,7 +41,7 @@ struct Node {
 struct Reply {
     status: u16,
     headers: HeaderMap,
-    /// It is null if there is none.
+    /// The body of the response, or null if there is none.
     body: Value,
 }
 
@@ -96,7 +96,7 @@ impl Node {
         }
     }
 
-    /// The result of a tool, which must have failed or not.
+    /// Calls a tool and returns its result. Asserts that the tool has failed if, and only if, `is_error` is set.
     async fn outcome(&self, name: &str, arguments: Value, is_error: bool) -> Value {
         let reply = self.post(&[], tool_call(name, arguments)).await;
         let result = &reply.body["result"];
@@ -123,7 +123,7 @@ impl Node {
     }
 }
 
-/// Every result that a test reads is checked against the bound.
+/// Parses a result, and checks it against the size limit. Every result that a test reads passes through here.
 fn parsed(text: &str) -> Value {
     assert!(text.len() <= MAX_RESULT_BYTES, "{} bytes", text.len());
     serde_json::from_str(text).unwrap()

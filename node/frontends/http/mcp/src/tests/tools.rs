@@ -12,7 +12,7 @@ const REFERENCE: &str = include_str!("../../../../../../docs/reference/mcp.md");
 #[tokio::test]
 async fn schemas_are_plain_and_the_reference_has_their_arguments_and_bounds() {
     let listed = node().post(&[], request("tools/list", json!({}))).await.body;
-    // Each conversation pays for the list.
+    // The list of tools costs tokens in every conversation.
     assert!(
         listed.to_string().len() < 18 << 10,
         "{}",
@@ -22,7 +22,7 @@ async fn schemas_are_plain_and_the_reference_has_their_arguments_and_bounds() {
         let (name, schema) = (tool["name"].as_str().unwrap(), &tool["inputSchema"]);
         assert_eq!(tool["annotations"]["readOnlyHint"], true);
         assert_eq!(schema["additionalProperties"], false);
-        // Some providers of models take no longer description.
+        // Some providers of models refuse a longer description.
         assert!(
             (80..=1_024).contains(&tool["description"].as_str().unwrap().len()),
             "{name}"

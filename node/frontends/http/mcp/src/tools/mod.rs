@@ -93,7 +93,7 @@ fn run<A: Arguments>(call: &Call, arguments: Value) -> BoxFuture<'_, Result<Repo
 }
 
 impl Tool {
-    /// Its entry in the result of `tools/list`.
+    /// Returns the tool's entry in the result of `tools/list`.
     pub(crate) fn listed(&self) -> Value {
         json!({
             "name": self.name,
@@ -104,7 +104,7 @@ impl Tool {
         })
     }
 
-    /// The text of its result.
+    /// Calls the tool, and returns the text of its result.
     pub(crate) async fn call(&self, call: &Call, arguments: &Value) -> Result<String, ApiError> {
         let arguments = self.schema.check(arguments)?;
         Ok((self.run)(call, arguments).await?.finish())

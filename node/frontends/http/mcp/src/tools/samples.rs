@@ -78,7 +78,7 @@ fn write_vector(report: &mut Report, samples: &[VectorSample], limit: usize) {
     report.list(List::new("series", limit, advice), items);
 }
 
-/// The extremes of all series show whether one that is left out is remarkable.
+/// Adds the extremes of all series, which show whether a series that is left out is remarkable.
 fn write_extremes(report: &mut Report, series: usize, values: impl Iterator<Item = f64>) {
     if series > 1 {
         let (min, max) = values.fold((f64::NAN, f64::NAN), |(min, max), value| {
@@ -187,12 +187,12 @@ fn summary(
         let all = (range.end_ms - range.start_ms) / step_ms + 1;
         (all as usize).saturating_sub(values.len())
     });
-    // Points alone would suggest that the series went on between them.
+    // The gaps are reported, because points alone would suggest that the series continued between them.
     let gaps = timestamps_ms
         .windows(2)
         .filter(|pair| steps.is_some_and(|steps| pair[1] - pair[0] > steps.step_ms));
     let longest_gap = gaps.max_by_key(|pair| pair[1] - pair[0]);
-    // Its last value would pass for the current one.
+    // The end of a series is reported, because its last value would otherwise look like the current one.
     let has_ended = |last_ms: &i64| steps.is_some_and(|steps| steps.range.end_ms - last_ms >= steps.step_ms);
     json!({
         "labels": object(series.labels.iter()),

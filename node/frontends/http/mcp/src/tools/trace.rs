@@ -144,7 +144,8 @@ impl<'a> Tree<'a> {
         self.children.get(&span.span_id).map_or(&[], Vec::as_slice)
     }
 
-    /// The time of a span in which none of its children ran. Ranked by duration, the slowest would be the ancestors of one.
+    /// Returns the time within a span in which none of its children ran. If spans were ranked by duration instead, the
+    /// slowest would all be the ancestors of one span.
     fn self_ns(&self, span: &Span) -> u64 {
         let (mut own_ns, mut covered_to_ns) = (0, span.start_ns);
         for child in self.children(span) {
@@ -159,7 +160,7 @@ impl<'a> Tree<'a> {
         // An error usually passes up through the callers, so those without a failed child say the most.
         let mut failed = Vec::from_iter(self.spans.iter().filter(|span| has_failed(span)));
         failed.order_by_cached_key(|span| self.children(span).iter().any(|child| has_failed(child)));
-        // Operations take turns, so that a thousand equal errors hide no other.
+        // Operations take turns, so that a thousand equal errors don't hide a different one.
         let mut turns = HashMap::<(&str, &str), usize>::new();
         let mut failed = Vec::from_iter(failed.into_iter().map(|span| {
             let turn = turns.entry((span.service(), &span.name)).or_default();

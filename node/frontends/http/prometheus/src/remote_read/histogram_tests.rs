@@ -1,4 +1,4 @@
-//! Stored histograms survive the way through a chunk and a message of remote write.
+//! Stored histograms survive the round trip through a chunk and a message of remote write.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ fn read_back(all: &[(i64, Arc<Histogram>)]) -> (Vec<(i64, Histogram)>, usize) {
 fn check(all: &[(i64, Arc<Histogram>)]) -> usize {
     let (found, chunks) = read_back(all);
     for ((t, read), (expected_ms, expected)) in found.iter().zip(all) {
-        // What is known of resets changes on the way: a chunk says it of all its samples.
+        // The counter reset hint changes in the round trip, because a chunk has one hint for all its samples.
         let mut expected = Histogram::clone(expected);
         let is_gauge = |h: &Histogram| h.counter_reset_hint == CounterResetHint::Gauge;
         if !expected.is_stale() {
@@ -73,7 +73,8 @@ fn a_growing_counter_goes_into_few_chunks_and_a_reset_begins_one() {
     all.push((time(300), Arc::new(growing(5))));
     all.push((time(301), Arc::new(growing(6))));
     assert_eq!(check(&all), 4);
-    // One that says so begins a chunk although nothing fell, and a marker has one for itself.
+    // A histogram with the reset hint begins a new chunk although no count fell, and a stale marker gets a chunk of its
+    // own.
     let reset = Histogram {
         counter_reset_hint: CounterResetHint::Reset,
         ..growing(7)

@@ -45,7 +45,7 @@ async fn respond(app: &App, request: Request) -> Result<Response, ApiError> {
     let (limits, budget) = (app.limits.query_body, app.metrics.read_bytes_in_flight());
     let (bytes, _charge) = body::read_charged(&parts.headers, body, limits, budget).await?;
     let request = decode(&bytes, limits.max_bytes)?;
-    // The body is no form: what is left are the parameters of the URL.
+    // The body is not a form, so only the parameters of the URL are read.
     parts.method = http::Method::GET;
     let (call, _) = query_call::read_call(app, Request::from_parts(parts, Body::empty())).await?;
     let mut results = Vec::with_capacity(request.queries.len());
@@ -146,7 +146,7 @@ fn labels(series: &RawSeries) -> Vec<Label> {
     series.labels.iter().map(label).collect()
 }
 
-/// Everything in one message.
+/// Responds with all samples in one message.
 fn samples(results: Vec<Vec<RawSeries>>) -> Result<Response, ApiError> {
     let series = |mut series: RawSeries| {
         let histograms = series.samples.take_histograms();
@@ -216,7 +216,8 @@ fn frames(series: RawSeries, query_index: i64) -> impl Iterator<Item = Vec<u8>> 
     })
 }
 
-/// The chunk that begins with the sample `at`, with the number of histograms before it; both are moved on.
+/// Encodes the chunk that begins with the sample `at`. `histograms` is the number of histograms before that sample.
+/// Both are advanced past the chunk.
 fn next_chunk(samples: &SampleColumns, at: &mut usize, histograms: &mut usize) -> Chunk {
     let left = samples.histograms.get(*histograms..).unwrap_or_default();
     let next_histogram = left.first().map_or(samples.len(), |(index, _)| *index);
@@ -246,7 +247,7 @@ fn next_chunk(samples: &SampleColumns, at: &mut usize, histograms: &mut usize) -
     }
 }
 
-/// Length, checksum, message.
+/// Encodes a frame: the length, the checksum and the message.
 fn frame(message: &ChunkedReadResponse) -> Vec<u8> {
     let body = message.encode_to_vec();
     let mut out = Vec::with_capacity(body.len() + 9);

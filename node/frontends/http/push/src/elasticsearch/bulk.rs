@@ -31,7 +31,7 @@ const HEADERS: [(&str, &str); 4] = [
 ];
 /// The empty block with which a flush ends.
 const DEFLATE_FLUSH: [u8; 4] = [0, 0, 0xff, 0xff];
-/// It has the form of Elasticsearch's warnings, which its clients log.
+/// The warning that no ingest pipeline is run. It has the form of Elasticsearch's warnings, which its clients log.
 const PIPELINE_WARNING: &str = "299 Quorate \"Quorate runs no ingest pipelines. The documents are stored as they came, with \
                                 the metadata ignored_pipeline. Parse them in the shipper or in LogQL.\"";
 
@@ -72,7 +72,7 @@ async fn store(app: &App, index: Option<String>, request: Request) -> Result<Res
     let api = &*app.backend.apis()?.lines;
     let bulk = lines::read_bulk(api, &mut request, &options, body)?;
     let caller = &request.caller;
-    // This comes first, so that a request isn't refused after its lines are stored.
+    // The memory is charged first, so that a request isn't refused after its lines are stored.
     let held_bytes = Pieces::BYTES + bulk.items.iter().map(BulkItem::memory_bytes).sum::<usize>();
     let charge = app
         .metrics
@@ -89,7 +89,8 @@ async fn store(app: &App, index: Option<String>, request: Request) -> Result<Res
     Ok(response)
 }
 
-/// Elasticsearch also takes two binary formats. Senders of JSON name many different types.
+/// Refuses Elasticsearch's two binary formats. Any other media type is accepted, because senders of JSON name many
+/// different ones.
 fn check_media(head: &Parts) -> Result<(), ApiError> {
     let media = media_type(&head.headers);
     if media.ends_with("smile") || media.ends_with("cbor") {

@@ -9,21 +9,23 @@ use quorate_http_server::body;
 use quorate_http_server::response::{plain, refused};
 use serde_json::{Value, json};
 
-/// The last minor version of 8. Beats refuse a server that is older than they are unless they are configured otherwise, and
-/// senders of version 7 know no version 9.
+/// The version of Elasticsearch that is reported: the last minor version of 8. Beats refuse a server that is older than
+/// they are unless they are configured otherwise, and senders of version 7 don't know version 9.
 const VERSION: &str = "8.19.0";
 const NAME: &str = "quorate";
-/// Logstash's monitoring and Beats report it. It has the length of Elasticsearch's.
+/// The cluster UUID, which Logstash's monitoring and Beats report. It is as long as Elasticsearch's.
 const CLUSTER_UUID: &str = "quorate-00000000000000";
 
 const UNSUPPORTED: &str = "Of Elasticsearch's API, Quorate has only _bulk and the calls that shippers make before it. Send \
                            documents to /elasticsearch/_bulk. Search and delete lines with LogQL: in the Logs view, with \
                            `quorate logs`, or at /loki/api/v1.";
-/// Senders that get a list of nodes replace their addresses with it, and lose the path. After an error, they keep them.
+/// The error for a request to list the nodes. Senders that get such a list replace their addresses with it, and lose
+/// the path. After an error, they keep their addresses.
 const NO_SNIFFING: &str = "Quorate lists no nodes, because their addresses would lack the path /elasticsearch. Turn off \
                            sniffing (in Fluentd: reload_connections false), and name the nodes or a load balancer.";
 
-/// A node that can't store lines says so, and a sender that knows several nodes tries another.
+/// Returns `response` if the node can store lines, and otherwise an error, so that a sender that knows several nodes
+/// tries another.
 fn if_ready(app: &App, response: impl IntoResponse) -> Response {
     match app.backend.apis() {
         Ok(_) => response.into_response(),
@@ -64,7 +66,8 @@ pub(super) async fn health_as_text(State(app): State<App>) -> Response {
     if_ready(&app, plain(StatusCode::OK, format!("{seconds} {NAME} green")))
 }
 
-/// Logstash and Beats write only to a server with an active licence, and look whether it has lifecycle policies.
+/// Reports an active licence. Logstash and Beats write only to a server that has one, and check whether it has
+/// lifecycle policies.
 pub(super) async fn license() -> Json<Value> {
     Json(json!({
         "license": {"uid": CLUSTER_UUID, "type": "basic", "mode": "basic", "status": "active"},
@@ -72,7 +75,7 @@ pub(super) async fn license() -> Json<Value> {
     }))
 }
 
-/// Whatever a sender asks for exists, so that it doesn't send a definition of some megabytes.
+/// Reports that whatever a sender asks for exists, so that it doesn't send a definition of some megabytes.
 pub(super) async fn definition(request: Request) -> Response {
     let (head, unread) = request.into_parts();
     body::refuse(&head.headers, unread).await;
@@ -82,7 +85,8 @@ pub(super) async fn definition(request: Request) -> Response {
     }
 }
 
-/// The router can't tell the name of an index from that of an API, such as `_search`.
+/// Handles a request for an index. The router can't tell the name of an index from that of an API, such as `_search`,
+/// so that is done here.
 pub(super) async fn index(Path(index): Path<String>, request: Request) -> Response {
     if index.starts_with('_') || matches!(*request.method(), Method::POST | Method::DELETE) {
         unsupported(request).await
@@ -91,12 +95,13 @@ pub(super) async fn index(Path(index): Path<String>, request: Request) -> Respon
     }
 }
 
-/// A line can be read as soon as it is acknowledged.
+/// Reports a successful refresh. There is nothing to do, because a line can be read as soon as it is acknowledged.
 pub(super) async fn refresh() -> Json<Value> {
     Json(json!({"_shards": {"total": 1, "successful": 1, "failed": 0}}))
 }
 
-/// The error is plain text, because rsyslog without its bulk mode would take JSON for a success.
+/// Refuses an unsupported request. The error is plain text, because rsyslog without its bulk mode would treat JSON as a
+/// success.
 pub(super) async fn unsupported(request: Request) -> Response {
     let (head, unread) = request.into_parts();
     body::refuse(&head.headers, unread).await;

@@ -1,4 +1,4 @@
-//! The end of a connection whose last request hyper gave no response to, or didn't read to its end.
+//! Ends a connection whose last request hyper didn't respond to, or didn't read to its end.
 
 use std::io;
 use std::time::Duration;
@@ -35,8 +35,8 @@ pub(super) fn no_http2() -> Vec<u8> {
     .concat()
 }
 
-/// Sends `response` and reads on for a moment: closing with unread bytes resets the connection, and the client may lose
-/// the response.
+/// Sends `response` and keeps reading for a moment. Closing with unread bytes resets the connection, and the client may
+/// lose the response.
 pub(super) async fn close(mut stream: impl AsyncRead + AsyncWrite + Unpin, response: &[u8]) {
     let closed = async {
         if !response.is_empty() {

@@ -6,9 +6,9 @@ use axum::response::{IntoResponse, Response};
 use http::header::RETRY_AFTER;
 use http::{HeaderValue, Method, StatusCode, Uri};
 
-/// The longest address, and the longest name of a header, that hyper takes.
+/// The longest URI, and the longest header name, that hyper accepts.
 pub(super) const MAX_TARGET_BYTES: usize = u16::MAX as usize - 1;
-/// The most headers that hyper takes without allocating for each request.
+/// The most headers that hyper accepts without allocating for each request.
 const MAX_HEADERS: usize = 100;
 
 /// Why the head of a request is refused.
@@ -44,7 +44,8 @@ impl HeadError {
         HeadError::Coding,
     ];
 
-    /// The route that responds in place of the request. This way the response comes after those to earlier requests.
+    /// Returns the path of the route that responds in place of the request. Using a route makes the response come after
+    /// those to earlier requests.
     pub(crate) fn path(self) -> &'static str {
         match self {
             HeadError::TooLarge => "/-/refused/head-too-large",
@@ -140,13 +141,13 @@ impl Line<'_> {
     }
 }
 
-/// Whether a byte has to be percent-encoded for hyper. It would cut an address off at `#`, and refuses the others in
+/// Whether a byte has to be percent-encoded for hyper. Hyper would cut a URI off at `#`. It refuses the other bytes in
 /// the path, in the query, or unless they are UTF-8.
 fn needs_escape(byte: u8) -> bool {
     matches!(byte, b'"' | b'#' | b'<' | b'>' | b'`' | 0x80..)
 }
 
-/// A part of an address in the form that hyper takes. It decodes to the same bytes.
+/// Escapes a part of a URI into the form that hyper accepts. The result decodes to the same bytes.
 pub(crate) fn escaped(raw: &[u8]) -> String {
     let mut text = String::with_capacity(raw.len());
     for &byte in raw {
@@ -166,8 +167,9 @@ pub(super) enum Framing {
     Chunked,
 }
 
-/// The length of the head at the start of `bytes` and the framing of its body, if hyper takes the head as it is.
-/// `None` if it isn't complete. This has hyper's parser and repeats the checks that hyper makes after it.
+/// Returns the length of the head at the start of `bytes` and the framing of its body, if hyper accepts the head as it
+/// is. Returns `None` if the head isn't complete. This uses hyper's parser, and repeats the checks that hyper makes
+/// after it.
 pub(super) fn check(bytes: &[u8]) -> Result<Option<(usize, Framing)>, HeadError> {
     let mut headers = [const { MaybeUninit::uninit() }; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut []);
@@ -201,7 +203,7 @@ fn framing(request: &httparse::Request<'_, '_>) -> Result<Framing, HeadError> {
             length = Some(found.ok_or(HeadError::Length)?);
         }
     }
-    // It counts more than a length.
+    // `Transfer-Encoding` takes precedence over `Content-Length`.
     let Some(coding) = coding else {
         return Ok(Framing::Length(length.unwrap_or(0)));
     };
@@ -212,7 +214,7 @@ fn framing(request: &httparse::Request<'_, '_>) -> Result<Framing, HeadError> {
         .ok_or(HeadError::Coding)
 }
 
-/// Digits alone, below 2^63 as in Go.
+/// Parses a number that has only digits and is below 2^63, as in Go.
 fn number(digits: &[u8]) -> Option<u64> {
     let text = std::str::from_utf8(digits).ok()?;
     let number: i64 = text.parse().ok().filter(|_| !text.starts_with(['+', '-']))?;

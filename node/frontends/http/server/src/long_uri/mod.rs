@@ -1,14 +1,13 @@
 //! Adapts long and unescaped URIs for hyper, by inspecting the head of each request before hyper parses it.
 //!
-//! Hyper takes less than Go's server, and refuses the rest with an empty response. So:
-//!
-//! - Quotes and other signs that people type into an address are percent-encoded.
-//! - An address that hyper can hold has 64 KiB, and dashboards send more: label values are requested with GET alone, with
-//!   all that was selected in `match[]`. The query of a longer address travels on in a header.
+//! Hyper accepts less than Go's server, and refuses the rest with an empty response. Therefore:
+//! - Quotes and other characters that people type into a URI are percent-encoded.
+//! - The query of a URI that is too long is passed on in a header. Hyper holds at most 64 KiB, and dashboards send
+//!   more: label values are requested only with GET, with everything that was selected in `match[]`.
 //! - A head that hyper would refuse is replaced by a request for the route that says why.
 //!
-//! To know where heads begin, the bodies between them are followed by their lengths. Whatever is in order and short, which
-//! is nearly everything, is read straight into hyper's buffer.
+//! To find where heads begin, this module tracks the lengths of the bodies between them. A request that is well-formed
+//! and short, as nearly all are, is read straight into hyper's buffer.
 
 mod closing;
 mod malformed;
@@ -59,7 +58,7 @@ impl HeadLimits {
 /// Holds the request that has upgraded a connection to a WebSocket. It counts as running for as long as the stream exists.
 pub(super) type Upgrade = Arc<OnceLock<Busy>>;
 
-/// A stream of requests whose heads hyper takes.
+/// A stream of requests whose heads hyper accepts.
 pub(super) type Fitted<S> = Join<Heads<ReadHalf<S>>, WriteHalf<S>>;
 
 pub(super) fn fit<S: AsyncRead + AsyncWrite>(stream: S, limits: HeadLimits) -> Fitted<S> {
@@ -112,16 +111,16 @@ pub(super) struct Heads<S> {
     stream: S,
     limits: HeadLimits,
     next: Next,
-    /// A head that isn't complete, or that hyper doesn't take as it is.
+    /// A head that isn't complete, or that hyper doesn't accept as it is.
     held: BytesMut,
-    /// Up to here there is no end of it.
+    /// The offset up to which `held` is known not to contain the end of the head.
     searched: usize,
-    /// Whether its first line is complete.
+    /// Whether the first line of the held head is complete.
     has_line: bool,
     charge: Option<Charge>,
-    /// Goes to hyper before anything else.
+    /// The bytes that go to hyper before anything else.
     ready: BytesMut,
-    /// Once it is set, the bytes are no longer HTTP.
+    /// Set when the connection is upgraded, after which the bytes are no longer HTTP.
     pub(super) upgrade: Upgrade,
 }
 
@@ -140,7 +139,7 @@ impl<S> Heads<S> {
         }
     }
 
-    /// How many of the next bytes can go on as they are. After them comes a head that has to be held.
+    /// Returns how many of the next bytes can be passed on as they are. After them comes a head that has to be held.
     fn follow(&mut self, bytes: &[u8]) -> usize {
         let mut at = 0;
         while at < bytes.len() {
@@ -175,11 +174,11 @@ impl<S> Heads<S> {
         at
     }
 
-    /// Looks at the held head again. Whether something is ready now.
+    /// Examines the held head again, and returns whether something is ready now.
     fn look(&mut self) -> bool {
         if let Next::Refused(error) = self.next {
             if empty_line(&self.held, 0).is_none() {
-                // The client reads no response before it has sent all of it.
+                // The client reads no response until it has sent the whole head, so the rest is discarded first.
                 let keep = self.held.len().min(2);
                 self.held = BytesMut::from(&self.held[self.held.len() - keep..]);
                 return false;
@@ -194,7 +193,8 @@ impl<S> Heads<S> {
                 self.look()
             }
             Err(HeadError::Version) if self.held.starts_with(b"PRI * HTTP/2.0") => {
-                // Hyper stops at it without a response, and leaves the connection open for ours.
+                // Hyper stops at the preface without a response, and leaves the connection open for this module's
+                // response.
                 (self.next, self.ready) = (Next::Http2, HTTP2_PREFACE.into());
                 self.held.clear();
                 true
@@ -251,7 +251,7 @@ impl<S> Heads<S> {
         self.ready.extend_from_slice(request.as_bytes());
     }
 
-    /// Reads on in the held head.
+    /// Reads more of the held head.
     fn poll_more(&mut self, context: &mut Context<'_>) -> Poll<io::Result<usize>>
     where
         S: AsyncRead + Unpin,
@@ -321,7 +321,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Heads<S> {
     }
 }
 
-/// Where the first empty line ends, but for one at `from`.
+/// Returns where the first empty line ends. An empty line that begins right at `from` doesn't count.
 fn empty_line(bytes: &[u8], from: usize) -> Option<usize> {
     let mut at = from;
     while let Some(line) = memchr::memchr(b'\n', &bytes[at..]) {
@@ -335,7 +335,7 @@ fn empty_line(bytes: &[u8], from: usize) -> Option<usize> {
     None
 }
 
-/// The head with an address that hyper takes: escaped, and without its query if it is too long with it.
+/// Returns the head with a URI that hyper accepts: escaped, and without its query if it would otherwise be too long.
 fn with_fit_target(head: &[u8]) -> Result<BytesMut, HeadError> {
     let end = memchr::memchr(b'\n', head).ok_or(HeadError::NotHttp)?;
     let line = Line::read(&head[..end])?;
@@ -359,16 +359,16 @@ fn with_fit_target(head: &[u8]) -> Result<BytesMut, HeadError> {
     Ok(Bytes::from(parts.concat()).into())
 }
 
-/// The place in a body that comes in chunks.
+/// The position within a chunked body.
 #[derive(Debug, Clone, Copy, Default)]
 struct Chunks {
     /// Bytes of the chunk, and of the line's end after it, that are still to come.
     left: u64,
     /// The next chunk's size, as far as it is read.
     size: u64,
-    /// Whether the size is read, and the line isn't.
+    /// Whether the size has been read, but not the rest of its line.
     sized: bool,
-    /// Whether the last chunk was there: lines follow, up to an empty one.
+    /// Whether the last chunk has been read. Trailer lines follow it, up to an empty line.
     ends: bool,
     /// Whether the line has any characters.
     has_text: bool,

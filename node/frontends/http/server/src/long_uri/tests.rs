@@ -30,7 +30,7 @@ fn long_get(query: &str) -> String {
 const SHORT: &str = "GET /b?c=d HTTP/1.1\r\nhost: x\r\n\r\n";
 const TYPED: &str = "GET /`?q=a{b=\"#ü\"}>1 HTTP/1.1\r\nx: \"<\r\n\r\n";
 const ESCAPED: &str = "GET /%60?q=a{b=%22%23%C3%BC%22}%3E1 HTTP/1.1\r\nx: \"<\r\n\r\n";
-/// Their bodies look like heads that need escapes.
+/// A request whose body looks like a head that needs escapes.
 const HEAD_AS_BODY: &str = "POST /w HTTP/1.1\r\ncontent-length: 20\r\n\r\nGET /?\" HTTP/1.1\r\n\r\n";
 const HEAD_AS_CHUNK: &str =
     "POST /w HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n14\r\nGET /?\" HTTP/1.1\r\n\r\n\r\n0\r\n\r\n";

@@ -58,13 +58,13 @@ pub enum ErrorFormat {
 /// A parameter of the query string, or of the path if the path has `{name}`.
 #[derive(Debug, Clone, Copy)]
 pub struct Parameter {
-    /// Its name in the URL.
+    /// The name of the parameter in the URL.
     pub name: &'static str,
-    /// An array if the parameter may repeat.
+    /// The type of the parameter, which is an array if it may repeat.
     pub schema: Schema,
     /// Whether a request fails without it.
     pub is_required: bool,
-    /// What it means, with its default.
+    /// What the parameter means, with its default.
     pub meaning: &'static str,
 }
 

@@ -6,7 +6,7 @@ use super::schema::TEXTS;
 
 /// The start of an optional time range.
 pub const START: Parameter = optional("start", Text, "The earliest timestamp. Default: no bound.");
-/// Its end.
+/// The end of an optional time range.
 pub const END: Parameter = optional("end", Text, "The latest timestamp. Default: no bound.");
 /// The limit on results.
 pub const LIMIT: Parameter = optional(
@@ -17,7 +17,7 @@ pub const LIMIT: Parameter = optional(
 /// The series that a request is about.
 pub const SELECTORS: Parameter = required("match[]", TEXTS, "A series selector, such as `up{job=\"node\"}`.");
 
-/// What every route takes that reads series. The reference lists them once.
+/// The parameters of every route that reads series. The reference lists them once.
 pub const READ_OPTIONS: &[Parameter] = &[
     optional(
         "timeout",

@@ -1,4 +1,4 @@
-//! A row of the route table. The only way to make one leads through its role and its description.
+//! A row of the route table. It can only be built by giving it a role and a description.
 
 use axum::Router;
 use axum::handler::Handler;
@@ -71,7 +71,7 @@ pub enum Service {
 
 /// A handler with its paths, its role and its documentation.
 pub struct Route {
-    /// The methods that it takes.
+    /// The methods that the route accepts.
     pub methods: &'static [Method],
     /// The main path, then its aliases.
     pub paths: Vec<String>,
@@ -108,7 +108,7 @@ pub struct Undescribed<R = ()> {
 
 /// A handler with the extractors `A` that returns a [`JsonResult`].
 pub trait TypedHandler<A> {
-    /// The `data` of its response.
+    /// The `data` of the handler's response.
     type Data: JsonSchema;
 }
 
@@ -241,13 +241,13 @@ impl Route {
         self
     }
 
-    /// Lets the web pages of `http_write_origin` use it. Its paths must have no parameters.
+    /// Lets the web pages of `http_write_origin` use the route. Its paths must have no parameters.
     pub fn for_write_origins(mut self) -> Route {
         self.is_for_write_origins = true;
         self
     }
 
-    /// Says that its requests name their operation in the body.
+    /// Says that the route's requests name their operation in the body.
     pub fn with_rpc(mut self, rpc: Rpc) -> Route {
         self.rpc = Some(rpc);
         self

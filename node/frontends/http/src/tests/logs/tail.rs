@@ -37,7 +37,7 @@ impl Logs {
 }
 
 impl Tail {
-    /// The next message that is no ping.
+    /// Reads the next message that is not a ping.
     fn read(&mut self) -> Message {
         std::iter::repeat_with(|| self.0.read().unwrap())
             .find(|message| !message.is_ping())
