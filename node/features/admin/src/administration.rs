@@ -33,9 +33,9 @@ pub struct Administration {
     pub audit: Audit,
     /// The other nodes.
     pub peers: Arc<Peers>,
-    /// This node's view of the meta group's state.
+    /// The local view of the meta group's state.
     pub view: Arc<CurrentView>,
-    /// This node's replica of the meta group.
+    /// The local replica of the meta group.
     pub meta: MetaReplica,
     /// The shard replicas on this node.
     pub shards: Arc<Shards>,
@@ -60,7 +60,7 @@ pub struct Administration {
 }
 
 impl Administration {
-    /// This node's replica of a group.
+    /// Describes this node's replica of a group.
     fn local_group(&self, group: u32) -> Option<Group> {
         self.replicas.get(group).map(|replica| replica.group().clone())
     }

@@ -29,9 +29,9 @@ const MAX_SCOPES: usize = 64;
 pub struct Credentials {
     /// The other nodes.
     pub peers: Arc<Peers>,
-    /// This node's view of the meta group's state.
+    /// The local view of the meta group's state.
     pub view: Arc<CurrentView>,
-    /// This node's replica of the meta group.
+    /// The local replica of the meta group.
     pub meta: MetaReplica,
     /// Records changes.
     pub audit: Audit,

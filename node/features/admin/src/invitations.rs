@@ -32,7 +32,7 @@ pub struct Invitations {
     pub indexes: Arc<ReadIndexes>,
     /// The identity that this node is bound to.
     pub identity: Identity,
-    /// This node's certificates.
+    /// The certificates of this node.
     pub tls: Arc<Tls>,
     /// The value of `authority_dir`. It is locked while a certificate is signed, which rewrites a file there.
     pub authority_dir: Option<Arc<Mutex<PathBuf>>>,

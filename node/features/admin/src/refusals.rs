@@ -44,7 +44,7 @@ async fn fetch(peers: &Peers, node: u64) -> Result<Vec<RefusedRequests>, String>
     Ok(refusals.collect())
 }
 
-/// This node's response to a peer that gathers refusals.
+/// Returns this node's response to a peer that gathers refusals.
 pub fn own_refusals(own: &Refusals) -> RefusalsResponse {
     let refusals = own.all().into_iter().map(|refused| Refusal {
         first_ms: refused.first_ms,

@@ -30,7 +30,7 @@ type ByNode = BTreeMap<u64, Result<NodeReport, NoReport>>;
 pub struct Reports {
     /// The other nodes.
     pub peers: Arc<Peers>,
-    /// This node's view of the meta group's state.
+    /// The local view of the meta group's state.
     pub view: Arc<CurrentView>,
     /// The shard replicas on this node.
     pub shards: Arc<Shards>,

@@ -15,7 +15,7 @@ const MAGIC: &[u8; 4] = b"QBAK";
 const VERSION: u8 = 1;
 /// The most requests that wait at a time.
 const MAX_REQUESTS: usize = 64;
-/// This many outcomes are kept for the clients that wait for them.
+/// How many outcomes are kept for the clients that wait for them.
 const MAX_OUTCOMES: usize = 16;
 /// The most warnings that are kept. This limit and `MAX_TEXT_CHARS` keep the queue within the size of a document.
 const MAX_WARNINGS: usize = 5;

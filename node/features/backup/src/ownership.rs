@@ -13,7 +13,7 @@ use crate::error::BackupError;
 use crate::node::Node;
 use crate::stores::open_or_unlock;
 
-/// This cluster, as the owner of a store.
+/// The local cluster in its role as the owner of a store.
 #[derive(Debug, Clone)]
 pub(crate) struct Claimant {
     instance: String,

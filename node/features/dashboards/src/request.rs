@@ -73,7 +73,7 @@ pub enum Response {
     Found(Summary, Packed),
     /// The save has changed the dashboard.
     Saved(Summary),
-    /// The same text was stored already.
+    /// The dashboard was already stored with the same text.
     Unchanged(Summary),
     /// The dashboard is gone.
     Deleted,

@@ -90,7 +90,7 @@ enum Refusal {
     Unreadable,
     Unknown,
     Expired,
-    /// This node has not loaded the cluster's tokens yet.
+    /// The node has not loaded the cluster's tokens yet.
     Starting,
     /// The user doesn't exist, or the password is wrong.
     Password,
@@ -198,7 +198,7 @@ impl AccessControl {
     /// Checks a password, fetches the key of a JWT, or waits for a new session. Must be awaited before
     /// [`AccessControl::admit`].
     ///
-    /// # Errors If too many passwords are being checked.
+    /// Fails if too many passwords are being checked.
     pub async fn learn(&self, presented: &Presented<'_>) -> Result<(), ApiError> {
         for cookie in Vec::from_iter(presented.session_cookies(self.sign_in())) {
             self.sessions.learn(cookie, self.clock.now_ms()).await;

@@ -28,9 +28,9 @@ pub struct Membership {
     pub audit: Audit,
     /// The other nodes.
     pub peers: Arc<Peers>,
-    /// This node's view of the meta group's state.
+    /// The local view of the meta group's state.
     pub view: Arc<CurrentView>,
-    /// This node's replica of the meta group.
+    /// The local replica of the meta group.
     pub meta: MetaReplica,
     /// The known leaders of all groups.
     pub leaders: Arc<Leaders>,

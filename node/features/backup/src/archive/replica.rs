@@ -57,7 +57,7 @@ impl ItemWriter for Objects {
     }
 }
 
-/// This node's replicas. Clones share their jobs.
+/// The replicas on this node. Clones share their jobs.
 #[derive(Clone)]
 pub(crate) struct Replicas {
     node: Arc<Node>,
@@ -171,7 +171,7 @@ impl Replicas {
         }
     }
 
-    /// This node's replica of a group, once its flushed state has the entry at `index`.
+    /// Returns this node's replica of a group, once its flushed state has the entry at `index`.
     async fn flushed_through(
         &self,
         group: GroupId,

@@ -37,7 +37,7 @@ pub struct Recovery {
     pub peers: Arc<Peers>,
     /// The data directory and its identity.
     pub binding: Arc<Binding>,
-    /// This node's replica of the meta group.
+    /// The local replica of the meta group.
     pub meta: MetaReplica,
     /// The logs of all groups.
     pub log: RaftLog,

@@ -170,7 +170,7 @@ pub enum StoreError {
     CopyIsNewer {
         /// The copy.
         copy: String,
-        /// Its newest backup.
+        /// The newest backup in the copy.
         backup: String,
         /// The store that is copied.
         original: String,
@@ -188,7 +188,7 @@ pub enum StoreError {
     TooLarge {
         /// The object.
         place: String,
-        /// Its size.
+        /// The size of the object.
         bytes: usize,
     },
     /// The process is ending.

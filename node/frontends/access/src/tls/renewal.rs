@@ -55,7 +55,8 @@ fn is_due(certificate: &CertificateDer<'_>, cluster: &str, sixths: i64, now_ms: 
 }
 
 impl Tls {
-    /// This node's certificate as DER, if the node got it by joining and two thirds of its life have passed.
+    /// Returns this node's certificate as DER, if the node got it by joining and two thirds of its lifetime have
+    /// passed.
     pub fn due_for_renewal(&self, now_ms: i64) -> Option<Vec<u8>> {
         let own = self.certificates.as_ref()?;
         let current = own.current.load();

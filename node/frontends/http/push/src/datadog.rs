@@ -19,7 +19,8 @@ pub(crate) async fn discard(request: Request) -> Response {
     (StatusCode::ACCEPTED, Json(json!({"status": "ok"}))).into_response()
 }
 
-/// Refuses sketches. After a 404 the agent would retry them again and again, from the queue that its series need.
+/// Refuses sketches with a 400. After a 404 the agent would retry them again and again, from the queue that its series
+/// need.
 pub(crate) async fn refuse_sketches(request: Request) -> Response {
     discard(request).await;
     let errors = ["sketches are not taken; send distributions to sockets.statsd_listen"];

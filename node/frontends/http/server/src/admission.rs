@@ -153,7 +153,7 @@ fn is_of_foreign_page(headers: &HeaderMap) -> bool {
     if let Some(from) = headers.get("sec-fetch-site") {
         return from != "same-origin" && from != "none";
     }
-    // Over plain HTTP, browsers send only `Origin`, unless the page is on this machine.
+    // Without encryption, browsers send only `Origin` and no `Sec-Fetch-Site`, unless the page is on this machine.
     let Some(origin) = headers.get(ORIGIN) else {
         return false;
     };

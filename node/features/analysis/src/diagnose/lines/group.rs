@@ -9,8 +9,8 @@ use super::candidate::{Candidate, SLACK_STEPS};
 const MIN_CORRELATION: f64 = 0.7;
 /// Patterns whose counts differ by at most this share are also taken to be logged by the same requests.
 const MAX_DIFFERENCE: f64 = 0.2;
-/// This many brief patterns of a service, each within [`BURST_GAP_MS`] of another, count as a startup or a similar
-/// routine.
+/// The fewest brief patterns of a service, each within [`BURST_GAP_MS`] of another, that count as a startup or a
+/// similar routine.
 const MIN_BURST: usize = 4;
 const BURST_GAP_MS: u64 = 5_000;
 /// The weight of a burst of patterns, such as a startup.
