@@ -1,4 +1,4 @@
-//! Labels in serialised records: their canonical bytes.
+//! Serialises labels in records as their canonical bytes.
 
 use quorate_series::Labels;
 use serde::de::Error as _;

@@ -37,22 +37,22 @@ impl<K: Ord + Clone, V: PartialEq> Rows<K, V> {
         self.rows.iter()
     }
 
-    /// Some rows in order.
+    /// Returns the rows in a range of keys, in order.
     pub fn range(&self, keys: std::ops::Range<K>) -> impl Iterator<Item = (&K, &V)> {
         self.rows.range(keys)
     }
 
-    /// How many there are.
+    /// Returns the number of rows.
     pub fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no rows.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// Sets a row. The same value again is no change.
+    /// Sets a row. Setting the value that it already has doesn't count as a change.
     pub fn put(&mut self, key: K, value: V) {
         if self.rows.get(&key) != Some(&value) {
             self.changed.insert(key.clone());
@@ -93,7 +93,8 @@ impl<K: Ord + Clone, V: PartialEq> Rows<K, V> {
         self.rows.get_mut(key).map(change)
     }
 
-    /// What changed since the last call: each key with its value now, or none if it is gone.
+    /// Returns the keys that changed since the last call, each with its current value, or with `None` if it was
+    /// removed.
     pub fn take_changes(&mut self) -> Vec<(K, Option<&V>)> {
         let changed = std::mem::take(&mut self.changed).into_iter();
         changed

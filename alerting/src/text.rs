@@ -8,7 +8,8 @@ use crate::function_error::FunctionError;
 
 pub(crate) use quorate_go_template::{cut, escape_query};
 
-/// Calls a function that templates of rules and of notifications both have. `None`: it is none of these.
+/// Calls a function that templates of rules and of notifications both have. Returns `None` if `name` is not such a
+/// function.
 pub(crate) fn function(name: &str, arguments: &[Value]) -> Option<Result<Value, FunctionError>> {
     use Value::{Html, Text};
     Some(match (name, arguments) {
@@ -20,7 +21,7 @@ pub(crate) fn function(name: &str, arguments: &[Value]) -> Option<Result<Value, 
     })
 }
 
-/// An argument as a number; a duration in seconds.
+/// Converts an argument to a number. A duration is converted to seconds.
 pub(crate) fn to_float(value: &Value) -> Result<f64, FunctionError> {
     match value {
         Value::Float(number) => Ok(*number),
@@ -33,7 +34,7 @@ pub(crate) fn to_float(value: &Value) -> Result<f64, FunctionError> {
     }
 }
 
-/// A number between 0 and 1 with a prefix: `12.3m`.
+/// Formats a number between 0 and 1 with an SI prefix, such as `12.3m`.
 pub(crate) fn small(mut number: f64) -> String {
     let mut prefix = "";
     for next in ["m", "u", "n", "p", "f", "a", "z", "y"] {

@@ -1,4 +1,4 @@
-//! Integration tests of templates, and notifications beside a real Alertmanager.
+//! Integration tests of templates, and comparisons of notifications with a real Alertmanager.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

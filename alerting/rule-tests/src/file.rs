@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use quorate_query::parse::parse_duration;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 
-/// A file.
+/// A parsed file of rule tests.
 #[derive(Clone, Debug)]
 pub struct TestFile {
     /// Patterns of rule files, relative to this one.
@@ -21,7 +21,7 @@ pub struct TestFile {
     pub tests: Vec<Test>,
 }
 
-/// A test: series, and what rules make of them.
+/// One test: the input series, and the results that the rules are expected to produce from them.
 #[derive(Clone, Debug)]
 pub struct Test {
     pub(super) name: String,
@@ -39,7 +39,7 @@ pub struct Test {
 pub(super) struct AlertCase {
     pub(super) eval_time_ms: i64,
     pub(super) alertname: String,
-    /// Labels and annotations.
+    /// The labels and the annotations of each expected alert.
     pub(super) expected: Vec<(BTreeMap<String, String>, BTreeMap<String, String>)>,
 }
 
@@ -176,7 +176,7 @@ fn read_expr_case(node: &Node, diagnostics: &Diagnostics) -> ExprCase {
     case
 }
 
-/// A number as YAML writes it.
+/// Parses a number in YAML's notation.
 fn read_number(text: &str) -> Result<f64, ValueError> {
     let unsigned = text.trim_start_matches(['+', '-']);
     let number = match unsigned.to_ascii_lowercase().as_str() {
@@ -188,7 +188,7 @@ fn read_number(text: &str) -> Result<f64, ValueError> {
     Ok(if text.starts_with('-') { -number } else { number })
 }
 
-/// Seconds since 1970, or a date.
+/// Parses a timestamp that is written as seconds since 1970 or as a date.
 fn read_timestamp(text: &str) -> Result<i64, ValueError> {
     if let Ok(seconds) = text.parse::<f64>() {
         let moment = Timestamp::from_millisecond((seconds * 1_000.0) as i64)

@@ -8,7 +8,8 @@ use quorate_series::{LabelError, Labels, SampleColumns};
 
 use super::file::Test;
 
-/// Most values of all series of a test, up to its last `eval_time`. Each takes about a hundred bytes.
+/// The most values that all series of a test may have together, up to its last `eval_time`. Each value takes about a
+/// hundred bytes.
 const MAX_VALUES: usize = 20_000_000;
 
 /// Why an entry of `input_series` can't be expanded.
@@ -43,7 +44,8 @@ pub(super) struct Input {
 }
 
 impl Input {
-    /// Expands the values of the first `until_ms` of the test: nothing can see later ones.
+    /// Expands the values of the first `until_ms` of the test. Later values are skipped, because no evaluation can see
+    /// them.
     pub(super) fn of(test: &Test, until_ms: i64) -> Result<Input, InputError> {
         let wanted = usize::try_from(until_ms / test.interval_ms + 1).unwrap_or(usize::MAX);
         let mut series = BTreeMap::new();
@@ -73,7 +75,7 @@ impl Input {
         })
     }
 
-    /// The samples up to this time that weren't handed out before.
+    /// Returns the samples up to `time_ms` that no earlier call has returned.
     pub(super) fn take_until(&mut self, time_ms: i64) -> Vec<(Labels, SampleColumns)> {
         let due = usize::try_from((time_ms - self.start_ms) / self.interval_ms + 1).unwrap_or_default();
         let first = std::mem::replace(&mut self.taken, due);
@@ -100,7 +102,7 @@ impl Input {
     }
 }
 
-/// Cuts at the spaces that aren't within a histogram.
+/// Splits the values of a series at the spaces that aren't within a histogram.
 fn items(written: &str) -> impl Iterator<Item = &str> {
     let mut in_histogram = false;
     let between = move |next: char| {
@@ -139,7 +141,7 @@ fn expand(item: &str, wanted: usize, room: usize, values: &mut Values) -> Result
                 Some((at, _)) => read(&body[at..])?.pop().flatten(),
                 None => None,
             };
-            // The step is added again and again, as in Prometheus: a product has other last bits.
+            // The step is added repeatedly, as in Prometheus, because a multiplication would round differently.
             let numbers = std::iter::successors(Some(first), |number| match step {
                 Some(DescribedValue::Number(step)) => Some(number + step),
                 _ => Some(*number),

@@ -1,6 +1,6 @@
 //! Unit tests of rules, as `promtool test rules` runs them.
 //!
-//! They need the PromQL engine, which `alerting` doesn't import.
+//! This is a separate crate because the tests need the PromQL engine, which `alerting` doesn't import.
 
 mod file;
 mod input;

@@ -17,7 +17,7 @@ use quorate_alerting::rules::{
     ActiveAlert, AlertState, Compiled, GroupContext, RuleError, RuleGroup, RuleKind, RuleResult, STALE,
 };
 
-/// Relative difference that `fuzzy_compare` allows, as promtool's.
+/// The relative difference that `fuzzy_compare` allows. The value is promtool's.
 const FUZZY: f64 = 1e-15;
 
 /// How often one test may evaluate its rules.
@@ -140,7 +140,7 @@ impl Harness<'_> {
     }
 
     fn append(&mut self, samples: &[(Labels, SampleColumns)]) {
-        // A store in memory takes everything.
+        // The in-memory store accepts every sample.
         let _ = self.memory.append(samples);
     }
 

@@ -46,7 +46,8 @@ fn run(slos: &str, tick: usize, series: &[(&str, &str)], cases: &str) {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// Cases in which an expression has one sample at a minute, within a tolerance.
+/// Returns test cases that each expect an expression to have exactly one sample at a given minute, with a given value
+/// within a tolerance.
 fn near(cases: &[(String, usize, f64, f64)]) -> String {
     let mut text = "  promql_expr_test:\n".to_owned();
     for (expr, minute, value, tolerance) in cases {
@@ -68,7 +69,8 @@ struct Traffic {
 }
 
 impl Traffic {
-    /// 10,000 events a minute, of which 2 fail, except in `phases`: a start, a length, and these two numbers.
+    /// Builds traffic of 10,000 events a minute, of which 2 fail. Each of `phases` overrides that with a start, a
+    /// length, the events a minute and the failures a minute.
     fn of(minutes: usize, phases: &[(usize, usize, u64, u64)]) -> Traffic {
         // The counters have run for a while, so that `rate` extrapolates both alike.
         let (mut failed, mut all) = (vec![100_000], vec![100_000]);
@@ -121,7 +123,7 @@ impl Traffic {
                 cases.push((count, minutes.end - 1, ticks as f64, 0.0));
             };
             let mut all_ticks = 0;
-            // A range leaves out the sample at its start, so it sees the events of one minute less.
+            // A range excludes the sample at its start, so it covers one minute of events less than its length.
             for episode in self.episodes(alert, 1) {
                 let ticks = episode
                     .clone()

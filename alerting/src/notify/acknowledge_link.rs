@@ -6,20 +6,22 @@ use quorate_series::Labels;
 
 use super::notification::Notification;
 
-/// A link names at most this many alerts, so that it fits into a text message. More are selected by their group.
+/// A link names at most this many alerts, so that it fits into a text message. If more fire, the link selects them by
+/// their group.
 const MAX_FINGERPRINTS: usize = 10;
 
-/// Whether a notification asks for an acknowledgement. Others keep Alertmanager's texts, which people's filters know.
+/// Whether a notification asks for an acknowledgement. One that doesn't keeps Alertmanager's default texts, which
+/// people's filters rely on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Attention {
     NotWanted,
-    /// Its route has escalations, or its receiver has a schedule.
+    /// The route has escalations, or the receiver has a schedule.
     Wanted,
-    /// It is a step of an escalation.
+    /// The notification is a step of an escalation.
     Escalated,
 }
 
-/// `None` if no alert fires.
+/// Returns the link that acknowledges the notification's firing alerts, or `None` if no alert fires.
 pub(super) fn acknowledge_url(notification: &Notification) -> Option<String> {
     let alerts = notification.alerts.iter();
     let firing = alerts.filter(|alert| !alert.is_resolved(notification.decided_at_ms));
@@ -59,7 +61,8 @@ fn of_group(receiver: &str, labels: &Labels) -> Vec<String> {
         .collect()
 }
 
-/// The line that default texts begin with. It is empty unless an acknowledgement is wanted.
+/// Returns the first line of the default texts, which asks for an acknowledgement. The line is empty unless one is
+/// wanted.
 pub(super) fn request_line(notification: &Notification, attention: Attention) -> String {
     let words = match attention {
         Attention::NotWanted => return String::new(),

@@ -1,4 +1,4 @@
-//! Alerts as notifications know them.
+//! Alerts as the notification pipeline sees them.
 
 use std::sync::Arc;
 
@@ -16,28 +16,28 @@ pub struct Alert {
     pub labels: Labels,
     /// The annotations.
     pub annotations: Annotations,
-    /// Unix milliseconds.
+    /// When the alert began, in Unix milliseconds.
     pub starts_at_ms: i64,
-    /// When it counts as resolved, in Unix milliseconds. 0 means that it fires until its rule resolves it.
+    /// When the alert counts as resolved, in Unix milliseconds. 0 means that it fires until its rule resolves it.
     pub ends_at_ms: i64,
-    /// When it was last updated, in Unix milliseconds.
+    /// When the alert was last updated, in Unix milliseconds.
     pub updated_at_ms: i64,
-    /// The URL of its source.
+    /// The URL of the alert's source.
     pub generator_url: Arc<str>,
 }
 
 impl Alert {
-    /// Whether it has ended.
+    /// Whether the alert has ended.
     pub fn is_resolved(&self, now_ms: i64) -> bool {
         self.ends_at_ms != 0 && self.ends_at_ms <= now_ms
     }
 
-    /// Whether it has ended only because its sender hasn't posted it again.
+    /// Whether the alert has ended only because its sender hasn't posted it again.
     pub(super) fn has_timed_out(&self, now_ms: i64) -> bool {
         self.is_resolved(now_ms) && self.updated_at_ms < self.ends_at_ms
     }
 
-    /// Its size for `alerting.max_alerts_bytes`.
+    /// Returns the size that counts against `alerting.max_alerts_bytes`.
     pub fn bytes(&self) -> usize {
         crate::alert_bytes(&self.labels, &self.annotations) + self.generator_url.len()
     }

@@ -11,9 +11,9 @@ pub struct Delivery {
     pub integration: String,
     /// The state of the delivery.
     pub state: DeliveryState,
-    /// The last error, or why the alert is muted; else empty.
+    /// The last error, or why the alert is muted. Empty in all other cases.
     pub detail: String,
-    /// When it was delivered, or when the first notification is due, Unix milliseconds; else 0.
+    /// When the alert was delivered, or when its first notification is due, in Unix milliseconds. 0 in all other cases.
     pub at_ms: i64,
     /// The time intervals that mute the route.
     pub muted_by: Vec<String>,
@@ -22,7 +22,7 @@ pub struct Delivery {
 /// The states of a [`Delivery`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeliveryState {
-    /// It waits for `group_wait`, `group_interval` or its first attempt.
+    /// The alert waits for `group_wait`, `group_interval` or the first attempt.
     Pending,
     /// The receiver has confirmed a notification that names the alert.
     Delivered,

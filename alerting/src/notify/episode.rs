@@ -9,13 +9,14 @@ use super::group::GroupId;
 /// Somebody has said that they handle an alert.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
-    /// Who.
+    /// Who acknowledged the alert.
     pub by: String,
-    /// When, Unix milliseconds.
+    /// When the alert was acknowledged, in Unix milliseconds.
     pub at_ms: i64,
-    /// It may be empty.
+    /// A comment, which may be empty.
     pub comment: String,
-    /// When it ends, in Unix milliseconds. It is stored after the other fields, from format level 7 on.
+    /// When the acknowledgement expires, in Unix milliseconds. This field is stored after the others, from format level
+    /// 7 on.
     #[serde(skip)]
     pub expires_at_ms: Option<i64>,
 }
@@ -23,7 +24,7 @@ pub struct Acknowledgement {
 /// A step of an alert's escalation that was taken.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakenEscalation {
-    /// When, in Unix milliseconds.
+    /// When the step was taken, in Unix milliseconds.
     pub at_ms: i64,
     /// Who was notified.
     pub receiver: String,
@@ -32,7 +33,7 @@ pub struct TakenEscalation {
 /// The next step of an alert's escalation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct NextEscalation {
-    /// When it is due, Unix milliseconds.
+    /// When the step is due, in Unix milliseconds.
     pub at_ms: i64,
     /// Who is notified then.
     pub receiver: String,
@@ -41,9 +42,9 @@ pub struct NextEscalation {
 /// How long an alert has waited for an acknowledgement. Time in which it is muted or acknowledged doesn't count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Wait {
-    /// The time that has counted before `since_ms`, in milliseconds.
+    /// The time that the alert waited before `since_ms`, in milliseconds.
     pub earlier_ms: i64,
-    /// Since when the time counts, Unix milliseconds; `None` while it doesn't.
+    /// When the wait last started or resumed, in Unix milliseconds. `None` while it is paused.
     pub since_ms: Option<i64>,
 }
 
@@ -70,42 +71,43 @@ impl Wait {
         }
     }
 
-    /// When it reaches `after_ms`, if it counts from `now_ms` at the latest.
+    /// Returns the time at which the total wait reaches `after_ms`. A paused wait is assumed to resume at `now_ms`.
     pub(super) fn reaches_ms(self, after_ms: i64, now_ms: i64) -> i64 {
         let since_ms = self.since_ms.unwrap_or(now_ms);
         since_ms.saturating_add(after_ms.saturating_sub(self.earlier_ms))
     }
 }
 
-/// An alert is in the group of an escalation.
+/// An alert's membership in the group of an escalation step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Escalated {
     /// The group.
     pub group: GroupId,
-    /// When it was escalated there, Unix milliseconds. `None`: that was before it last resolved, and it stays only so
-    /// that the receiver hears of its end.
+    /// When the alert was escalated to the group, in Unix milliseconds. `None` if that was before the alert last
+    /// resolved: it then stays in the group only so that the receiver is told of the resolution.
     pub at_ms: Option<i64>,
-    /// Whether a notification of it was withdrawn that may have arrived. The receiver then hears of its end, but never
-    /// that it fires: that could be its first page.
+    /// Whether a notification of the alert was withdrawn although it may have arrived. The receiver is then told when
+    /// the alert resolves, but never that it fires, because that could be the receiver's first page.
     pub is_in_doubt: bool,
 }
 
-/// The acknowledgement and the escalations of an alert. An alert that has neither has no such row. The row outlasts the
-/// firing until the end is delivered.
+/// The acknowledgement and the escalations of an alert. An alert that has neither has no such row. After the alert
+/// resolves, the row stays until the resolution is delivered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Episode {
-    /// Who handles it.
+    /// The acknowledgement, which says who handles the alert.
     pub acknowledgement: Option<Arc<Acknowledgement>>,
-    /// When an acknowledgement last ended, Unix milliseconds; else 0. Earlier notifications are repeated.
+    /// When an acknowledgement last ended, in Unix milliseconds, or 0 if none has. Notifications from before that time
+    /// are repeated.
     pub reopened_at_ms: i64,
-    /// Its wait in each group whose route has escalations.
+    /// The alert's wait in each group whose route has escalations.
     pub waits: Vec<(GroupId, Wait)>,
-    /// The groups of escalations that it is in.
+    /// The escalation groups that the alert is in.
     pub escalated: Vec<Escalated>,
 }
 
 impl Episode {
-    /// Its size for `alerting.max_alerts_bytes`, without the labels in its key.
+    /// Returns the size that counts against `alerting.max_alerts_bytes`, without the labels in the row's key.
     pub(super) fn bytes(&self) -> usize {
         let texts = self
             .acknowledgement
@@ -117,7 +119,7 @@ impl Episode {
         size_of::<Episode>() + texts.chain(groups).sum::<usize>()
     }
 
-    /// When its acknowledgement ends by itself, in Unix milliseconds.
+    /// Returns when the acknowledgement expires, in Unix milliseconds.
     pub fn expires_at_ms(&self) -> Option<i64> {
         self.acknowledgement.as_ref()?.expires_at_ms
     }
@@ -140,8 +142,8 @@ impl Episode {
         self.escalated_to(id)?.at_ms
     }
 
-    /// Since when the receiver of a group has to attend to the alert. `None`: it doesn't have to, so the alert is no
-    /// reason for a repeat or for an escalation.
+    /// Returns since when the receiver of a group has to attend to the alert. Returns `None` if it doesn't have to, in
+    /// which case the alert causes neither a repeat nor an escalation.
     pub(super) fn needs_attention_since_ms(&self, id: &GroupId) -> Option<i64> {
         let escalated_at_ms = self.escalated_to(id).map_or(Some(0), |step| step.at_ms)?;
         self.acknowledgement

@@ -8,22 +8,22 @@ pub(super) const MAX_TEXT: usize = 1_000;
 /// An entry of the alert history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// When, Unix milliseconds.
+    /// When the event happened, in Unix milliseconds.
     pub at_ms: i64,
     /// The kind of the event.
     pub kind: EventKind,
-    /// The alert or the group.
+    /// The alert or the group that the event is about.
     pub subject: String,
-    /// The receiver, if it is about one.
+    /// The receiver, if the event is about one.
     pub receiver: String,
     /// Details, such as an error message.
     pub detail: String,
 }
 
 impl Event {
-    /// About its memory, as a value and as a row.
+    /// Returns the approximate memory of the event, counting both the value and its row.
     pub(super) fn bytes(&self) -> usize {
-        /// The structures around its texts.
+        /// The memory of the structures that hold an event's texts.
         const OVERHEAD_BYTES: usize = 384;
         OVERHEAD_BYTES + 2 * (self.subject.len() + self.receiver.len() + self.detail.len())
     }

@@ -11,12 +11,12 @@ use serde_json::Value as Json;
 use super::mail::Mail;
 use crate::text::escape_query;
 
-/// Work that a [`Transport`] does.
+/// The future that a method of [`Transport`] returns.
 pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The network, the files and the clock of a node, during one attempt.
 pub trait Transport: Sync {
-    /// Makes a request. Every status is a response; the error says why there is none.
+    /// Makes a request. A response is `Ok` whatever its status. An error says why there was no response.
     fn http<'a>(
         &'a self,
         config: &'a HttpConfig,
@@ -29,10 +29,10 @@ pub trait Transport: Sync {
     /// Reads a file that the configuration names.
     fn read_file<'a>(&'a self, path: &'a str) -> Pending<'a, Result<String, Verdict>>;
 
-    /// The token that an earlier attempt has cached under this key.
+    /// Returns the token that an earlier attempt has cached under this key.
     fn cached_token(&self, key: &str) -> Option<String>;
 
-    /// Caches a token in memory. The key has to hold the secret that the token was given for, because all tenants
+    /// Caches a token in memory. The key must contain the secret for which the token was issued, because all tenants
     /// share the cache.
     fn cache_token(&self, key: &str, token: &str);
 
@@ -54,12 +54,12 @@ pub enum Method {
     Put,
 }
 
-/// An HTTP request. It has no `Debug`, because each part may hold a secret.
+/// An HTTP request. The type has no `Debug`, because each part may hold a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Request {
     /// The method.
     pub method: Method,
-    /// Where it goes.
+    /// The URL that the request is sent to.
     pub url: String,
     /// Headers besides those of `http_config`. A value with a line break is refused, not sent.
     pub headers: Vec<(String, String)>,
@@ -102,13 +102,13 @@ impl Request {
     }
 }
 
-/// `path` below `base`, whether or not that ends with a slash. A query of `base` is kept.
+/// Appends `path` to `base`, whether or not `base` ends with a slash. A query string in `base` is kept.
 pub(super) fn join_url(base: &str, path: &str) -> String {
     let (base, query) = base.split_once('?').unwrap_or((base, ""));
     with_query(&format!("{}/{path}", base.trim_end_matches('/')), query)
 }
 
-/// `url` with more parameters, which are escaped already.
+/// Returns `url` with the parameters in `query` added, which must be escaped already.
 pub(super) fn with_query(url: &str, query: &str) -> String {
     match query {
         "" => url.to_owned(),
@@ -131,12 +131,12 @@ pub struct ServiceResponse {
 }
 
 impl ServiceResponse {
-    /// The body as JSON; null if it is none.
+    /// Returns the body as JSON, or null if it isn't JSON.
     pub(super) fn json(&self) -> Json {
         serde_json::from_str(&self.body).unwrap_or_default()
     }
 
-    /// The response if its status is 2xx. After 5xx, 408 and 429 another attempt follows.
+    /// Returns the response if its status is 2xx, and otherwise a failure. The statuses 5xx, 408 and 429 are retried.
     pub(super) fn accepted(self, now_ms: i64) -> Result<ServiceResponse, Verdict> {
         match self.status {
             200..300 => Ok(self),
@@ -155,7 +155,8 @@ impl ServiceResponse {
         Verdict::Never(self.show())
     }
 
-    /// The text is shortened when the attempt ends, after secrets have been taken out of it.
+    /// Formats the status and the body for an error. The text is shortened only when the attempt ends, after secrets
+    /// have been removed from it.
     fn show(&self) -> String {
         match self.body.trim() {
             "" => format!("status {}", self.status),
@@ -167,20 +168,20 @@ impl ServiceResponse {
 /// Whether an attempt delivered its notification, and whether to retry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It was delivered.
+    /// The notification was delivered.
     Delivered,
-    /// It failed, and a retry may succeed. The text says why.
+    /// The attempt failed, and a retry may succeed. The text says why.
     Later(String),
-    /// It failed, and the receiver asks for this delay before the next request.
+    /// The attempt failed, and the receiver asks for this delay before the next request.
     RetryAfter(String, Duration),
-    /// There was no response: it may have arrived.
+    /// There was no response, so the notification may have arrived.
     Unknown(String),
-    /// It failed, and a retry would fail too.
+    /// The attempt failed, and a retry would fail too.
     Never(String),
 }
 
 impl Verdict {
-    /// Takes the header `Retry-After` into account: seconds, or a date.
+    /// Adds the delay of a `Retry-After` header to a temporary failure. The header holds seconds or a date.
     pub fn retry_after(self, header: &str, now_ms: i64) -> Verdict {
         let seconds = header
             .parse()
@@ -212,9 +213,9 @@ impl Verdict {
 /// The result of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// Whether it arrived.
+    /// Whether the notification arrived.
     pub verdict: Verdict,
-    /// What the next notification of the group needs, as its `receipt`: at most 1 KiB, and no secret.
+    /// The `receipt` for the next notification of the group. It has at most 1 KiB and holds no secret.
     pub receipt: Option<String>,
     /// A warning about a notification that was sent: a template is broken, or alerts were left out.
     pub warning: Option<String>,

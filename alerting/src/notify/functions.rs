@@ -38,7 +38,7 @@ const NAMES: &[&str] = &[
 
 /// Alertmanager's functions at one moment.
 pub struct NotifyFunctions {
-    /// What `now` and `since` go by, Unix milliseconds.
+    /// The current time for the functions `now` and `since`, in Unix milliseconds.
     pub now_ms: i64,
 }
 
@@ -78,7 +78,7 @@ fn of_text(name: &str, text: &str) -> Result<Value, FunctionError> {
         "trimSpace" => text.trim().to_owned(),
         "safeUrl" => return Ok(Value::Url(text.into())),
         "urlUnescape" => unescape(text)?,
-        // The alphabet is the one for addresses, as in Alertmanager.
+        // This uses the URL-safe alphabet, as Alertmanager does.
         "base64encode" => URL_SAFE.encode(text),
         "base64decode" => {
             let bytes = URL_SAFE.decode(text.replace(['\r', '\n'], ""));

@@ -34,11 +34,11 @@ impl GroupId {
 /// An entry of the notification log: the last notification that one integration got for a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogEntry {
-    /// When, Unix milliseconds.
+    /// When the notification was decided, in Unix milliseconds.
     pub at_ms: i64,
     /// Fingerprints of the alerts that fired.
     pub firing: BTreeSet<u64>,
-    /// Fingerprints of those that were resolved.
+    /// Fingerprints of the alerts that were resolved.
     pub resolved: BTreeSet<u64>,
 }
 
@@ -48,9 +48,9 @@ pub struct Group {
     /// The labels by which its alerts are grouped.
     #[serde(with = "crate::labels_bytes")]
     pub labels: Labels,
-    /// When it is flushed next, in Unix milliseconds.
+    /// When the group is flushed next, in Unix milliseconds.
     pub next_flush_ms: i64,
-    /// Whether it has been flushed, so that a notification may have been sent.
+    /// Whether the group has been flushed, so that a notification may have been sent.
     pub was_flushed: bool,
     /// The notification log, by the position of the integration in its receiver.
     pub notified: ByIntegration<LogEntry>,
@@ -58,13 +58,13 @@ pub struct Group {
     pub leaving: BTreeSet<u64>,
     /// The muted alerts, each with the reason.
     pub quiet: BTreeMap<u64, String>,
-    /// The details of the last deliveries. They are stored after the other fields, from format level 6 on.
+    /// The details of the last deliveries. This field is stored after the others, from format level 6 on.
     #[serde(skip)]
     pub details: ByIntegration<DeliveryDetails>,
 }
 
-/// Values by the position of an integration in its receiver. It is serialised like a map, but a map's first node would
-/// take more memory than all the rest of a group with one alert.
+/// Values by the position of an integration in its receiver. The type is serialised like a map, but isn't one, because
+/// a map's first node would take more memory than all the rest of a group with one alert.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ByIntegration<T>(Vec<(u32, T)>);
 
@@ -132,7 +132,7 @@ pub struct DeliveryDetails {
 }
 
 impl LogEntry {
-    /// Why another notification is due, if one is.
+    /// Returns why another notification is due, or `None` if none is.
     pub(super) fn reason(
         notified: Option<&LogEntry>,
         (firing, resolved): (&BTreeSet<u64>, &BTreeSet<u64>),

@@ -13,7 +13,8 @@ struct Followed {
     subject: String,
     receiver: String,
     is_escalation: bool,
-    /// How many notifications report the end of an alert.
+    /// How many notifications report that an alert has resolved: one for each notified integration with
+    /// `send_resolved`.
     ends: usize,
     /// How many more of the group's notifications are about the alert.
     left: usize,
@@ -51,8 +52,8 @@ fn groups_of(labels: &Labels, config: &NotifyConfig) -> Vec<Followed> {
     groups.collect()
 }
 
-/// Keeps the events of an alert, and those of its groups from when it fired until its end was delivered. `events` begin
-/// with the oldest. The groups are those that `config` gives the alert.
+/// Keeps only the events of an alert, and the events of its groups from when it fired until its resolution was
+/// delivered. `events` must be sorted oldest first. The alert's groups are found by routing it with `config`.
 pub fn keep_history_of(events: &mut Vec<Event>, labels: &Labels, config: Option<&NotifyConfig>) {
     let subject = cut(&show_labels(labels), MAX_TEXT);
     let mut groups = config.map(|config| groups_of(labels, config)).unwrap_or_default();
@@ -62,7 +63,7 @@ pub fn keep_history_of(events: &mut Vec<Event>, labels: &Labels, config: Option<
         }
     };
     let first = events.iter().find(|event| event.subject == subject);
-    // The event of its start may have been dropped.
+    // The alert's `Fired` event may already have been dropped from the history.
     if first.is_none_or(|event| event.kind != EventKind::Fired) {
         fire(&mut groups);
     }

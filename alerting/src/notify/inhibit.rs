@@ -14,7 +14,7 @@ use super::matchers::{all_match, read_matchers};
 pub struct InhibitRule {
     source: Vec<Matcher>,
     target: Vec<Matcher>,
-    /// Labels that both have alike; those absent on both sides are alike.
+    /// Pairs of a source label and a target label whose values must be equal. Two absent labels count as equal.
     equal: Vec<(String, String)>,
 }
 
@@ -41,7 +41,7 @@ impl InhibitRule {
         rule
     }
 
-    /// The memory of its compiled regular expressions.
+    /// Returns the memory of the rule's compiled regular expressions.
     pub(super) fn regex_bytes(&self) -> usize {
         self.source
             .iter()
@@ -50,29 +50,30 @@ impl InhibitRule {
             .sum()
     }
 
-    /// The values that a source and a target must share. `side` picks the label of one of them.
+    /// Returns the values that a source and a target must share. `side` picks the source's or the target's label from
+    /// each pair.
     fn key(&self, labels: &Labels, side: fn(&(String, String)) -> &String) -> Vec<u8> {
         let values = self
             .equal
             .iter()
             .map(|pair| labels.get(side(pair)).unwrap_or_default());
-        // No text has this byte.
+        // The byte 0xff never occurs in UTF-8, so it can separate the values.
         values.flat_map(|value| value.bytes().chain([0xff])).collect()
     }
 
-    /// The key of an alert among the sources of this rule, if it is a source.
+    /// Returns an alert's key in this rule's `Sources`, or `None` if the alert is not a source.
     fn source_key(&self, labels: &Labels) -> Option<(Vec<u8>, bool)> {
         let place = || (self.key(labels, |pair| &pair.0), all_match(&self.target, labels));
         all_match(&self.source, labels).then(place)
     }
 }
 
-/// The sources of each inhibition rule, so that a target finds its own without a search.
+/// The source alerts of each inhibition rule, indexed so that a target finds its sources without a search.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inhibitions(Vec<Sources>);
 
-/// By the values of `equal` and by whether they match the target too. They are sorted by their ends, so the last one
-/// fires if any does.
+/// The source alerts of one rule, keyed by their values of `equal` and by whether they match the target too. Each set
+/// is sorted by end time, so its last alert fires if any does.
 type Sources = HashMap<(Vec<u8>, bool), BTreeSet<(i64, Labels)>>;
 
 fn entry(alert: &Alert) -> (i64, Labels) {
@@ -107,7 +108,8 @@ impl Inhibitions {
         }
     }
 
-    /// A firing alert that inhibits `target`. An alert that matches both sides is inhibited only by one that doesn't.
+    /// Returns a firing alert that inhibits `target`. An alert that matches both sides of a rule is inhibited only by
+    /// one that doesn't.
     pub(super) fn source_of(&self, rules: &[InhibitRule], target: &Labels, now_ms: i64) -> Option<&Labels> {
         let rules = rules.iter().zip(&self.0);
         let mut rules =

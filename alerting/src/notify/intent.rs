@@ -9,10 +9,11 @@ use super::alert::Alert;
 use super::group::GroupId;
 use super::notification::Reason;
 
-/// A notification that is to be sent. It names its alerts; their texts are rendered when it is sent.
+/// A notification that is to be sent. It holds the fingerprints of its alerts, and its texts are rendered when it is
+/// sent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Intent {
-    /// The group that it is about.
+    /// The group that the notification is about.
     pub group: GroupId,
     /// The position of the integration in its receiver.
     pub integration: u32,
@@ -20,23 +21,23 @@ pub struct Intent {
     pub firing: BTreeSet<u64>,
     /// Fingerprints of alerts that are resolved.
     pub resolved: BTreeSet<u64>,
-    /// When it was decided, Unix milliseconds.
+    /// When the notification was decided, in Unix milliseconds.
     pub created_at_ms: i64,
-    /// The reason.
+    /// Why the notification is sent.
     pub reason: Reason,
-    /// Whether it is still being tried.
+    /// Whether the notification is still being attempted.
     pub state: IntentState,
-    /// Whether it, or one that it replaces, may have arrived.
+    /// Whether this notification, or one that it replaces, may have arrived.
     pub is_in_doubt: bool,
     /// Why the last attempt for this group and integration failed; empty if none did.
     pub error: String,
-    /// Whether an attempt may be under way. A flush leaves it alone then.
+    /// Whether an attempt may be under way. A flush doesn't touch a claimed intent.
     #[serde(skip)]
     pub is_claimed: bool,
     /// Whether an attempt has failed under this leader.
     #[serde(skip)]
     pub was_tried: bool,
-    /// The alerts as they were when it was decided. A new leader takes them as they are now.
+    /// The alerts as they were when the notification was decided. A new leader uses their current state instead.
     #[serde(skip)]
     pub alerts: Option<Arc<[Arc<Alert>]>>,
 }
@@ -44,10 +45,10 @@ pub struct Intent {
 /// The state of a notification that is not known to be delivered. If the same content is sent again, it keeps its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IntentState {
-    /// It is being sent.
+    /// The notification is being sent.
     Open,
-    /// It was refused. The next flush of its group decides anew.
+    /// The notification was refused. The next flush of its group decides what to send.
     Failed,
-    /// It may have arrived. The next flush of its group decides anew.
+    /// The notification may have arrived. The next flush of its group decides what to send.
     Unknown,
 }

@@ -33,20 +33,20 @@ const MONTHS: [&str; 12] = [
 /// A time interval. An empty list of ranges matches every value.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Interval {
-    /// Minutes of the day; the end isn't in it.
+    /// Ranges of minutes of the day. The end of a range is exclusive.
     times: Vec<(i64, i64)>,
-    /// From 0, which is Sunday.
+    /// Ranges of weekdays, where 0 is Sunday.
     weekdays: Vec<(i64, i64)>,
-    /// Negative: from the end of the month.
+    /// Ranges of days of the month. A negative day counts from the end of the month.
     days_of_month: Vec<(i64, i64)>,
     months: Vec<(i64, i64)>,
     years: Vec<(i64, i64)>,
-    /// UTC if it is absent.
+    /// The time zone. `None` means UTC.
     location: Option<TimeZone>,
 }
 
 impl Interval {
-    /// Whether a moment is in it.
+    /// Whether the interval contains a moment.
     pub fn contains(&self, time_ms: i64) -> bool {
         let Ok(moment) = Timestamp::from_millisecond(time_ms) else {
             return false;
@@ -65,13 +65,13 @@ impl Interval {
             && within(&self.years, time.year().into())
     }
 
-    /// The interval in this time zone, unless it names its own.
+    /// Returns the interval with `zone` as its time zone, unless it names its own.
     pub(super) fn or_in(mut self, zone: &TimeZone) -> Interval {
         self.location.get_or_insert_with(|| zone.clone());
         self
     }
 
-    /// How many ranges it has.
+    /// Returns how many ranges the interval has.
     pub(super) fn ranges(&self) -> usize {
         let all = [
             &self.times,
@@ -83,7 +83,7 @@ impl Interval {
         all.into_iter().map(Vec::len).sum()
     }
 
-    /// A later moment before which [`Interval::contains`] doesn't change.
+    /// Returns a later moment before which the result of [`Interval::contains`] doesn't change.
     pub(super) fn next_change_ms(&self, time_ms: i64) -> i64 {
         let Ok(moment) = Timestamp::from_millisecond(time_ms) else {
             return i64::MAX;
@@ -146,7 +146,7 @@ impl Interval {
     }
 }
 
-/// Reads `a` and `a:b`.
+/// Reads a list of ranges, each written as `a` or `a:b`.
 fn ranges(
     fields: &mut Fields<'_>,
     key: &str,

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use quorate_http_config::TlsConfig;
 
-/// A mail and how it is sent. It has no `Debug`, because it holds secrets.
+/// A mail and how it is sent. The type has no `Debug`, because it holds secrets.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Mail {
-    /// The name or IP address of the server that takes it.
+    /// The name or IP address of the mail server.
     pub host: String,
     /// The server's port.
     pub port: u16,
@@ -17,7 +17,7 @@ pub struct Mail {
     pub encryption: MailEncryption,
     /// The trusted authorities and the client certificate.
     pub tls_config: TlsConfig,
-    /// It is used if the server offers a login.
+    /// The credentials, which are used if the server offers a login.
     pub login: Option<MailLogin>,
     /// The sender's address for the envelope.
     pub from: String,
@@ -27,18 +27,18 @@ pub struct Mail {
     pub headers: BTreeMap<String, String>,
     /// The plain text; empty if there is none.
     pub text: String,
-    /// The same as HTML; empty if there is none.
+    /// The HTML version of the text; empty if there is none.
     pub html: String,
 }
 
 /// When the connection to a mail server is encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MailEncryption {
-    /// From its first byte.
+    /// The connection is encrypted from its first byte.
     Implicit,
-    /// After STARTTLS, which the server has to offer.
+    /// The connection is encrypted after STARTTLS, which the server has to offer.
     StartTls,
-    /// Only if a password needs it.
+    /// The connection is encrypted only if a password needs it.
     Optional,
 }
 
@@ -49,8 +49,8 @@ pub struct MailLogin {
     pub identity: String,
     /// The user name.
     pub username: String,
-    /// For PLAIN and LOGIN.
+    /// The password for PLAIN and LOGIN.
     pub password: String,
-    /// For CRAM-MD5.
+    /// The secret for CRAM-MD5.
     pub secret: String,
 }

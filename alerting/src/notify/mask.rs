@@ -10,13 +10,15 @@ use super::origin::with_origin_of;
 use super::own_keys::without_own_keys;
 use super::receivers::{MASK, is_secret_key, without_exponent};
 
-/// `amtool` refuses a configuration that has no address where Alertmanager shows one.
+/// The mask of a secret URL. It looks like a URL, because `amtool` refuses a configuration that has none where
+/// Alertmanager shows one.
 pub(super) const MASKED_URL: &str = "https://<secret>";
-/// It has the plain mask in it, so that a node of 0.7.0 refuses a named mask instead of storing it as the secret.
+/// The start of a named mask. It contains the plain mask, so that a node of 0.7.0 refuses a named mask instead of
+/// storing it as the secret.
 const NAMED_MASK_START: &str = "<secret>#";
 
 /// The secret keys of `global` and of `http_config`. Each receiver declares its own. A key of either list is masked
-/// wherever it stands in `global` or in a receiver.
+/// wherever it occurs in `global` or in a receiver.
 const SECRETS: &[&str] = &[
     "bearer_token",
     "client_certificate_key",
@@ -42,18 +44,19 @@ const SECRETS: &[&str] = &[
     "wechat_api_secret",
 ];
 
-/// An AlertmanagerConfig takes these from Secrets too, which its tenant's readers may have no right to.
+/// Keys that are also masked in fragments. An AlertmanagerConfig takes their values from Kubernetes Secrets, which the
+/// tenant's readers may not be allowed to see.
 const SECRETS_OF_FRAGMENTS: [&str; 5] = ["access_key", "ca", "cert", "client_id", "username"];
 
 /// What is hidden in a part of the file.
 #[derive(Clone, Copy)]
 pub(super) enum Hide {
-    /// The part has names of labels as keys.
+    /// Nothing is hidden, because the keys in this part are label names.
     Nothing,
     Secrets,
-    /// The part has no effect here, and its `headers` are logins.
+    /// Secrets and `headers` are hidden. Quorate ignores this part, and its `headers` hold credentials.
     SecretsAndHeaders,
-    /// The part is in a fragment.
+    /// Secrets and the keys in `SECRETS_OF_FRAGMENTS` are hidden, because the part is in a fragment.
     SecretsOfFragment,
     All(&'static str),
 }
@@ -85,12 +88,12 @@ impl Hide {
     }
 }
 
-/// Whether a text has what stands in place of a secret.
+/// Whether a text contains the mask that replaces a secret.
 pub fn has_mask(text: &str) -> bool {
     text.contains(MASK)
 }
 
-/// A mask that names the stored integration whose secret it stands for. `plain` is [`MASK`] or [`MASKED_URL`].
+/// Returns a mask that names the stored integration whose secret it replaces. `plain` is [`MASK`] or [`MASKED_URL`].
 pub(super) fn named_mask(plain: &str, id: &str) -> String {
     format!("{plain}#{id}")
 }
@@ -101,7 +104,7 @@ pub(super) fn id_of_mask(text: &str) -> Option<&str> {
     mask.strip_prefix(NAMED_MASK_START)
 }
 
-/// The text with plain masks in place of named ones, on the same lines.
+/// Replaces each named mask in the text by a plain one. Line numbers don't change.
 pub fn with_plain_masks(text: &str) -> String {
     let mut parts = text.split(NAMED_MASK_START);
     let mut plain = parts.next().unwrap_or_default().to_owned();
@@ -112,12 +115,13 @@ pub fn with_plain_masks(text: &str) -> String {
     plain
 }
 
-/// A configuration without its secrets. What can't be read isn't shown.
+/// Returns a configuration with its secrets masked, or an empty text if it can't be parsed.
 pub fn mask_secrets(text: &str) -> String {
     Node::parse(text).map_or_else(|_| String::new(), |root| with_origin_of(text, mask(&root)))
 }
 
-/// The same with its fragments, and without Quorate's own keys, because `amtool` refuses a key that it doesn't know.
+/// Like `mask_secrets`, but merges the fragments in and removes Quorate's own keys, because `amtool` refuses a key that
+/// it doesn't know.
 pub fn mask_for_amtool(text: &str, fragments: &[Fragment]) -> String {
     let Ok(root) = Node::parse(text) else {
         return String::new();
@@ -126,7 +130,7 @@ pub fn mask_for_amtool(text: &str, fragments: &[Fragment]) -> String {
     mask(&with_fragments(without_own_keys(root), &fragments))
 }
 
-/// A fragment without the values that it may have from Secrets.
+/// Returns a fragment with the values masked that may come from Kubernetes Secrets.
 pub fn mask_fragment(fragment: &Fragment) -> Fragment {
     let hide = |section: &str| match Hide::at_root(section) {
         Hide::Secrets => Hide::SecretsOfFragment,
@@ -143,10 +147,10 @@ fn mask(root: &Node) -> String {
     write_all(root, Hide::at_root, &Replaced::new())
 }
 
-/// Texts that are written in place of some scalars, which are known by their addresses.
+/// Texts that are written in place of some scalars, keyed by the memory address of the scalar's node.
 pub(super) type Replaced<'a> = HashMap<*const Node, &'a str>;
 
-/// Writes a configuration, whose sections hide what `hide` says.
+/// Writes a configuration as YAML. `hide` says what to mask in each top-level section.
 pub(super) fn write_all(root: &Node, hide: impl Fn(&str) -> Hide, replaced: &Replaced<'_>) -> String {
     let mut out = String::new();
     if let Value::Mapping(sections) = &root.value {
@@ -158,7 +162,7 @@ pub(super) fn write_all(root: &Node, hide: impl Fn(&str) -> Hide, replaced: &Rep
     out
 }
 
-/// Writes what follows the colon of a key or the dash of an item. The first line of an item stands behind its dash.
+/// Writes what follows the colon of a key or the dash of an item. An item begins on the same line as its dash.
 fn write(
     out: &mut String,
     node: &Node,
@@ -191,7 +195,8 @@ fn write(
             for (at, (key, value)) in entries.iter().enumerate() {
                 begin_line(out, at);
                 *out += &format!("{}:", scalar(&key.name));
-                // Anywhere else, such a text may be a password or the value of a label.
+                // Only ids are rewritten without their exponent. Under any other key, such a text may be a password or
+                // the value of a label.
                 let is_id = ["chat_id", "message_thread_id"].contains(&key.name.as_str());
                 if let Some(id) = value
                     .text()
@@ -215,7 +220,8 @@ fn write(
     }
 }
 
-/// Alertmanager takes no number or boolean in quotes, and takes either as written where it wants a text.
+/// Formats a scalar, leaving integers and booleans unquoted. Alertmanager refuses them in quotes, and accepts them
+/// unquoted where it expects a string.
 fn single(text: &str) -> String {
     let is_boolean = matches!(
         text.to_ascii_lowercase().as_str(),
@@ -228,14 +234,14 @@ fn single(text: &str) -> String {
     }
 }
 
-/// The first key of a configuration that makes nodes read a file of theirs. It fails for a text that is no YAML here,
-/// because a node of another version may find such a key in it.
+/// Returns the first key of a configuration that makes nodes read a local file. Fails if this version can't parse the
+/// text as YAML, because a node of another version may find such a key in it.
 pub fn file_key(text: &str) -> Result<Option<String>, Diagnostic> {
     fn find(node: &Node, is_root: bool) -> Option<String> {
         match &node.value {
             Value::Sequence(items) => items.iter().find_map(|item| find(item, false)),
             Value::Mapping(entries) => entries.iter().find_map(|(key, value)| match key.name.as_str() {
-                // Labels are keys there.
+                // The keys in these sections are label names.
                 "route" | "inhibit_rules" if is_root => None,
                 name if name == "files" || name.ends_with("_file") => Some(name.to_owned()),
                 _ => find(value, false),

@@ -9,16 +9,16 @@ use quorate_yaml::{Fields, Node, Value};
 /// Why a matcher can't be parsed.
 #[derive(Debug, thiserror::Error)]
 pub enum ParseMatcherError {
-    /// It has no name or no operator. The message is Alertmanager's.
+    /// The matcher has no name or no operator. The message is Alertmanager's.
     #[error("bad matcher format: {0}")]
     Format(String),
-    /// The quotes of its name are wrong.
+    /// The name is quoted incorrectly.
     #[error("{}", .0.message)]
     QuotedName(quorate_promql::parse::QuoteError),
-    /// The quotes of its value are wrong. The message is Alertmanager's.
+    /// The value is quoted incorrectly. The message is Alertmanager's.
     #[error("matcher value contains unescaped double quote: {0}")]
     UnescapedQuote(String),
-    /// Its regular expression is invalid.
+    /// The regular expression is invalid.
     #[error(transparent)]
     Regex(#[from] MatcherError),
     /// The entry of `match_re` for this label has no value.
@@ -34,7 +34,7 @@ pub enum ParseMatcherError {
     },
 }
 
-/// Whether all matchers hold for labels. What is absent counts as empty.
+/// Whether all matchers match the labels. An absent label counts as empty.
 pub fn all_match(matchers: &[Matcher], labels: &Labels) -> bool {
     matchers
         .iter()
@@ -53,7 +53,7 @@ pub fn parse_matchers(text: &str) -> Result<Vec<Matcher>, ParseMatcherError> {
     Ok(matchers)
 }
 
-/// Cuts at commas that stand outside of quotes.
+/// Splits the text at the commas that are outside of quotes.
 fn split(text: &str) -> Vec<&str> {
     let (mut parts, mut start) = (Vec::new(), 0);
     let (mut in_quotes, mut escaped) = (false, false);
@@ -109,7 +109,7 @@ fn parse_matcher(text: &str) -> Result<Matcher, ParseMatcherError> {
     Matcher::new(op, &name, &value).map_err(ParseMatcherError::Regex)
 }
 
-/// A value with or without quotes. A backslash that escapes nothing stands for itself.
+/// Parses a value with or without quotes. A backslash that escapes nothing is kept literally.
 fn unquote(text: &str) -> Option<String> {
     let inner = match text.strip_prefix('"') {
         Some(rest) => rest.strip_suffix('"')?,
@@ -164,7 +164,8 @@ pub(super) fn read_matchers(fields: &mut Fields<'_>, prefix: &str) -> Vec<Matche
             .collect();
         for (name, value) in entries {
             let matcher = match &value.value {
-                // So it stands in Alertmanager's group keys, by which PagerDuty knows open incidents.
+                // Alertmanager writes the expression in this anchored form in its group keys, by which PagerDuty
+                // identifies open incidents.
                 Value::Scalar(text) if op == MatchOp::Re => {
                     Matcher::new(op, name, &format!("^(?:{text})$")).map_err(ParseMatcherError::Regex)
                 }

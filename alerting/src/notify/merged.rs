@@ -8,7 +8,8 @@ use super::newer::items;
 /// The lists to which a fragment adds.
 const LISTS: [&str; 3] = ["receivers", "inhibit_rules", "time_intervals"];
 
-/// Puts the routes of the fragments before those of the root route, and their other parts behind the configuration's own.
+/// Inserts the routes of the fragments before the children of the root route, and appends their other parts to the
+/// configuration's own.
 pub(super) fn with_fragments(mut root: Node, fragments: &[Fragment]) -> Node {
     let mut routes = Vec::new();
     for fragment in fragments {
@@ -35,7 +36,7 @@ pub(super) fn with_fragments(mut root: Node, fragments: &[Fragment]) -> Node {
     root
 }
 
-/// The list of this name in a mapping. A missing one is added.
+/// Returns the list under `name` in a mapping, adding it if it is missing.
 fn list_in<'a>(mapping: &'a mut Node, name: &str) -> Option<&'a mut Vec<Node>> {
     let entry = entry_in(mapping, name)?;
     if matches!(entry.value, Value::Null) {
@@ -47,7 +48,7 @@ fn list_in<'a>(mapping: &'a mut Node, name: &str) -> Option<&'a mut Vec<Node>> {
     }
 }
 
-/// The value of this name in a mapping. A missing one is added as null.
+/// Returns the value under `name` in a mapping, adding it as null if it is missing.
 fn entry_in<'a>(mapping: &'a mut Node, name: &str) -> Option<&'a mut Node> {
     let Value::Mapping(entries) = &mut mapping.value else {
         return None;

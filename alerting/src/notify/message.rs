@@ -12,7 +12,7 @@ use super::{Alert, Notification};
 
 /// Templates see the details of at most this many alerts, each of which takes about 3 KB as a [`Value`].
 pub(super) const MAX_TEMPLATE_ALERTS: usize = 10_000;
-/// Shows in a text if a template has printed one of the other alerts as a whole.
+/// A marker that appears in a text if a template has printed a whole alert beyond `MAX_TEMPLATE_ALERTS`.
 pub(super) const OMITTED: &str = "quorate:omitted-alert";
 /// Go's zero time, which is the end of an alert that fires.
 const YEAR_1_MS: i64 = -62_135_596_800_000;
@@ -38,7 +38,7 @@ const DATA: &[&str] = &[
     "ExternalURL",
 ];
 
-/// A notification, or its first alerts.
+/// A view of a notification, with all of its alerts or with only the first ones.
 #[derive(Clone, Copy)]
 pub(super) struct Message<'a> {
     pub(super) notification: &'a Notification,
@@ -198,7 +198,8 @@ impl TemplateData {
         }
     }
 
-    /// The dot of a template, with all alerts or with only the first ones. The rest is always that of the whole group.
+    /// Returns the dot of a template, with all alerts or with the first `only` of them. The other fields always
+    /// describe the whole group.
     pub(super) fn value(&self, only: Option<usize>, reason: &str, route_labels: &Value) -> Value {
         let some = |count| {
             Value::list(
@@ -223,7 +224,7 @@ impl TemplateData {
     }
 }
 
-/// It borrows the alerts, so that a large group takes no memory beyond its JSON.
+/// The JSON body of a webhook. It borrows the alerts, so that a large group takes no memory beyond its JSON.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct WebhookBody<'a> {
@@ -257,7 +258,7 @@ impl WebhookBody<'_> {
         }
     }
 
-    /// Lists at most `count` alerts. Everything else stays that of all alerts.
+    /// Lists at most `count` alerts. The other fields still describe all alerts.
     pub(super) fn listing(mut self, count: usize) -> Self {
         let all = self.alerts.0.alerts;
         self.alerts.0.alerts = all.get(..count).unwrap_or(all);

@@ -39,11 +39,11 @@ impl Reason {
 /// What is sent. Its texts are rendered for each attempt, and are never stored.
 #[derive(Clone, Debug)]
 pub struct Notification {
-    /// It is the same in every attempt, on every node.
+    /// The id of the notification, which is the same in every attempt and on every node.
     pub id: String,
     /// The name of the receiver.
     pub receiver: String,
-    /// The number of the route in the configuration.
+    /// The index of the route in the configuration.
     pub route: usize,
     /// Alertmanager's key of the group.
     pub group_key: String,
@@ -51,11 +51,12 @@ pub struct Notification {
     pub group_labels: Labels,
     /// The alerts in Alertmanager's order, except that one with a diagnosis is sent first; there is at least one.
     pub alerts: Vec<Arc<Alert>>,
-    /// Why it is sent.
+    /// Why the notification is sent.
     pub reason: Reason,
     /// The external URL of the tenant's web UI.
     pub external_url: Arc<str>,
-    /// When it was decided, Unix milliseconds. An alert is resolved if it was so at this time.
+    /// When the notification was decided, in Unix milliseconds. An alert counts as resolved if it was resolved at this
+    /// time.
     pub decided_at_ms: i64,
     /// What the integration asked to keep when it last delivered for this group, such as the id of a chat message.
     pub receipt: Option<String>,

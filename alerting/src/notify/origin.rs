@@ -1,4 +1,5 @@
-//! Whether a configuration is maintained in the web UI or in a file. The text itself says so, so backups keep it.
+//! Whether a configuration is maintained in the web UI or in a file. The marker is part of the text, so backups keep
+//! it.
 
 /// The first line of a configuration that the web UI may change.
 const OF_WEB_UI: &str = "# managed-by: web-ui";
@@ -10,7 +11,8 @@ pub fn is_of_web_ui(text: &str) -> bool {
         .is_some_and(|line| line.trim_end() == OF_WEB_UI)
 }
 
-/// A configuration that was written again without comments, with the origin of the `original`.
+/// Adds the web UI's marker line to `written` if `original` has it. `written` is the same configuration, written again
+/// without comments.
 pub(super) fn with_origin_of(original: &str, written: String) -> String {
     if is_of_web_ui(original) {
         return format!("{OF_WEB_UI}\n{written}");

@@ -7,10 +7,12 @@ use super::newer::{entries, items};
 use super::render::ACKNOWLEDGE;
 
 const OF_ROUTES: [&str; 2] = ["escalations", "acknowledgement_timeout"];
-/// The most bytes of integrations that are copied. Further receivers with a schedule have none.
+/// The most bytes of integrations that are copied from fallbacks. Beyond that, receivers with a schedule get no
+/// integrations.
 const MAX_COPIED_BYTES: usize = 4 << 20;
 
-/// A configuration for Alertmanager, in which a receiver with a schedule has the integrations of its fallback.
+/// Converts a configuration to one that Alertmanager accepts. A receiver with a schedule gets the integrations of its
+/// fallback.
 pub(super) fn without_own_keys(mut root: Node) -> Node {
     let receivers = items(&root, "receivers").to_vec();
     let mut room = MAX_COPIED_BYTES;
@@ -72,7 +74,7 @@ pub fn level_7_feature(text: &str, files: &[TemplateFile]) -> Option<&'static st
     if root.get("route").is_some_and(has_timeout) {
         return Some("`acknowledgement_timeout`");
     }
-    // `.Annotations.acknowledgeURL` is no call.
+    // A field such as `.Annotations.acknowledgeURL` is not a call of the function.
     let calls = |text: &str, name: &str| {
         let actions = text
             .split("{{")

@@ -18,10 +18,10 @@ const MAX_QUOTED_CHARS: usize = 200;
 /// Why a body is refused as a whole.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PostedError {
-    /// It is no JSON, or has another shape.
+    /// The body is not JSON, or has the wrong shape.
     #[error("expected {expected}: {why}")]
     Shape {
-        /// What the route takes.
+        /// What the API route expects.
         expected: &'static str,
         /// What is wrong, and where.
         why: String,
@@ -31,7 +31,7 @@ pub enum PostedError {
     Time {
         /// The name of the field.
         field: &'static str,
-        /// Its value.
+        /// The value of the field.
         found: String,
     },
     /// A silence has annotations, which nodes don't store.
@@ -70,10 +70,10 @@ pub struct PostedSilence {
     pub silence: Silence,
 }
 
-/// Go reads `null` as an empty text.
+/// Labels or annotations. A value may be `null`, which Go reads as an empty string.
 type Texts = BTreeMap<String, Option<String>>;
 
-/// Go ignores the case of keys, so the aliases are spellings that work with Alertmanager.
+/// A posted alert. Go ignores the case of keys, so the aliases are other spellings that work with Alertmanager.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct AlertJson {
@@ -107,7 +107,7 @@ struct MatcherJson {
     name: String,
     value: String,
     is_regex: bool,
-    /// Old clients leave it out.
+    /// Old clients leave this field out.
     is_equal: Option<bool>,
 }
 
@@ -197,8 +197,8 @@ fn shortened(text: &str) -> String {
     text.chars().take(MAX_QUOTED_CHARS).collect()
 }
 
-/// Unix milliseconds, from 0 to the end of the year 9999. An empty text and Go's zero time are 0, and a time without
-/// an offset is in UTC.
+/// Parses a time into Unix milliseconds, from 0 to the end of the year 9999. An empty text and Go's zero time are 0,
+/// and a time without an offset is in UTC.
 fn time_ms(field: &'static str, text: &str) -> Result<i64, PostedError> {
     if text.is_empty() {
         return Ok(0);
@@ -215,7 +215,8 @@ fn time_ms(field: &'static str, text: &str) -> Result<i64, PostedError> {
     // People write 9999-12-31 for "never", which is a day later than the last time that can be shown.
     let last_ms = Timestamp::MAX.as_second() * 1_000;
     let time_ms = i64::try_from(local_ms - i128::from(offset_seconds) * 1_000).unwrap_or(last_ms);
-    // 0 stands for no time, which Go writes as the year 1. The year 1970 is a time, and long ago.
+    // 0 means "no time", which Go writes as the year 1. Any later year up to 1970 is a real time in the past, so it
+    // becomes at least 1.
     Ok(time_ms.clamp(i64::from(local.year() > 1), last_ms))
 }
 

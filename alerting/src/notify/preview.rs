@@ -18,39 +18,40 @@ const STEP_ALERTS: usize = 1_000;
 /// An alert that has fired.
 #[derive(Clone, Debug)]
 pub struct Firing {
-    /// The labels with which it is routed.
+    /// The labels with which the alert is routed.
     pub labels: Labels,
-    /// Unix milliseconds.
+    /// When the alert began to fire, in Unix milliseconds.
     pub start_ms: i64,
-    /// `None` if it still fires.
+    /// When the alert resolved, or `None` if it still fires.
     pub end_ms: Option<i64>,
 }
 
 /// Who gets notifications, and how.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Recipient {
-    /// Whether the alerts were escalated to it.
+    /// Whether the alerts were escalated to this recipient.
     pub is_escalation: bool,
     /// The receiver that the route names.
     pub receiver: String,
-    /// Who was on call, if the receiver has a schedule and that had no gap.
+    /// Who was on call. `None` if the receiver has no schedule, or if nobody was on call.
     pub person: Option<String>,
     /// The kind of the integration. `None` if the receiver has none.
     pub integration: Option<&'static str>,
 }
 
-/// The notifications of a recipient that have firing alerts, or without an integration the alerts that were routed to it.
+/// Counts a recipient's notifications that have firing alerts. For a receiver without an integration, it counts the
+/// alerts that were routed to it instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Notified {
-    /// How many there are.
+    /// The number of notifications or alerts.
     pub count: usize,
-    /// Unix milliseconds.
+    /// The time of the first one, in Unix milliseconds.
     pub first_ms: i64,
-    /// Unix milliseconds.
+    /// The time of the last one, in Unix milliseconds.
     pub last_ms: i64,
 }
 
-/// Runs the decisions of the ruler in past time.
+/// Replays the ruler's notification decisions over a period in the past.
 #[derive(Debug)]
 pub struct Preview<'a> {
     config: &'a NotifyConfig,
@@ -98,7 +99,7 @@ impl<'a> Preview<'a> {
         }
     }
 
-    /// The time up to which the preview has come, in Unix milliseconds.
+    /// Returns the time that the preview has reached, in Unix milliseconds.
     pub fn now_ms(&self) -> i64 {
         self.now_ms
     }

@@ -17,7 +17,7 @@ const MAX_LABELS: usize = 100;
 /// How many steps the escalation of a route may have.
 const MAX_ESCALATIONS: usize = 10;
 
-/// A route copies what it inherits, so a small file could take much memory. This is for all routes together.
+/// The memory limit for all routes together. A route copies what it inherits, so a small file could take much memory.
 const MAX_TREE_BYTES: usize = 128 << 20;
 
 /// What the rest of the file defines for routes.
@@ -33,7 +33,7 @@ pub struct Escalation {
     pub after_ms: i64,
     /// The name of the receiver.
     pub receiver: String,
-    /// The number of the route that notifies for this step.
+    /// The index of the route that notifies for this step.
     pub(super) route: usize,
 }
 
@@ -60,14 +60,14 @@ pub struct Route {
     pub escalations: Vec<Escalation>,
     /// After how long an acknowledgement expires, in milliseconds. With 0 it doesn't.
     pub acknowledgement_timeout_ms: i64,
-    /// Whether it stands for a step of another route's escalation. Such a route is not in the tree.
+    /// Whether the route represents a step of another route's escalation. Such a route is not in the tree.
     pub is_escalation: bool,
     /// What notifications see as `.RouteLabels`.
     pub(super) labels: Arc<BTreeMap<String, Text>>,
-    /// Its own matchers, without those of the routes above it.
+    /// The route's own matchers, without those of its ancestors.
     pub matchers: Vec<Matcher>,
     goes_on: bool,
-    /// The numbers of its children.
+    /// The indexes of the route's children.
     pub routes: Vec<usize>,
 }
 
@@ -76,7 +76,7 @@ pub struct Route {
 pub struct Routes(Vec<Route>);
 
 impl Routes {
-    /// The route with this number.
+    /// Returns the route at this index.
     pub fn get(&self, at: usize) -> Option<&Route> {
         self.0.get(at)
     }
@@ -86,14 +86,14 @@ impl Routes {
         self.0.iter()
     }
 
-    /// The routes that take an alert: the deepest ones that match.
+    /// Returns the indexes of the routes that handle an alert, which are the deepest ones that match.
     pub fn of(&self, labels: &Labels) -> Vec<usize> {
         let mut found = Vec::new();
         self.find(0, labels, &mut found);
         found
     }
 
-    /// Returns whether the route matches.
+    /// Adds the routes at or below `at` that handle an alert to `found`. Returns whether the route at `at` matches.
     fn find(&self, at: usize, labels: &Labels, found: &mut Vec<usize>) -> bool {
         let Some(route) = self.0.get(at) else { return false };
         if !all_match(&route.matchers, labels) {
@@ -157,7 +157,8 @@ impl Routes {
         routes
     }
 
-    /// Reads a route that inherits from the root, and returns its number. It takes no alerts until [`Routes::try_first`].
+    /// Reads a route that inherits from the root, and returns its index. It gets no alerts until it is passed to
+    /// [`Routes::try_first`].
     pub(super) fn read_child(
         &mut self,
         node: &Node,
@@ -179,7 +180,7 @@ impl Routes {
         }
     }
 
-    /// Adds a route, and behind it one for each step of its escalation. Returns its index.
+    /// Adds a route, followed by one for each step of its escalation. Returns the index of the first.
     fn push(&mut self, mut route: Route) -> usize {
         let at = self.0.len();
         for (number, step) in (at + 1..).zip(&mut route.escalations) {
@@ -287,8 +288,8 @@ impl Routes {
     }
 }
 
-/// A route inherits the steps only together with the receiver. Otherwise alerts that a child route sends to a chat, or to
-/// nobody, would wake the people who stand behind the parent's receiver.
+/// Reads a route's escalation steps. A route inherits the steps only together with the receiver. Otherwise alerts that
+/// a child route sends to a chat, or to nobody, would wake the people to whom the parent escalates.
 fn read_escalations(fields: &mut Fields<'_>, own: &str, above: &Route, names: &Names<'_>) -> Vec<Escalation> {
     let diagnostics = fields.diagnostics();
     let is_given = fields.has_list("escalations");
@@ -346,7 +347,7 @@ fn read_labels(fields: &mut Fields<'_>, above: &Arc<BTreeMap<String, Text>>) -> 
     labels
 }
 
-/// `None` if the route inherits it. An empty list puts all alerts into one group.
+/// Reads `group_by`, or returns `None` if the route inherits it. An empty list puts all alerts into one group.
 fn read_group_by(fields: &mut Fields<'_>) -> Option<Option<BTreeSet<String>>> {
     let diagnostics = fields.diagnostics();
     let is_given = fields.has_list("group_by");
@@ -373,7 +374,7 @@ fn read_group_by(fields: &mut Fields<'_>) -> Option<Option<BTreeSet<String>>> {
 }
 
 impl Route {
-    /// About its memory, with what it inherits and its compiled regular expressions.
+    /// Returns the approximate memory of the route, including what it inherits and its compiled regular expressions.
     pub(super) fn memory_bytes(&self) -> usize {
         let regex_bytes: usize = self.matchers.iter().map(Matcher::regex_bytes).sum();
         size_of::<Route>() + self.inherited_bytes() + regex_bytes
@@ -393,7 +394,7 @@ impl Route {
         own + steps.sum::<usize>()
     }
 
-    /// The labels that an alert's group has here.
+    /// Returns the labels of an alert's group under this route.
     pub fn group_labels(&self, labels: &Labels) -> Labels {
         match &self.group_by {
             Some(names) => labels.filter(|name| names.iter().any(|kept| kept.as_bytes() == name)),

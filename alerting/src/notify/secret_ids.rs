@@ -1,8 +1,8 @@
-//! The ids in named masks. An id stands for the secrets of one integration, and says nothing about them.
+//! The ids in named masks. An id stands for the secrets of one integration, and reveals nothing about them.
 //!
-//! It is first made of a revision and of the integration's place in it. When the integration is saved again with its masks, a
-//! comment in the stored text hands the id on to its new place. So an id never comes to stand for other secrets: without that
-//! comment, it is unknown in the next revision.
+//! A new id is a hash of the revision and of the integration's `Place`. When the integration is saved again with its
+//! masks, a comment in the stored text maps its new place to the old id. So an id never comes to stand for other
+//! secrets: without that comment, it is unknown in the next revision.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ const COMMENT: &str = "# secret-ids:";
 pub(super) struct Place<'a> {
     pub(super) receiver: &'a str,
     pub(super) kind: &'a str,
-    /// Among the integrations of that kind in that receiver.
+    /// The index among the receiver's integrations of this kind.
     pub(super) index: usize,
 }
 
@@ -30,7 +30,7 @@ impl Place<'_> {
 /// The ids of a stored configuration.
 pub(super) struct SecretIds<'a> {
     revision: u64,
-    /// Those from earlier revisions, by the keys of their places.
+    /// The ids that were carried over from earlier revisions, by `Place::key`.
     handed_on: BTreeMap<&'a str, &'a str>,
 }
 
@@ -58,7 +58,7 @@ impl<'a> SecretIds<'a> {
     }
 }
 
-/// The last line of a text in which these places keep their ids. It is empty if there are none.
+/// Returns the comment that ends a stored text and lets these places keep their ids. It is empty if there are none.
 pub(super) fn comment_of<'a>(ids: impl Iterator<Item = (Place<'a>, &'a str)>) -> String {
     let pairs = String::from_iter(ids.map(|(place, id)| format!(" {}={id}", place.key())));
     if pairs.is_empty() {

@@ -18,40 +18,40 @@ pub struct SilenceMatcher {
     pub value: String,
     /// Whether the value is a regular expression.
     pub is_regex: bool,
-    /// Whether it has to match, and not to differ.
+    /// Whether the label has to match the value. If `false`, the matcher is negated.
     pub is_equal: bool,
 }
 
 /// A silence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Silence {
-    /// All have to hold.
+    /// The matchers, all of which have to match.
     pub matchers: Vec<SilenceMatcher>,
-    /// Unix milliseconds.
+    /// When the silence begins, in Unix milliseconds.
     pub starts_at_ms: i64,
-    /// Unix milliseconds.
+    /// When the silence ends, in Unix milliseconds.
     pub ends_at_ms: i64,
-    /// Unix milliseconds.
+    /// When the silence was last changed, in Unix milliseconds.
     pub updated_at_ms: i64,
-    /// Who made it.
+    /// Who created the silence.
     pub created_by: String,
-    /// The reason.
+    /// The reason for the silence.
     pub comment: String,
 }
 
 /// The state of a silence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SilenceState {
-    /// It begins later.
+    /// The silence begins later.
     Pending,
-    /// It mutes alerts.
+    /// The silence mutes alerts.
     Active,
-    /// It has ended.
+    /// The silence has ended.
     Expired,
 }
 
 impl SilenceState {
-    /// As in Alertmanager's API.
+    /// Returns the name of the state in Alertmanager's API.
     pub fn as_str(self) -> &'static str {
         match self {
             SilenceState::Pending => "pending",
@@ -86,7 +86,7 @@ impl From<&Matcher> for SilenceMatcher {
 }
 
 impl Silence {
-    /// Its state at this time.
+    /// Returns the state of the silence at `now_ms`.
     pub fn state(&self, now_ms: i64) -> SilenceState {
         match now_ms {
             _ if now_ms < self.starts_at_ms => SilenceState::Pending,
@@ -95,13 +95,14 @@ impl Silence {
         }
     }
 
-    /// Brings its times into the years 1970 to 9999. Clients say "for ever" with the largest number that they have.
+    /// Clamps the silence's times to the years 1970 to 9999. Clients say "for ever" with the largest number that they
+    /// have.
     pub fn clamp_times(&mut self) {
         self.starts_at_ms = self.starts_at_ms.clamp(0, LATEST_MS);
         self.ends_at_ms = self.ends_at_ms.clamp(0, LATEST_MS);
     }
 
-    /// The size of its texts.
+    /// Returns the total size of the silence's texts.
     pub fn bytes(&self) -> usize {
         let matchers = self.matchers.iter();
         let matchers: usize = matchers
@@ -147,7 +148,7 @@ impl Silence {
 /// Why a silence is invalid. Where Alertmanager has the same check, the message is Alertmanager's.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SilenceError {
-    /// It has no matcher.
+    /// The silence has no matcher.
     #[error("at least one matcher required")]
     NoMatchers,
     /// A matcher has no label name.
@@ -156,13 +157,13 @@ pub enum SilenceError {
     /// A regular expression is invalid.
     #[error(transparent)]
     Matcher(#[from] MatcherError),
-    /// It exceeds [`MAX_SILENCE_BYTES`].
+    /// The silence exceeds [`MAX_SILENCE_BYTES`].
     #[error("a silence may have at most {} MiB, its compiled regular expressions included", MAX_SILENCE_BYTES >> 20)]
     TooLarge,
-    /// All its matchers match an absent label.
+    /// All of the matchers match an absent label.
     #[error("at least one matcher must not match the empty string")]
     MatchesEverything,
-    /// Its end is not after its start.
+    /// The end is not after the start.
     #[error("end time must be after start time")]
     EndsBeforeStart,
 }

@@ -9,10 +9,10 @@ use super::matchers::all_match;
 use super::silence::{Silence, SilenceState};
 use crate::rows::Rows;
 
-/// A matcher with more alternatives is indexed by their common beginning.
+/// A matcher with more alternatives than this is indexed by their common prefix instead.
 const MAX_INDEXED_VALUES: usize = 1_000;
 
-/// Each length of an infix costs a pass over the value of a label.
+/// The longest infix that is indexed. Each distinct length costs a pass over the value of a label.
 const MAX_INFIX: usize = 12;
 
 /// Silences by id.
@@ -21,9 +21,10 @@ pub struct Silences {
     rows: Rows<String, Silence>,
     /// The silences that had not expired when they were added.
     compiled: HashMap<String, Arc<Compiled>>,
-    /// Each compiled silence is indexed under one of its matchers, which an alert without that label can't match.
+    /// The index by label name. Each compiled silence is indexed under one of its matchers, which must be one that an
+    /// alert without that label can't match.
     by_label: BTreeMap<String, ByValue>,
-    /// The silences that have no such matcher.
+    /// The silences that have no matcher by which they can be indexed.
     unindexed: Vec<Arc<Compiled>>,
     bytes: usize,
 }
@@ -33,7 +34,7 @@ struct Compiled {
     id: String,
     active_ms: std::ops::Range<i64>,
     matchers: Vec<Matcher>,
-    /// The place of the matcher by which it is indexed.
+    /// The position in `matchers` of the matcher by which the silence is indexed.
     indexed: Option<usize>,
 }
 
@@ -42,14 +43,14 @@ type Buckets = HashMap<String, Vec<Arc<Compiled>>>;
 #[derive(Clone, Debug, Default)]
 struct ByValue {
     whole: Buckets,
-    /// By the length of the prefix with which a regular expression begins. Most have one.
+    /// Regular expressions, by the length of the literal prefix that they begin with. Most have such a prefix.
     by_prefix: BTreeMap<usize, Buckets>,
     /// The other regular expressions, by the length of a substring that all their matches contain.
     by_infix: BTreeMap<usize, Buckets>,
 }
 
 impl ByValue {
-    /// The buckets and the keys in them under which a matcher stands.
+    /// Returns the buckets in which a matcher is indexed, and its keys in them.
     fn places<'m>(&mut self, matcher: &'m Matcher) -> (&mut Buckets, Vec<&'m str>) {
         match values_of(matcher) {
             Some(values) => (&mut self.whole, values),
@@ -99,8 +100,8 @@ fn prefix_of(matcher: &Matcher) -> &str {
     }
 }
 
-/// A substring of every value that a regular expression without a prefix matches, such as `db` for `.*db[0-9]+`. Only
-/// the simplest expressions are analysed.
+/// Returns a substring of every value that a regular expression without a prefix matches, such as `db` for
+/// `.*db[0-9]+`. Only the simplest expressions are analysed.
 fn infix_of(matcher: &Matcher) -> Option<&str> {
     let pattern = matcher.value();
     let is_plain = pattern.is_ascii()
@@ -146,7 +147,7 @@ fn regex_bytes(matchers: &[Matcher]) -> usize {
 }
 
 impl Silences {
-    /// Silences as they are stored.
+    /// Builds the silences from stored rows.
     pub fn stored(rows: Vec<(String, Silence)>, now_ms: i64) -> Silences {
         let mut silences = Silences::default();
         for (id, silence) in rows {
@@ -156,7 +157,7 @@ impl Silences {
         silences
     }
 
-    /// All of them, by id.
+    /// Returns all silences, by id.
     pub fn rows(&self) -> &Rows<String, Silence> {
         &self.rows
     }
@@ -166,7 +167,7 @@ impl Silences {
         self.rows.take_changes()
     }
 
-    /// The bytes of their texts and compiled regular expressions.
+    /// Returns the size of the silences' texts and compiled regular expressions, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
@@ -187,7 +188,7 @@ impl Silences {
         let Ok(matchers) = matchers.collect::<Result<Vec<Matcher>, _>>() else {
             return;
         };
-        // Many silences share one `alertname`, so the matcher that the fewest others have is the best.
+        // Many silences share one `alertname`, so it is best to index the matcher that the fewest other silences have.
         let crowd = |matcher: &Matcher| {
             let known = self.by_label.get(matcher.name());
             let sharing = |value: &&str| {

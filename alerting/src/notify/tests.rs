@@ -90,7 +90,7 @@ impl Bench {
         self.with(|state, context| state.put(alert, context));
     }
 
-    /// Moves the clock and answers what is sent: receiver, firing, resolved.
+    /// Advances the clock and returns what is sent: the receiver, and the numbers of firing and resolved alerts.
     fn after(&mut self, seconds: i64) -> Vec<(String, usize, usize)> {
         let sent = self.decided(seconds);
         let ids: Vec<String> = self.state.intents.iter().map(|(id, _)| id.clone()).collect();
@@ -100,7 +100,7 @@ impl Bench {
         sent
     }
 
-    /// Another leader takes over.
+    /// Simulates the takeover by another leader.
     fn fail_over(&mut self) {
         self.with(|state, context| {
             let names: Vec<String> = state.intents.iter().map(|(name, _)| name.clone()).collect();
@@ -113,7 +113,7 @@ impl Bench {
         });
     }
 
-    /// Each open notification is attempted in vain.
+    /// Makes a failing attempt for each open notification.
     fn fail_all(&mut self, may_have_arrived: bool) {
         self.with(|state, context| {
             for id in state.open_intents() {
@@ -240,7 +240,7 @@ fn what_may_have_arrived_keeps_its_id_and_has_an_end() {
     assert_eq!(bench.decided(10), notified("all", 1, 0));
     let id = |bench: &Bench| bench.state.intents.iter().next().map(|(id, _)| id.clone());
     let first = id(&bench);
-    // The sender is never heard of again.
+    // The sender never reports an outcome.
     bench.fail_over();
     assert_eq!(bench.decided(60), notified("all", 1, 0));
     assert_eq!(id(&bench), first);

@@ -25,7 +25,7 @@ const CONTENTS: [&str; 7] = [
     "payload",
     "props",
 ];
-/// How the keys end that decide who gets a request, who can read it, or whether it has a password.
+/// The endings of the keys that decide who gets a request, who can read it, or whether it has a password.
 const DESTINATIONS: [&str; 10] = [
     "auth_username",
     "url",
@@ -53,7 +53,7 @@ const SECTIONS: [(&str, &str); 3] = [
     ("/http_config/", "http_config"),
     ("/smtp_tls_config/", "tls_config"),
 ];
-/// The id in the mask of a secret that was typed in, and that a draft has not kept.
+/// The id in the mask of a secret that was typed in, but was removed when the draft was saved.
 const FORGOTTEN: &str = "0";
 /// The most bytes of all paths in a configuration. A long key is repeated in the path of everything below it.
 const MAX_PATH_BYTES: usize = 32 << 20;
@@ -69,7 +69,7 @@ struct Unit<'a> {
 struct Leaf<'a> {
     node: &'a Node,
     text: &'a str,
-    /// What is shown in its place, if it is a secret.
+    /// The mask that is shown instead of the value, if the value is a secret.
     mask: Option<&'static str>,
 }
 
@@ -92,7 +92,7 @@ impl<'a> Unit<'a> {
         while let Some((path, node, hide)) = left.pop() {
             match &node.value {
                 Value::Mapping(entries) => left.extend(entries.iter().map(|(key, value)| {
-                    // A key may have a slash, and must not pass for a path then.
+                    // A slash in a key is replaced, so that the key can't be mistaken for a path.
                     let name = key.name.replace('/', "\\");
                     (format!("{path}/{name}"), value, hide.below(&key.name, value))
                 })),
@@ -121,7 +121,7 @@ impl<'a> Unit<'a> {
         self.leaves.iter().filter(|(_, leaf)| leaf.is_mask())
     }
 
-    /// The id of the stored integration that its masks name, if any does.
+    /// Returns the id of the stored integration that the unit's masks name, if any of them names one.
     fn named_id(&self) -> Result<Option<&'a str>, Diagnostic> {
         if let Some((_, mask)) = self
             .masks()
@@ -136,14 +136,15 @@ impl<'a> Unit<'a> {
         }
     }
 
-    /// The id that it keeps, if all its secrets are those that its masks name.
+    /// Returns the id that the unit keeps. It keeps one only if all its secrets are masks, and none was typed in.
     fn kept_id(&self) -> Option<&'a str> {
         let mut secrets = self.leaves.values().filter(|leaf| leaf.is_secret());
         let has_typed = secrets.any(|leaf| !leaf.is_mask());
         self.named_id().ok()?.filter(|_| !has_typed)
     }
 
-    /// What an editor sees of a stored unit, and what stays of it if it is sent back unchanged.
+    /// Returns the settings as an editor sees them, with secrets masked and defaults left out. The result is the same
+    /// for a stored unit and for one that is sent back unchanged.
     fn appearance(&self) -> Settings<'a> {
         let is_hidden = |leaf: &Leaf<'_>| leaf.is_secret() || has_mask(leaf.text);
         let leaves = self
@@ -155,7 +156,7 @@ impl<'a> Unit<'a> {
             .collect()
     }
 
-    /// The settings below `prefix` that decide where its requests go.
+    /// Returns the settings below `prefix` that decide where the unit's requests go.
     fn destination(&self, prefix: &str, replaced: &Replaced<'a>) -> Settings<'a> {
         let leaves = self
             .leaves
@@ -166,7 +167,7 @@ impl<'a> Unit<'a> {
         settings.filter(|(path, text)| !is_default(path, text)).collect()
     }
 
-    /// Replaces its masks by the secrets that `old` has at the same paths.
+    /// Replaces the unit's masks by the secrets that `old` has at the same paths.
     fn take_secrets(&self, old: &Unit<'a>, replaced: &mut Replaced<'a>) -> Result<(), Diagnostic> {
         for (path, mask) in self.masks() {
             if id_of_mask(mask.text) == Some(FORGOTTEN) {
@@ -181,7 +182,8 @@ impl<'a> Unit<'a> {
         Ok(())
     }
 
-    /// The same, if they go to the same place.
+    /// Like `take_secrets`, but fails if the secrets would go to another destination than in `old`, or to a host that a
+    /// template chooses.
     fn restore(&self, old: &Unit<'a>, replaced: &mut Replaced<'a>) -> Result<(), Diagnostic> {
         self.take_secrets(old, replaced)?;
         let destination = self.destination("", replaced);
@@ -230,7 +232,8 @@ fn section<'a>(node: &'a Node, key: &str) -> Option<&'a Node> {
     node.get(key).filter(|own| !matches!(own.value, Value::Null))
 }
 
-/// Templates can be edited too, and so can the alerts that they read.
+/// Whether a template chooses the host of a destination. A stored secret must not go there, because templates can be
+/// edited too, and so can the alerts that they read.
 fn has_templated_host(destination: &Settings<'_>) -> bool {
     let has_host = |start: &str| {
         start
@@ -317,7 +320,8 @@ fn with_places<'a, 'b>(receivers: &'b Receivers<'a>) -> Vec<(Place<'a>, &'b Unit
     all
 }
 
-/// Restores the integrations of one kind in one receiver that have plain masks. They are known by their order and looks.
+/// Restores the secrets of the integrations of one kind in one receiver that have plain masks. They are matched to the
+/// stored ones by their order and their visible settings.
 fn restore_integrations<'a>(
     masked: &[&Unit<'a>],
     old: &[Unit<'a>],
@@ -336,7 +340,8 @@ fn restore_integrations<'a>(
             .iter()
             .map(|unit| by_looks.get(&unit.appearance()).map_or(&[][..], Vec::as_slice)),
     );
-    // One that looks like another may have been edited. If two do, they may as well have changed places.
+    // One integration that looks like a stored one at another position may just have been edited. If two do, they may
+    // also have been swapped.
     let is_moved = |(at, alike): &(usize, &&[usize])| !alike.is_empty() && alike.binary_search(at).is_err();
     let is_in_order = masked.len() == old.len() && alike.iter().enumerate().filter(is_moved).count() < 2;
     for (at, unit) in masked.iter().enumerate() {
@@ -352,7 +357,7 @@ fn restore_integrations<'a>(
     Ok(())
 }
 
-/// What the keys of `global` begin with that apply to a kind of integration.
+/// Returns the prefix of the keys in `global` that apply to a kind of integration.
 fn service_of(key: &str) -> &str {
     match key.split('_').next().unwrap_or_default() {
         "email" => "smtp",
@@ -360,7 +365,7 @@ fn service_of(key: &str) -> &str {
     }
 }
 
-/// A configuration, as far as it has secrets that are used.
+/// The parts of a configuration whose secrets are used.
 struct Config<'a> {
     global: Unit<'a>,
     receivers: Receivers<'a>,
@@ -380,7 +385,7 @@ impl<'a> Config<'a> {
             if global.destination(prefix, &Replaced::new()).is_empty() {
                 continue;
             }
-            // Having the section drops the global proxy or CA, so that counts as a setting of TLS.
+            // An integration's own section replaces the global proxy or CA, so having one counts as a TLS setting.
             for unit in receivers.values_mut().flat_map(BTreeMap::values_mut).flatten() {
                 let own = section(unit.node, key).map(|node| Leaf {
                     node,
@@ -401,7 +406,7 @@ impl<'a> Config<'a> {
         settings
     }
 
-    /// The services and the own destinations of the integrations that inherit a key of `global`.
+    /// Returns the service and the own destination of each integration that inherits a key of `global`.
     fn heirs(&self, key: &str, replaced: &Replaced<'a>) -> BTreeSet<(&'a str, Settings<'a>)> {
         let mut found = BTreeSet::new();
         for (&kind, units) in self.receivers.values().flatten() {
@@ -443,12 +448,14 @@ impl<'a> Config<'a> {
         let masks = self.global.masks().map(|(path, mask)| (first_key(path), mask));
         for (key, mask) in BTreeMap::from_iter(masks) {
             let (heirs, known) = (self.heirs(key, replaced), old.heirs(key, replaced));
-            // Without an heir, a new address could otherwise be stored first and be used by the next edit.
+            // The key's own service is checked even if nothing inherits the key. Otherwise one edit could store a new
+            // address, and the next could use it.
             let services = BTreeSet::from_iter(heirs.iter().map(|heir| heir.0).chain([service_of(key)]));
             let is_moved = |service| {
                 self.global_destination(service, replaced) != old.global_destination(service, replaced)
             };
-            // A further heir without a destination of its own sends to where its service did.
+            // A new inheriting integration without a destination of its own sends to the same place as its service did
+            // before.
             let is_known = |heir: &(&'a str, Settings<'a>)| {
                 known.contains(heir) || (heir.1.is_empty() && heir.0 == service_of(key))
             };
@@ -469,7 +476,7 @@ struct Stored<'a, 'b> {
     by_id: BTreeMap<String, (&'a str, &'b Unit<'a>)>,
     /// The receivers whose names the edited configuration lacks.
     gone: Vec<&'b BTreeMap<&'a str, Vec<Unit<'a>>>>,
-    /// The kinds and the looks of their integrations.
+    /// The kind and the visible settings of each integration of the receivers in `gone`.
     looks_of_gone: BTreeSet<(&'a str, Settings<'a>)>,
 }
 
@@ -516,7 +523,7 @@ impl<'a, 'b> Stored<'a, 'b> {
         let renamed = self.gone.first().copied().filter(|_| self.gone.len() == 1);
         let stored = namesake.or(renamed).and_then(|kinds| kinds.get(kind));
         let stored = stored.map_or(&[][..], Vec::as_slice);
-        // A receiver that looks like one that is gone, and not like its namesake, may have been given that name.
+        // A receiver that looks like a removed one, and not like the stored one of its name, may have been renamed.
         let own_looks = BTreeSet::from_iter(stored.iter().map(Unit::appearance));
         let is_of_another = |unit: &&&Unit<'a>| {
             let looks = unit.appearance();
@@ -529,8 +536,9 @@ impl<'a, 'b> Stored<'a, 'b> {
     }
 }
 
-/// A configuration without its secrets, in which each mask of a receiver names the integration that has the secret. So the
-/// secret follows its mask through renames and moves, also those of other editors. What can't be read isn't shown.
+/// Masks the secrets of a configuration, so that each mask in a receiver names the integration that has the secret. The
+/// secret then follows its mask through renames and moves, including those of other editors. A text that can't be
+/// parsed isn't shown.
 pub fn mask_by_name(text: &str, revision: u64) -> String {
     let Ok(root) = parse_bounded(text) else {
         return super::mask_secrets(text);
@@ -546,8 +554,9 @@ pub fn mask_by_name(text: &str, revision: u64) -> String {
     with_origin_of(text, write_masked(&root, &masks))
 }
 
-/// An edited configuration that may be kept where secrets may not. Its masks stay. In place of each secret that was typed
-/// in, it has a mask that names no integration, so that it isn't stored until the secret is typed again.
+/// Prepares an edited configuration for being kept where secrets may not be. Its masks stay. Each secret that was typed
+/// in is replaced by a mask that names no integration, so that the configuration can't be stored until the secret is
+/// typed again.
 pub fn without_typed_secrets(text: &str) -> Option<String> {
     let root = parse_bounded(text).ok()?;
     let mut masks = Vec::new();
@@ -571,7 +580,7 @@ fn write_masked(root: &Node, masks: &[(&Node, String)]) -> String {
     write_all(root, Hide::at_root, &replaced.collect())
 }
 
-/// The configuration `text` with the secrets of the `stored` one, which has this `revision`, in place of its masks.
+/// Returns `text` with its masks replaced by the secrets of the `stored` configuration, whose revision is `revision`.
 pub fn restore_secrets(text: &str, stored: &str, revision: u64) -> Result<String, Diagnostic> {
     let (root, old_root) = (parse_bounded(text)?, parse_bounded(stored)?);
     let mut replaced = Replaced::new();

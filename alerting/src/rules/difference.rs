@@ -42,7 +42,7 @@ pub fn difference(old: Option<&RuleGroup>, new: Option<&RuleGroup>) -> String {
     out
 }
 
-/// A rule is known by its kind, its name, and how many rules of that name come before it.
+/// Identifies a rule by its kind, its name, and how many rules of that name come before it.
 type RuleKey<'a> = (bool, &'a str, usize);
 
 fn keyed(group: Option<&RuleGroup>) -> Vec<(RuleKey<'_>, &Rule)> {
@@ -58,7 +58,8 @@ fn keyed(group: Option<&RuleGroup>) -> Vec<(RuleKey<'_>, &Rule)> {
         .collect()
 }
 
-/// Both sides have their keys in the same order, so one pass finds the lines that they share.
+/// Appends the diff of two lists of lines to `out`. Both have their keys in the same order, so one pass finds the lines
+/// that they share.
 fn compare(out: &mut String, old: &[String], new: &[String]) {
     let in_new: BTreeSet<&String> = new.iter().collect();
     let in_old: BTreeSet<&String> = old.iter().collect();

@@ -11,24 +11,24 @@ use super::slo::{Slo, SloReader, read_open_slo, read_service_level, read_slos, r
 /// What a file holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RuleFile {
-    /// Its documents that have rules, in order.
+    /// The file's documents that have rules, in order.
     pub documents: Vec<RuleDocument>,
-    /// The SLOs that some of their groups were generated from.
+    /// The SLOs that some of the groups were generated from.
     pub slos: Vec<Slo>,
     /// Keys that have no effect.
     pub warnings: Vec<Diagnostic>,
     /// Documents that are something else, such as another manifest or tests of rules.
     pub skipped: Vec<Diagnostic>,
-    /// Whether it is a file of Prometheus, which [`read_rules`](super::read_rules) reads alike.
+    /// Whether this is a plain Prometheus rule file, which [`read_rules`](super::read_rules) reads in the same way.
     pub is_plain: bool,
 }
 
 /// The rules of one YAML document, or of one item of a `List`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleDocument {
-    /// The namespace that it names: mimirtool's key, or `NAMESPACE/NAME` of a manifest.
+    /// The namespace that the document names: mimirtool's key, or `NAMESPACE/NAME` of a manifest.
     pub namespace: Option<String>,
-    /// Its groups.
+    /// The document's rule groups.
     pub groups: Vec<RuleGroup>,
 }
 
@@ -56,7 +56,7 @@ pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diag
         file.warnings.order();
         file.slos = slos.slos;
         file.is_plain &= roots.len() <= 1 && file.warnings.is_empty();
-        // The language may come from the caller, so the text alone may be read in another one.
+        // The language may come from the caller, so somebody who gets only the text may read it in another language.
         let mut groups = file.documents.iter().flat_map(|document| &document.groups);
         file.is_plain &= groups.all(|group| group.language == Language::PromQl);
         file

@@ -14,19 +14,19 @@ pub enum RuleError {
     Limit {
         /// The limit.
         limit: u64,
-        /// How many there are.
+        /// How many series or alerts the rule has.
         found: usize,
         /// What is counted: series or alerts.
         what: &'static str,
     },
-    /// The rule has more alerts than any may have.
+    /// The rule has more alerts than `alerting.max_alerts` allows.
     #[error(
         "the rule has {found} alerts, more than the limit of {limit} (alerting.max_alerts); aggregate in its expression"
     )]
     TooManyAlerts {
         /// The limit.
         limit: usize,
-        /// How many there are.
+        /// How many alerts the rule has.
         found: usize,
     },
     /// The alerts of the tenant would be too large.
@@ -35,7 +35,7 @@ pub enum RuleError {
          memory.budget_bytes); make fewer alerts, or shorter annotations"
     )]
     TooLarge(usize),
-    /// Its templates take too long.
+    /// The rule's templates take too long.
     #[error(
         "the templates of the rule's alerts took more than {0:?}; make them simpler, or make fewer alerts"
     )]

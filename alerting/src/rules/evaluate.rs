@@ -18,7 +18,7 @@ use crate::{Annotations, alert_bytes};
 /// The value that ends a series.
 pub const STALE: f64 = f64::from_bits(STALE_NAN_BITS);
 
-/// What the text of a template that fails begins with.
+/// The prefix of the text that replaces a failed template.
 const TEMPLATE_ERROR: &str = "<error expanding template: ";
 
 /// The fields that templates of rules see.
@@ -27,14 +27,14 @@ const DATA: &[&str] = &["Labels", "ExternalLabels", "ExternalURL", "Value"];
 /// The state of an active alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlertState {
-    /// Its expression holds, but not long enough yet.
+    /// The expression holds, but hasn't held for long enough yet.
     Pending,
-    /// It fires.
+    /// The alert fires.
     Firing,
 }
 
 impl AlertState {
-    /// As in `ALERTS{alertstate="…"}`.
+    /// Returns the name of the state, as in `ALERTS{alertstate="…"}`.
     pub fn as_str(self) -> &'static str {
         match self {
             AlertState::Pending => "pending",
@@ -57,19 +57,19 @@ pub struct ActiveAlert {
     pub state: AlertState,
     /// Since when the expression holds, Unix milliseconds.
     pub active_at_ms: i64,
-    /// When it fired; 0: not yet.
+    /// When the alert began to fire, or 0 if it hasn't yet.
     pub fired_at_ms: i64,
-    /// Since when it fires only because of `keep_firing_for`, or 0.
+    /// Since when the alert fires only because of `keep_firing_for`, or 0.
     pub keep_firing_since_ms: i64,
 }
 
 impl ActiveAlert {
-    /// Its size for `alerting.max_alerts_bytes`.
+    /// Returns the size that counts against `alerting.max_alerts_bytes`.
     pub fn bytes(&self) -> usize {
         alert_bytes(&self.labels, &self.annotations)
     }
 
-    /// The first label or annotation that holds the error of its template.
+    /// Returns the first label or annotation that holds the error of its template.
     pub fn template_error(&self) -> Option<&str> {
         let labels = self.labels.iter().map(|(_, value)| value);
         let mut texts = labels.chain(self.annotations.values().map(String::as_str));
@@ -88,7 +88,7 @@ pub struct AlertsSize {
     pub bytes: usize,
 }
 
-/// Says whether an evaluation may go on.
+/// A callback that stops an evaluation by returning an error.
 pub type Admit<'a> = &'a mut dyn FnMut(AlertsSize) -> Result<(), RuleError>;
 
 /// The values behind `$externalLabels`, `$externalURL` and `lines`.
@@ -105,7 +105,7 @@ pub struct GroupContext<'a> {
 /// A sample that a rule writes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RuleResult {
-    /// Its series.
+    /// The labels of the series.
     pub labels: Labels,
     /// The value, or the sum of a histogram.
     pub value: f64,
@@ -194,18 +194,18 @@ impl Compiled {
         }
     }
 
-    /// Whether its templates may call `query`.
+    /// Whether the rule's templates may call `query`.
     pub fn has_queries(&self) -> bool {
         self.has_queries
     }
 
-    /// Whether its annotations call `lines`.
+    /// Whether the rule's annotations call `lines`.
     pub fn shows_lines(&self) -> bool {
         self.shows_lines
     }
 
-    /// The series of a result whose alerts fire at `time_ms`. It expands no template, so it can't tell series apart that
-    /// differ only in labels which the rule sets.
+    /// Returns the series of a result whose alerts fire at `time_ms`. No template is expanded, so series that differ
+    /// only in labels which the rule sets can't be told apart.
     pub fn firing_series<'a>(
         &self,
         time_ms: i64,
@@ -229,7 +229,7 @@ impl Compiled {
     }
 
     /// Turns the result of the expression at `time_ms` into samples and alerts. `before` are the alerts of the last
-    /// evaluation. After an error they stay as they were, except where the limit is exceeded: then they are gone.
+    /// evaluation. After an error they stay as they were, unless the limit was exceeded, which removes them.
     pub fn evaluate(
         &self,
         time_ms: i64,
@@ -241,8 +241,8 @@ impl Compiled {
         self.evaluate_within(time_ms, result, before, query, context, &mut |_| Ok(()))
     }
 
-    /// As [`Compiled::evaluate`]. `admit` is asked before the first alert is made and after each, and can end the
-    /// evaluation: a rule can make alerts of any size and number.
+    /// Like [`Compiled::evaluate`], but calls `admit` before the first alert is made and after each one. `admit` can
+    /// end the evaluation, because a rule can make alerts of any size and number.
     pub fn evaluate_within(
         &self,
         time_ms: i64,

@@ -39,7 +39,8 @@ pub struct Reading {
     pub features: Features,
     /// Whether unknown keys are accepted.
     pub ignores_unknown_keys: bool,
-    /// The language that all groups must have. `None`: each has that of its key `language`, or of its expressions.
+    /// The language that all groups must have. With `None`, a group's language comes from its key `language`, or from
+    /// its expressions.
     pub language: Option<Language>,
 }
 
@@ -88,22 +89,22 @@ pub(super) fn gather<T>(
 /// A group whose language is not settled, so that its expressions and templates are not checked yet.
 struct GroupDraft<'n> {
     node: &'n Node,
-    /// Without its rules.
+    /// The group without its rules.
     group: RuleGroup,
     rules: Vec<RuleDraft<'n>>,
-    /// The language that its key or the caller gives it.
+    /// The language that the key `language` or the caller gives the group.
     stated: Option<Language>,
 }
 
 struct RuleDraft<'n> {
     rule: Rule,
-    /// Where its name is.
+    /// The node of the rule's name.
     place: &'n Node,
     expr: Option<(&'n Node, Validity)>,
 }
 
 impl GroupDraft<'_> {
-    /// The language of the first rule that fits only one.
+    /// Returns the language of the first rule that is valid in only one language.
     fn detected(&self) -> Option<Language> {
         self.rules.iter().find_map(|draft| {
             let of_expr = draft.expr.as_ref().and_then(|(_, validity)| validity.language());
@@ -112,7 +113,7 @@ impl GroupDraft<'_> {
     }
 }
 
-/// Reads groups, and notes what is wrong in them.
+/// Reads groups, and reports what is wrong in them.
 pub(super) struct Reader<'a> {
     pub(super) diagnostics: &'a Diagnostics,
     reading: Reading,
@@ -163,7 +164,8 @@ impl<'a> Reader<'a> {
             drafts.push(draft);
         }
         self.end(file);
-        // A file that is valid PromQL throughout stays that, and so does a group that was exported beside LogQL groups.
+        // A file that is valid PromQL throughout stays PromQL. So does a group that was exported next to groups that
+        // state LogQL as their language.
         let unstated = drafts.iter().filter(|draft| draft.stated.is_none());
         let usual = unstated
             .filter_map(GroupDraft::detected)
@@ -175,7 +177,8 @@ impl<'a> Reader<'a> {
             .collect()
     }
 
-    /// Settles the language of a group, which is `usual` if the group fits both, and checks what depends on it.
+    /// Decides the language of a group, and checks what depends on it. A group that is valid in both languages gets
+    /// `usual`.
     fn finish(&mut self, draft: GroupDraft<'_>, usual: Language) -> RuleGroup {
         let known = draft.stated.or_else(|| draft.detected());
         let language = known.unwrap_or(usual);
@@ -230,7 +233,7 @@ impl<'a> Reader<'a> {
         let diagnostics = self.diagnostics;
         let mut fields = Fields::of(node, diagnostics);
         let query_offset_ms = fields.read("query_offset", parse_duration);
-        // Mimir had this name for it first.
+        // This is Mimir's earlier name for the query offset.
         let delay_ms = fields.read("evaluation_delay", parse_duration);
         if query_offset_ms
             .zip(delay_ms)

@@ -65,7 +65,7 @@ pub struct RuleFunctions<'a> {
     pub time_ms: i64,
     /// The external URL of the cluster.
     pub external_url: &'a str,
-    /// What `lines` returns. `None`: there is no such function.
+    /// What `lines` returns. With `None`, the function `lines` doesn't exist.
     pub lines: Option<&'a [AlertLine]>,
 }
 
@@ -281,7 +281,7 @@ fn split_port(address: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// The first label of the host's name; addresses stay whole.
+/// Returns the first label of a host name. An IP address is kept whole.
 fn strip_domain(address: &str) -> String {
     let (host, port) = match split_port(address) {
         Some((host, port)) => (host, Some(port)),

@@ -10,9 +10,9 @@ use super::language::Language;
 /// Rules that are evaluated together, one after the other.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RuleGroup {
-    /// Its name.
+    /// The name of the group.
     pub name: String,
-    /// The language of its expressions.
+    /// The language of the group's expressions.
     pub language: Language,
     /// The evaluation interval in milliseconds, or 0 for the default.
     pub interval_ms: i64,
@@ -29,17 +29,17 @@ pub struct RuleGroup {
 /// A rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
-    /// Whether it records series or raises alerts.
+    /// Whether the rule records series or raises alerts.
     pub kind: RuleKind,
-    /// The metric that it records, or the alert.
+    /// The name of the recorded metric, or of the alert.
     pub name: String,
-    /// In the language of its group, as written.
+    /// The expression as it was written, in the language of the group.
     pub expr: String,
     /// How long the expression has to hold before the alert fires, milliseconds.
     pub for_ms: i64,
     /// How long the alert keeps firing after the expression has stopped holding, in milliseconds.
     pub keep_firing_for_ms: i64,
-    /// The labels to add. Those of an alerting rule are templates.
+    /// The labels to add. In an alerting rule they are templates.
     pub labels: BTreeMap<String, String>,
     /// The annotations, which are templates.
     pub annotations: BTreeMap<String, String>,
@@ -55,13 +55,14 @@ pub enum RuleKind {
     Alerting,
 }
 
-/// The language and the query offset. In postcard, the first two variants are the `Option<i64>` that format level 6 has in
-/// this place. So a PromQL group keeps its bytes and its revision, and an earlier release can't take LogQL for PromQL.
+/// The language and the query offset. In postcard, the first two variants are encoded like the `Option<i64>` that
+/// format level 6 has in this position. So a PromQL group keeps its bytes and its revision, and an earlier release
+/// can't mistake LogQL for PromQL.
 #[derive(Serialize, Deserialize)]
 enum Querying {
     PromQl,
     PromQlWithOffset(i64),
-    /// From format level 7 on.
+    /// A LogQL group with its query offset, from format level 7 on.
     LogQl(Option<i64>),
 }
 

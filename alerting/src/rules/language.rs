@@ -28,7 +28,8 @@ impl Language {
     /// All languages.
     pub const ALL: [Language; 2] = [Language::PromQl, Language::LogQl];
 
-    /// As in the key and the field `language`. It displays as in a sentence.
+    /// Returns the name as it is written in the key and the field `language`. `Display` gives the spelling for use in a
+    /// sentence.
     pub fn as_str(self) -> &'static str {
         match self {
             Language::PromQl => "promql",
@@ -67,20 +68,20 @@ impl FromStr for Language {
     }
 }
 
-/// What LogQL makes of an expression.
+/// The result of parsing an expression as LogQL.
 enum AsLogQl {
     Samples,
     Lines,
     Invalid(QueryError),
 }
 
-/// What both languages make of an expression. Some, such as `rate({app="shop"}[5m])`, are valid in both.
+/// The results of parsing an expression in both languages. Some, such as `rate({app="shop"}[5m])`, are valid in both.
 pub(super) struct Validity {
     promql: Result<(), ParseError>,
     logql: AsLogQl,
     /// Whether a `|` follows a selector, as in a pipeline.
     has_pipe: bool,
-    /// Whether it has selectors, and names no metric in them.
+    /// Whether the expression has selectors, and names no metric in them.
     is_nameless: bool,
 }
 
@@ -101,7 +102,7 @@ impl Validity {
         }
     }
 
-    /// The language that it was written in, unless it fits both or neither.
+    /// Returns the language that the expression was written in, or `None` if it fits both or neither.
     pub(super) fn language(&self) -> Option<Language> {
         match (&self.promql, &self.logql) {
             (Ok(()), AsLogQl::Samples) => None,
@@ -111,12 +112,12 @@ impl Validity {
         }
     }
 
-    /// Whether it is valid in both languages, and would be unusual in PromQL.
+    /// Whether the expression is valid in both languages, and would be unusual in PromQL.
     pub(super) fn is_likely_logql(&self) -> bool {
         self.is_nameless && self.promql.is_ok() && matches!(self.logql, AsLogQl::Samples)
     }
 
-    /// What is wrong with it in a group of this language.
+    /// Returns what is wrong with the expression in a group of this language.
     pub(super) fn error(&self, language: Language) -> Option<String> {
         match (language, &self.promql, &self.logql) {
             (Language::PromQl, Ok(()), _) | (Language::LogQl, _, AsLogQl::Samples) => None,

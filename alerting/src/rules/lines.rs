@@ -16,7 +16,7 @@ pub const MAX_ALERT_LINES: usize = 3;
 const MAX_TEXT_CHARS: usize = 500;
 /// The most bytes of a line's labels. Those that don't fit are left out.
 const MAX_LABELS_BYTES: usize = 1 << 10;
-/// It has no width, and keeps its neighbours from being read as markup.
+/// A zero-width space, which keeps the characters around it from being read as markup.
 const SEPARATOR: char = '\u{200b}';
 
 /// The fields of a line.
@@ -34,7 +34,7 @@ pub struct AlertLine {
 }
 
 impl AlertLine {
-    /// `time_ns` counts from the Unix epoch.
+    /// Creates a line. `time_ns` is in Unix nanoseconds.
     pub fn new<'a>(time_ns: u64, text: &str, labels: impl Iterator<Item = (&'a str, &'a str)>) -> AlertLine {
         let mut room = MAX_LABELS_BYTES;
         let labels = labels.filter_map(|(name, value)| {
@@ -66,8 +66,9 @@ impl AlertLine {
     }
 }
 
-/// The text on one line, in a form that mentions nobody, hides no link and ends no block of code. Whoever can make a service
-/// log something chooses this text, and the same annotation goes to receivers of every markup, so it can't be escaped for one.
+/// Returns the text on one line, in a form that mentions nobody, hides no link and ends no block of code. Whoever can
+/// make a service log something controls this text. It can't simply be escaped, because the same annotation goes to
+/// receivers with different markup.
 pub fn inert(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let (mut chars, mut before) = (text.chars().peekable(), ' ');

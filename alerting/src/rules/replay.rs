@@ -1,4 +1,4 @@
-//! Follows an alerting rule over the past, tick by tick.
+//! Replays an alerting rule over a period in the past, tick by tick.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -28,7 +28,7 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// Begins without alerts.
+    /// Creates a replay that begins without alerts.
     pub fn new(group: &RuleGroup, rule: &Rule) -> Replay {
         // Annotations don't decide whether an alert fires, and they cost the most.
         let bare = Rule {
@@ -80,7 +80,8 @@ impl Replay {
     }
 }
 
-/// Whether an expression calls a function that would refer to the whole of a range query. In a rule it refers to one tick.
+/// Whether an expression calls a function that refers to the whole range in a range query, but to a single tick in a
+/// rule.
 pub fn sees_the_range(expr: &str) -> bool {
     let text: String = expr.to_lowercase().split_whitespace().collect();
     ["start()", "end()", "step()", "range()"]

@@ -1,7 +1,7 @@
-//! When a group is evaluated: at its interval's multiples, moved by a hash of its name, so that not all groups come at
-//! once.
+//! When a group is evaluated: at the multiples of its interval, offset by a hash of its name, so that not all groups
+//! are due at once.
 
-/// Ticks are moved by whole seconds: groups of the same second share their reads, writes and commits.
+/// Offsets are whole seconds, because groups that are due in the same second share their reads, writes and commits.
 const STEP_MS: u64 = 1_000;
 
 /// The offset of a group's evaluations within its interval. `name` should be unique in the cluster.

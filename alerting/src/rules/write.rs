@@ -8,12 +8,12 @@ use quorate_yaml::scalar;
 use super::group::{Rule, RuleGroup, RuleKind};
 use super::language::Language;
 
-/// The groups as a rule file.
+/// Writes the groups as a rule file.
 pub fn write_rules(groups: &[RuleGroup]) -> String {
     write_file(groups, on_one_line)
 }
 
-/// The groups as a rule file for people to read: texts of several lines are blocks.
+/// Writes the groups as a rule file for people to read, with multi-line texts as YAML blocks.
 pub fn write_rules_in_blocks(groups: &[RuleGroup]) -> String {
     write_file(groups, as_block)
 }
@@ -27,12 +27,12 @@ fn write_file(groups: &[RuleGroup], style: Style) -> String {
     out
 }
 
-/// The group with this indentation, as an item of a list.
+/// Writes the group with this indentation, as an item of a list.
 pub fn write_rule_group(group: &RuleGroup, indent: usize) -> String {
     write_group(group, indent, on_one_line)
 }
 
-/// The group for people to edit: texts of several lines are blocks.
+/// Writes the group for people to edit, with multi-line texts as YAML blocks.
 pub fn write_rule_group_in_blocks(group: &RuleGroup) -> String {
     write_group(group, 0, as_block)
 }
@@ -71,14 +71,14 @@ pub(super) fn group_lines(group: &RuleGroup) -> Vec<String> {
     lines
 }
 
-/// Writes the lines of a key, which comes with its indentation, and of its text.
+/// A function that formats a key and its text as lines. The key includes its indentation.
 type Style = fn(&str, &str) -> Vec<String>;
 
 fn on_one_line(key: &str, text: &str) -> Vec<String> {
     vec![format!("{key}: {}", scalar(text))]
 }
 
-/// A text of several lines becomes a block, if that shows all of it.
+/// Formats a multi-line text as a YAML block, if a block can represent it exactly.
 pub(super) fn as_block(key: &str, text: &str) -> Vec<String> {
     let (body, header) = text.strip_suffix('\n').map_or((text, "|-"), |body| (body, "|"));
     if !text.contains('\n')

@@ -1,8 +1,8 @@
-//! 1,000 random alerts, with silences: who is notified of what at which second, here in virtual time and by a real
-//! Alertmanager with the same configuration.
+//! Compares who is notified of what at which second, for 1,000 random alerts with silences: by this crate in virtual
+//! time, and by a real Alertmanager with the same configuration.
 //!
-//! `notifications.txt` is from Debian's Alertmanager 0.25. `QUORATE_ALERTMANAGER_SEED=N` runs a real one for a minute instead,
-//! over other alerts; with the seed 1 it writes that file anew.
+//! `notifications.txt` is from Debian's Alertmanager 0.25. `QUORATE_ALERTMANAGER_SEED=N` runs a real one for a minute
+//! instead, over other alerts; with the seed 1 it writes that file anew.
 
 mod real;
 mod scenario;
@@ -81,8 +81,8 @@ fn notified(seed: u64) -> String {
     notified
 }
 
-/// A webhook's message in short: second, receiver, the alerts in order (`+` fires, `-` is over), and a hash of the rest
-/// without times and links.
+/// Summarises a webhook's message: second, receiver, the alerts in order (`+` fires, `-` is resolved), and a hash of
+/// the rest without times and links.
 fn line(second: i64, message: &Value) -> String {
     let mut line = format!("{second:02} {}", message["receiver"].as_str().unwrap());
     let keys = [

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::scenario::{SECONDS, Scenario};
 use super::{CONFIG, line};
 
-/// Its notifications, sorted.
+/// Returns the notifications that a real Alertmanager sends for the scenario with this seed, sorted.
 pub(crate) fn notified(seed: u64) -> String {
     let (heard, messages) = mpsc::channel();
     let hook = MockServer::start(move |request| {

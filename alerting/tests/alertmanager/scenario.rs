@@ -3,16 +3,16 @@
 use quorate_alerting::notify::{Alert, Silence, SilenceMatcher, parse_matchers};
 use quorate_series::Labels;
 
-/// By then all alerts have resolved, and all notifications were sent.
+/// The length of a scenario. By its end all alerts have resolved, and all notifications were sent.
 pub(crate) const SECONDS: i64 = 60;
 const STEP_MS: i64 = 2_000;
 const CLUSTERS: usize = 50;
-/// Of each cluster. The alerts of a family differ only in their instance.
+/// The number of alert families in each cluster. The alerts of a family differ only in their instance.
 const FAMILIES: usize = 5;
 const MEMBERS: usize = 4;
 
 pub(crate) struct Scenario {
-    /// Each is sent at its `updated_at_ms`.
+    /// The updates of alerts. Each is sent at its `updated_at_ms`.
     news: Vec<Alert>,
     pub(crate) silences: Vec<Silence>,
     dice: u64,
@@ -52,8 +52,9 @@ impl Scenario {
             .filter(move |alert| alert.updated_at_ms == time_ms)
     }
 
-    /// The first member fires until the others have begun. So no shared group is emptied and filled again:
-    /// Alertmanager keeps an empty group's timer for up to 30 s, by chance.
+    /// Adds a family of alerts, whose first member fires until the others have begun. So no shared group is emptied and
+    /// filled again, which matters because Alertmanager keeps an empty group's timer for an unpredictable time of up to
+    /// 30 s.
     fn add_family(&mut self, cluster: usize, first: usize, from_ms: i64) {
         let alertname = self.pick(&["Down", "Slow", "DiskFull", "DiskBroken", "Errors", "Hot"]);
         let severity = self.pick(&["critical", "warning", "info"]);
@@ -88,7 +89,7 @@ impl Scenario {
         }
     }
 
-    /// Some alerts end because their time is up, others because their sender says so.
+    /// Adds one firing of an alert. Some alerts end because they time out, others because their sender says so.
     fn fire(&mut self, labels: &Labels, starts_at_ms: i64, ends_at_ms: i64) {
         let mut alert = Alert {
             labels: labels.clone(),
@@ -110,7 +111,8 @@ impl Scenario {
         self.news.push(alert);
     }
 
-    /// Knuth's generator: the recording needs numbers that no update of a library changes.
+    /// Returns a random number below `bound`. It uses Knuth's generator, because the recording needs numbers that no
+    /// update of a library changes.
     fn below(&mut self, bound: usize) -> usize {
         self.dice = self
             .dice

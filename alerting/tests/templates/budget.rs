@@ -1,4 +1,4 @@
-//! Steps, bytes and depth.
+//! The limits of templates on steps, bytes and depth.
 
 use quorate_alerting::rules::RuleFunctions;
 use quorate_promql::value::VectorSample;
@@ -53,7 +53,7 @@ fn all_kinds_of_nesting_share_one_depth() {
             );
             assert!(!error.is_over_budget());
         }
-        // The deepest value is shown at the deepest place.
+        // The most deeply nested value is printed at the deepest nesting of the template.
         let deepest = format!(
             "{{{{$x := 1}}}}{{{{range 248}}}}{{{{$x = list $x}}}}{{{{end}}}}{}",
             nested(
@@ -107,7 +107,7 @@ fn bytes_end_whatever_makes_them() {
             assert!(error.is_over_budget());
         }
     }
-    // Only what is alive counts.
+    // Only values that are still alive count against the budget.
     let source = large(10) + "{{range 1000}}{{$y := print $x .}}{{end}}done";
     assert_eq!(text(&source, &Value::Nil, bounds).unwrap(), "done");
 }

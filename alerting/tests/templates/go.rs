@@ -6,7 +6,7 @@ use super::*;
 
 const VARIABLES: &str = "{{$t := (index .Alerts 0).StartsAt}}{{$v := .CommonLabels.a}}";
 
-/// Kind, template and what it writes.
+/// Returns each case's kind, template and expected output.
 fn cases() -> impl Iterator<Item = (&'static str, String, &'static str)> {
     include_str!("go.txt")
         .trim_end()
@@ -57,7 +57,7 @@ fn values_that_no_escape_makes_safe_are_left_out() {
     }
 }
 
-/// The zone of a process is set from outside, so this test starts itself again.
+/// The time zone of a process is set from outside, so this test runs itself again in a new process.
 #[test]
 fn local_time_is_that_of_tz() {
     const ZONE: &str = "Asia/Tokyo";

@@ -1,4 +1,4 @@
-//! Fragments of a notification configuration, as the AlertmanagerConfigs of Kubernetes become.
+//! Fragments of a notification configuration. Each AlertmanagerConfig of Kubernetes is converted to one.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -16,21 +16,21 @@ use crate::notify::route::Names;
 pub struct Fragment {
     /// The routes of fragments are tried in the order of their names.
     pub name: String,
-    /// It has the keys of a configuration, except for `global` and `templates`.
+    /// The fragment's YAML, which has the keys of a configuration except for `global` and `templates`.
     pub text: String,
 }
 
-/// What is wrong with a fragment. The positions are left out, because nobody has seen its text.
+/// What is wrong with a fragment. The messages have no line and column, because users never see the fragment's text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct FragmentProblems {
-    /// With any of these, a new fragment is refused.
+    /// The errors. A new fragment that has any is refused.
     pub errors: Vec<String>,
-    /// What is accepted and has no effect.
+    /// Warnings about settings that are accepted but have no effect.
     pub warnings: Vec<String>,
 }
 
 impl FragmentProblems {
-    /// One error.
+    /// Returns problems that consist of a single error.
     pub fn refusal(why: String) -> FragmentProblems {
         let (errors, warnings) = (vec![why], Vec::new());
         FragmentProblems { errors, warnings }
@@ -38,7 +38,8 @@ impl FragmentProblems {
 }
 
 impl NotifyConfig {
-    /// The routes come before the configuration's own. As in a stored configuration, what has no error works.
+    /// Adds the fragments, whose routes are tried before the configuration's own. As in a stored configuration, an
+    /// error in one part doesn't keep the other parts from working.
     pub(super) fn add_fragments(&mut self, fragments: &[Fragment], globals: &Globals) {
         let (mut routes, mut tree_bytes) = (Vec::new(), 0);
         for fragment in fragments {
@@ -68,7 +69,7 @@ impl NotifyConfig {
         self.routes.try_first(routes);
     }
 
-    /// Returns the number of its route.
+    /// Adds the parts of one fragment, and returns the index of its route.
     fn add_fragment(
         &mut self,
         root: &Node,
@@ -127,7 +128,8 @@ fn receiver_places(root: &Node) -> Vec<(String, RangeInclusive<(u64, u64)>)> {
     receivers.iter().filter_map(place).collect()
 }
 
-/// Returns the names that `all` has already. Those stay as they are.
+/// Adds the entries of `new` whose names are free. Returns the names that `all` already has, whose entries stay
+/// unchanged.
 fn add_new<T>(all: &mut BTreeMap<String, T>, new: BTreeMap<String, T>) -> Vec<String> {
     let (taken, free): (Vec<_>, Vec<_>) = new.into_iter().partition(|(name, _)| all.contains_key(name));
     all.extend(free);

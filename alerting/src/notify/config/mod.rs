@@ -21,12 +21,12 @@ use super::route::{Names, Route, Routes};
 
 /// The templates that every configuration has.
 const DEFAULT_TEMPLATES: &str = include_str!("../default.tmpl");
-/// What a tenant without a configuration has. Its alerts can be seen all the same.
+/// The configuration of a tenant that has none. Nobody is notified, but the tenant's alerts are still visible.
 const NOBODY: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
 
-/// A text is kept as it was stored, as it was written, and as a template.
+/// Each text is held in memory three times: as it was stored, as it was written, and as a template.
 const MEMORY_PER_PARSED_BYTE: usize = 3;
-/// About the memory of an integration with its default templates.
+/// The approximate memory of an integration with its default templates.
 const INTEGRATION_BYTES: usize = 4 << 10;
 
 /// A parsed Alertmanager configuration.
@@ -34,7 +34,7 @@ const INTEGRATION_BYTES: usize = 4 << 10;
 pub struct NotifyConfig {
     /// The tree of routes.
     pub routes: Routes,
-    /// The integrations of each receiver. One with a schedule has none of its own.
+    /// The integrations of each receiver. A receiver with a schedule has none of its own.
     pub receivers: BTreeMap<String, Vec<Integration>>,
     /// The people and the schedules.
     pub on_call: OnCall,
@@ -52,18 +52,18 @@ pub struct NotifyConfig {
     pub warnings: Vec<Diagnostic>,
     /// The problems of each [`Fragment`] that has any.
     pub fragment_problems: BTreeMap<String, FragmentProblems>,
-    /// The names of receivers and time intervals that a fragment has too.
+    /// The names of receivers and time intervals that a fragment defines a second time.
     pub shared_names: Vec<String>,
-    /// About the memory of what was read from its texts, with their aliases replaced.
+    /// The approximate memory of the parsed YAML, with its aliases expanded.
     parsed_bytes: usize,
 }
 
 /// A template file that comes with a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct TemplateFile {
-    /// Its name, for messages.
+    /// The name of the file, for messages.
     pub name: String,
-    /// Its content.
+    /// The content of the file.
     pub text: String,
 }
 
@@ -85,7 +85,8 @@ impl NotifyConfig {
         NotifyConfig::read_with_fragments(Some(text), files, &[])
     }
 
-    /// As [`NotifyConfig::read_stored`], with fragments. Without a text, only they notify anybody.
+    /// Like [`NotifyConfig::read_stored`], but also adds fragments. If `text` is `None`, only the fragments notify
+    /// anybody.
     pub fn read_with_fragments(
         text: Option<&str>,
         files: &[TemplateFile],
@@ -102,7 +103,7 @@ impl NotifyConfig {
         Ok(config)
     }
 
-    /// Fails only if the text is not valid YAML.
+    /// Parses a configuration and returns it with its diagnostics. Fails only if the text is not valid YAML.
     fn read_with_diagnostics(
         text: &str,
         files: &[TemplateFile],
@@ -171,7 +172,8 @@ impl NotifyConfig {
         config
     }
 
-    /// About the memory that it takes, with its fragments and its compiled regular expressions.
+    /// Returns the approximate memory of the configuration, including its fragments and its compiled regular
+    /// expressions.
     pub fn memory_bytes(&self) -> usize {
         let inhibit_rules = self.inhibit_rules.iter().map(InhibitRule::regex_bytes);
         let routes = self.routes.iter().map(Route::memory_bytes);
@@ -180,7 +182,7 @@ impl NotifyConfig {
         MEMORY_PER_PARSED_BYTE * self.parsed_bytes + structure_bytes + integrations * INTEGRATION_BYTES
     }
 
-    /// All warnings for somebody who applies it at this time, in the order of the file.
+    /// Returns all warnings for somebody who applies the configuration at `now_ms`, in the order of the file.
     pub fn warnings_at(&self, now_ms: i64) -> Vec<Diagnostic> {
         let mut all = self.warnings.clone();
         all.extend(self.on_call.gaps(now_ms));
@@ -189,7 +191,8 @@ impl NotifyConfig {
         all
     }
 
-    /// The integrations that stored state names by their positions in a receiver.
+    /// Returns the list of integrations that the positions in a receiver's stored state refer to. For a receiver with a
+    /// schedule, these are the integrations of all people and fallbacks.
     pub fn integrations(&self, receiver: &str) -> &[Integration] {
         if self.on_call.schedules.contains_key(receiver) {
             return &self.on_call.integrations;
@@ -250,7 +253,8 @@ impl NotifyConfig {
     }
 }
 
-/// Collects the `on_call` of receivers in `schedules`.
+/// Reads the receivers and returns their integrations. The `on_call` section of each receiver that has one is added to
+/// `schedules`.
 fn read_receivers<'a>(
     fields: &mut Fields<'a>,
     globals: &Globals,

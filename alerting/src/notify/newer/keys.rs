@@ -1,22 +1,22 @@
 //! The keys of `global` and of integrations in the releases before format level 6. This list never grows.
 
-/// What those releases take for a key.
+/// The form of value that the releases before format level 6 accept for a key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
-    /// Whatever this version takes.
+    /// Any value that this version accepts.
     Plain,
-    /// Each text in it is parsed as a template.
+    /// Each text in the value is parsed as a template.
     Templates,
-    /// Also as `NAME_file`.
+    /// A secret, which may also be given as `NAME_file`.
     Secret,
     Url,
-    /// Also as `NAME_file`.
+    /// A secret URL, which may also be given as `NAME_file`.
     SecretUrl,
-    /// A duration in the words of Prometheus, not of Go.
+    /// A duration in Prometheus's notation, not in Go's.
     Duration,
 }
 
-/// `None` if those releases don't know the key.
+/// Returns the form that the older releases accept for a key, or `None` if they don't know the key.
 pub(super) fn form(section: &str, key: &str) -> Option<Form> {
     let find = |key: &str| {
         let mut rows = KEYS.iter();
@@ -30,12 +30,12 @@ pub(super) fn form(section: &str, key: &str) -> Option<Form> {
     }
 }
 
-/// Whether those releases know a section such as `slack_configs`.
+/// Whether the older releases know a section such as `slack_configs`.
 pub(super) fn is_known(section: &str) -> bool {
     KEYS.iter().any(|(own, ..)| *own == section)
 }
 
-/// A section, and its keys of one form.
+/// Each row has a section, a form, and the section's keys of that form, separated by spaces.
 #[rustfmt::skip]
 const KEYS: &[(&str, Form, &str)] = &[
     ("global", Form::Plain, "resolve_timeout http_config smtp_hello smtp_smarthost smtp_auth_username smtp_auth_identity \

@@ -1,5 +1,5 @@
-//! What the releases before format level 6 can't use of a configuration. During an upgrade one of them may lead, and
-//! has to read what is stored.
+//! Finds the parts of a configuration that the releases before format level 6 can't use. During an upgrade, a node of
+//! such a release may be the leader, and has to read what is stored.
 
 mod keys;
 
@@ -13,18 +13,19 @@ use quorate_yaml::{Key, Node, Value};
 use self::keys::Form;
 use super::TemplateFile;
 
-/// The functions of those releases, besides Go's own.
+/// The template functions of the older releases, besides Go's own.
 const FUNCTIONS: &str = "append base64decode base64encode date dict humanizeDuration join list match now reReplaceAll \
                          safeHtml safeUrl since stringSlice title toJson toLower toUpper trimSpace tz urlUnescape";
-/// The default templates that they don't define.
+/// The default templates that the older releases don't define.
 const NEWER_TEMPLATES: &str = "__chat_markdown __common_annotations __email_heading __email_text_alerts __email_time \
                                __firing_and_resolved_markdown __firing_and_resolved_spaced __markdown_pairs \
                                __silenceURL __status_color email.default.text jira.default.description \
                                jira.default.priority jira.default.summary mattermost.default.color slack.default.color";
-/// They read these, but send nothing to them.
+/// The sections that the older releases parse, but send no notifications to.
 const ONLY_READ: [&str; 3] = ["sns_configs", "jira_configs", "incidentio_configs"];
 
-/// For a configuration that this version accepts: the first thing in it that those releases can't read or send to.
+/// Describes the first thing in a configuration that the older releases can't read or send to. The configuration must
+/// be one that this version accepts.
 pub fn newer_feature(text: &str, files: &[TemplateFile]) -> Option<String> {
     if let Some(line) = quorate_yaml::line_beyond_defaults(text) {
         return Some(format!("the form of the YAML at line {line}"));
@@ -49,7 +50,7 @@ pub fn newer_feature(text: &str, files: &[TemplateFile]) -> Option<String> {
         .or_else(|| newer_template(&root, files))
 }
 
-/// A default template that is called, and that the user's files don't define either.
+/// Finds a call of a default template that neither the older releases nor the user's files define.
 fn newer_template(root: &Node, files: &[TemplateFile]) -> Option<String> {
     let in_files = |keyword, name| files.iter().any(|file| has_action(&file.text, keyword, name));
     let name = NEWER_TEMPLATES.split(' ').find(|name| {
@@ -107,7 +108,8 @@ fn at(what: &str, line: u64) -> String {
     format!("{what} at line {line}")
 }
 
-/// Also collects the receivers that routes use.
+/// Finds a key in a route or its descendants that the older releases don't know. Also adds the receivers of these
+/// routes to `used`.
 fn in_route<'a>(route: &'a Node, used: &mut BTreeSet<&'a str>) -> Option<String> {
     if let Some((key, _)) = entry(route, "labels").or_else(|| entry(route, "escalations")) {
         return Some(at(&format!("`{}` of a route", key.name), key.line));
@@ -223,7 +225,8 @@ fn is_function(name: &str) -> bool {
     FUNCTIONS.split(' ').any(|known| known == name)
 }
 
-/// Serves only for parsing, and remembers the first function that it doesn't know.
+/// The template functions of the older releases, for parsing only. Remembers the first unknown function that a template
+/// calls.
 #[derive(Default)]
 struct OlderFunctions {
     unknown: OnceCell<String>,

@@ -10,7 +10,8 @@ const FUTURE_MS: i64 = 180 * DAY_MS;
 /// The longest line, without its line break.
 const LINE_BYTES: usize = 75;
 
-/// The shifts of a person in all schedules, from a month ago to half a year ahead. `url` is that of the tenant's web UI.
+/// Returns a calendar with a person's shifts in all schedules, from a month ago to half a year ahead. `url` is the URL
+/// of the tenant's web UI.
 pub fn calendar(on_call: &OnCall, overrides: &Overrides, person: &str, url: &str, now_ms: i64) -> String {
     let mut out = String::new();
     let mut line = |name: &str, value: &str| fold(&mut out, &format!("{name}:{value}"));
@@ -38,7 +39,7 @@ pub fn calendar(on_call: &OnCall, overrides: &Overrides, person: &str, url: &str
     };
     let early_end_ms = |shifts: &[Shift<'_>]| Some(shifts.last()?.end_ms).filter(|end_ms| *end_ms < last_ms);
     for (name, _, mut shifts) in on_call.shifts(overrides, today_ms - PAST_MS..last_ms) {
-        // A schedule that changes too often for the whole period leaves out the past.
+        // If a schedule has too many hand-overs to compute the whole period, its past is left out.
         if let Some(timeline) = early_end_ms(&shifts).and_then(|_| on_call.timeline(name, overrides)) {
             shifts = timeline.shifts(today_ms..last_ms, on_call.max_work());
         }

@@ -1,7 +1,7 @@
 //! A layer of a schedule: people who take turns.
 //!
-//! Hand-overs follow the wall clock. A time that a change of the clocks repeats counts the first time, and one that it
-//! skips counts at the moment of the change.
+//! Hand-overs follow the wall clock. If a clock change repeats the time of a hand-over, the first occurrence counts. If
+//! it skips that time, the hand-over happens at the moment of the change.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ const MAX_INTERVALS: usize = 10;
 /// The most ranges of times, days, months and years in the intervals of a layer.
 const MAX_RANGES: usize = 100;
 
-/// What a wall clock shows, as milliseconds since it showed 1970.
+/// A local wall-clock time, in milliseconds since the local start of 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct WallMs(i64);
 
@@ -42,7 +42,7 @@ impl WallMs {
         Some(WallMs(time_ms + i64::from(offset.seconds()) * 1_000))
     }
 
-    /// The first moment at which the clock shows this time or a later one.
+    /// Returns the first moment at which the clock shows this time or a later one.
     fn first_ms(self, zone: &TimeZone) -> i64 {
         let Ok(time) = Timestamp::from_millisecond(self.0) else {
             return i64::MAX;
@@ -67,18 +67,18 @@ impl WallMs {
 #[derive(Clone, Debug)]
 pub(super) struct Layer {
     pub(super) name: String,
-    /// In the order of their turns. There is at least one.
+    /// The people in the order of their turns. There is at least one.
     people: Vec<String>,
     start: WallMs,
     shift_ms: i64,
     /// When the layer is in force, in Unix milliseconds.
     period_ms: std::ops::Range<i64>,
-    /// If there are any, the layer applies only within them. The turns go on meanwhile.
+    /// If there are any intervals, the layer applies only within them. The rotation continues outside of them.
     intervals: Vec<Interval>,
 }
 
 impl Layer {
-    /// `None` if it has an error.
+    /// Reads a layer, or returns `None` if it has an error.
     pub(super) fn read(
         node: &Node,
         number: usize,
@@ -135,7 +135,8 @@ impl Layer {
         None
     }
 
-    /// Its people, if it is in force for a whole round of their turns within a period. Otherwise none.
+    /// Returns the layer's people if it is in force for at least one full rotation within the period, and otherwise
+    /// nobody.
     pub(super) fn people_with_turns_in(
         &self,
         period_ms: &std::ops::Range<i64>,
@@ -147,12 +148,12 @@ impl Layer {
         self.people.iter().filter(move |_| has_round).map(String::as_str)
     }
 
-    /// What [`Layer::at`] costs: the layer itself, and each of its intervals.
+    /// Returns the cost of one call of [`Layer::at`]: one for the layer, and one for each of its intervals.
     pub(super) fn work(&self) -> usize {
         1 + self.intervals.len()
     }
 
-    /// Who is on call in this layer, and a later time before which that doesn't change.
+    /// Returns who is on call in this layer, and a later time before which that doesn't change.
     pub(super) fn at(&self, time_ms: i64, zone: &TimeZone) -> (Option<&str>, i64) {
         if time_ms < self.period_ms.start {
             return (None, self.period_ms.start);
@@ -164,7 +165,7 @@ impl Layer {
             WallMs(self.start.0.saturating_add(turn.saturating_mul(self.shift_ms))).first_ms(zone)
         };
         let mut turn = (wall.0 - self.start.0).max(0) / self.shift_ms;
-        // After the clocks were set back, they show a time before the last hand-over.
+        // After the clocks were set back, the wall clock may show a time before the last hand-over.
         while begins_ms(turn + 1) <= time_ms {
             turn += 1;
         }

@@ -22,9 +22,9 @@ use super::receivers::{Integration, Report};
 const MAX_PEOPLE: usize = 1_000;
 const MAX_SCHEDULES: usize = 100;
 const MAX_LAYERS: usize = 10;
-/// Names are stored with overrides, and written into calendars.
+/// The longest name. It is limited because names are stored with overrides and written into calendars.
 const MAX_NAME_BYTES: usize = 200;
-/// How many layers and time intervals one question may evaluate, in all schedules together.
+/// How many layers and time intervals one request for shifts may evaluate, in all schedules together.
 const MAX_WORK: usize = 1_000_000;
 /// How far ahead a schedule is checked for gaps.
 const GAPS_WITHIN_MS: i64 = 366 * quorate_series::DAY_MS;
@@ -32,13 +32,13 @@ const GAPS_WITHIN_MS: i64 = 366 * quorate_series::DAY_MS;
 /// The `on_call` of a receiver.
 #[derive(Clone, Debug)]
 pub struct Schedule {
-    /// The time zone of its hand-overs.
+    /// The time zone of the hand-overs.
     pub location: TimeZone,
     /// The receiver that is notified while nobody is on call.
     pub fallback: String,
-    /// A later one takes precedence.
+    /// The layers. A later one takes precedence.
     layers: Vec<Layer>,
-    /// Its line and column in the file.
+    /// The line and column of the schedule in the file.
     position: (u64, u64),
 }
 
@@ -47,12 +47,12 @@ pub struct Schedule {
 pub struct OnCall {
     /// The receiver of each person.
     pub people: BTreeMap<String, String>,
-    /// By the name of the receiver that has the schedule.
+    /// The schedules, by the name of the receiver that has each.
     pub schedules: BTreeMap<String, Schedule>,
-    /// The integrations of all people and fallbacks, which every schedule has. A position means the same person whoever
-    /// is on call, so the notification log survives a hand-over.
+    /// The integrations of all people and fallbacks. Every schedule uses this one list, so a position refers to the
+    /// same person whoever is on call, and the notification log survives a hand-over.
     pub(super) integrations: Vec<Integration>,
-    /// The positions of each receiver's integrations.
+    /// The positions of each receiver's integrations in `integrations`.
     pub(super) positions: BTreeMap<String, Range<u32>>,
     /// The most integrations that one person or fallback has.
     pub(super) most_integrations: usize,
@@ -141,7 +141,7 @@ impl OnCall {
         }
     }
 
-    /// The receiver that the integration at a position of a schedule belongs to.
+    /// Returns the receiver that owns the integration at this position of a schedule.
     pub fn owner(&self, position: u32) -> Option<&str> {
         let mut all = self.positions.iter();
         Some(all.find(|(_, positions)| positions.contains(&position))?.0)
@@ -153,7 +153,8 @@ impl OnCall {
         Some(Timeline::new(name, schedule, &self.people, overrides))
     }
 
-    /// The shifts of each schedule in a period. Those of a schedule that changes too often end before the period does.
+    /// Returns the shifts of each schedule in a period. If a schedule has too many hand-overs to compute, its shifts
+    /// end before the period does.
     pub fn shifts<'a>(
         &'a self,
         overrides: &'a Overrides,
@@ -170,12 +171,12 @@ impl OnCall {
         })
     }
 
-    /// The share of each schedule in the work of one question.
+    /// Returns each schedule's share of `MAX_WORK`.
     fn max_work(&self) -> usize {
         MAX_WORK / self.schedules.len().max(1)
     }
 
-    /// A warning for each schedule in which nobody is on call at some time of the next year.
+    /// Returns a warning for each schedule in which nobody is on call at some time of the next year.
     pub(super) fn gaps(&self, now_ms: i64) -> Vec<Diagnostic> {
         let (none, end_ms) = (Overrides::default(), now_ms.saturating_add(GAPS_WITHIN_MS));
         let warnings = self.shifts(&none, now_ms..end_ms).filter_map(|(name, schedule, shifts)| {
@@ -211,7 +212,7 @@ impl OnCall {
         warnings.collect()
     }
 
-    /// A warning for each schedule in which somebody of a layer has no shift within the next year.
+    /// Returns a warning for each schedule in which a member of a layer has no shift within the next year.
     pub(super) fn people_without_shifts(&self, now_ms: i64) -> Vec<Diagnostic> {
         let (none, end_ms) = (Overrides::default(), now_ms.saturating_add(GAPS_WITHIN_MS));
         let warnings = self.shifts(&none, now_ms..end_ms).filter_map(|(name, schedule, shifts)| {
@@ -238,7 +239,7 @@ impl OnCall {
 }
 
 impl Schedule {
-    /// The name of its time zone.
+    /// Returns the name of the schedule's time zone.
     pub fn location_name(&self) -> &str {
         self.location.iana_name().unwrap_or("UTC")
     }

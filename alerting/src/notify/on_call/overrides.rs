@@ -15,22 +15,23 @@ pub struct Override {
     pub schedule: String,
     /// Who is on call.
     pub person: String,
-    /// Unix milliseconds.
+    /// When the override begins, in Unix milliseconds.
     pub starts_at_ms: i64,
-    /// Unix milliseconds. This moment is not part of it.
+    /// When the override ends, in Unix milliseconds, exclusive.
     pub ends_at_ms: i64,
-    /// Where overrides overlap, the one with the higher number counts. The clocks of two leaders can't decide that.
+    /// Where overrides overlap, the one with the higher number wins. Creation times can't decide that, because the
+    /// clocks of two leaders may differ.
     pub number: u64,
-    /// Who made it.
+    /// Who created the override.
     pub created_by: String,
-    /// When, in Unix milliseconds.
+    /// When the override was created, in Unix milliseconds.
     pub created_at_ms: i64,
-    /// It may be empty.
+    /// A comment, which may be empty.
     pub comment: String,
 }
 
 impl Override {
-    /// Why it has no effect with this configuration, if it has none.
+    /// Returns why the override has no effect with this configuration, or `None` if it has one.
     pub fn why_unused(&self, on_call: &OnCall) -> Option<String> {
         if !on_call.schedules.contains_key(&self.schedule) {
             return Some(format!(

@@ -219,12 +219,12 @@ fn a_calendar_with_too_many_shifts_begins_today_and_says_where_it_ends() {
 #[derive(Debug, Clone)]
 struct Case {
     year: i16,
-    /// Of the first hand-over. Most clocks change in these hours.
+    /// The minute of the first hand-over. It is drawn from the hours in which most clocks change.
     minute: i64,
     shift_hours: i64,
     /// The minutes of Sundays in which a second layer applies.
     sunday: (i64, i64),
-    /// Person, first hour and hours.
+    /// Each override's person, first hour and length in hours.
     overrides: Vec<(usize, i64, i64)>,
 }
 
@@ -248,7 +248,8 @@ fn cases() -> impl Strategy<Value = Case> {
         })
 }
 
-/// Who is on call by the latest time that the wall clock has shown, which needs no conversion of local times to moments.
+/// Returns who should be on call, going by the latest time that the wall clock has shown. This reference needs no
+/// conversion of local times to moments.
 fn expected(case: &Case, zone: &TimeZone, overrides: &Overrides, time_ms: i64) -> Option<String> {
     let taken = overrides
         .iter()

@@ -24,15 +24,15 @@ pub enum ShiftSource<'a> {
 /// A period in which one person is on call, or the fallback is notified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shift<'a> {
-    /// Unix milliseconds.
+    /// When the shift begins, in Unix milliseconds.
     pub start_ms: i64,
-    /// Unix milliseconds. This moment is not part of it.
+    /// When the shift ends, in Unix milliseconds, exclusive.
     pub end_ms: i64,
-    /// `None` in a gap.
+    /// The person on call, or `None` if nobody is.
     pub person: Option<&'a str>,
     /// The person's receiver, or the fallback.
     pub receiver: &'a str,
-    /// Why.
+    /// The layer or override that the shift comes from.
     pub source: ShiftSource<'a>,
 }
 
@@ -41,7 +41,7 @@ pub struct Shift<'a> {
 pub struct Timeline<'a> {
     schedule: &'a Schedule,
     people: &'a BTreeMap<String, String>,
-    /// With their ids, the newest first.
+    /// The overrides with their ids, the newest first.
     overrides: Vec<(&'a String, &'a Override)>,
 }
 
@@ -95,10 +95,10 @@ impl<'a> Timeline<'a> {
         shift
     }
 
-    /// The shifts of a period, without a gap between them. They end early after `max_work` evaluations of layers and
-    /// time intervals.
+    /// Returns the consecutive shifts of a period. They end early once `max_work` evaluations of layers and time
+    /// intervals are used up.
     pub(super) fn shifts(&self, period_ms: Range<i64>, max_work: usize) -> Vec<Shift<'a>> {
-        // The constant stands for the shift itself, which its caller has to write out.
+        // The constant 4 is the cost of the shift itself, which the caller has to write out.
         let layers: usize = self.schedule.layers.iter().map(Layer::work).sum();
         let max_steps = max_work / (4 + layers + self.overrides.len() / 100);
         let (mut shifts, mut time_ms) = (Vec::<Shift<'a>>::new(), period_ms.start);

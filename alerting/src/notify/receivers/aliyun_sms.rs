@@ -56,7 +56,7 @@ impl Receiver for AliyunSms {
         let parameters: Json = parameters
             .map(|(name, text)| (name, sending.render.cut(text, PARAMETER)))
             .collect();
-        // They are in the order of their names, as the signature needs them.
+        // The parameters are sorted by name, as the signature requires.
         let query = format!(
             "PhoneNumbers={}&SignName={}&TemplateCode={}&TemplateParam={}",
             escape_path(&sending.required(&self.to)?),
@@ -89,7 +89,7 @@ impl AliyunSms {
         let host = server.split_once("://").map_or(server, |(_, host)| host);
         let date = Timestamp::from_millisecond(now_ms).unwrap_or_default();
         let empty_body = sha256_hex(b"");
-        // They are signed in the order of their names.
+        // The headers are signed in the order of their names.
         let headers = [
             ("host", host.to_owned()),
             ("x-acs-action", "SendSms".to_owned()),

@@ -13,9 +13,9 @@ use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::mail::{Mail, MailEncryption, MailLogin};
 use crate::notify::render::{Limit, Text};
 
-/// Each part of a mail. Servers commonly take 10 MB, after encoding.
+/// The limit for each part of a mail. Servers commonly accept 10 MB, after encoding.
 const PART: Limit = Limit::Bytes(2 << 20);
-/// Each header. Postfix takes 100 KB, after encoding.
+/// The limit for each header. Postfix accepts 100 KB, after encoding.
 const HEADER: Limit = Limit::Bytes(32 << 10);
 /// The port on which servers expect TLS from the first byte (RFC 8314).
 const IMPLICIT_TLS_PORT: u16 = 465;
@@ -128,7 +128,8 @@ impl Receiver for Email {
         let mut headers = self.usual_headers(sending, &from);
         headers.extend([("From".to_owned(), shown_from), ("To".to_owned(), shown_to)]);
         for (name, text) in &self.headers {
-            // The labels of a broken template help in a subject, but are no address and no id.
+            // A broken template falls back to a list of labels. That helps in a subject, but is invalid as an address
+            // or an id.
             let value = if name == "Subject" {
                 sending.render.cut(text, HEADER)
             } else {
@@ -162,7 +163,7 @@ impl Email {
     fn usual_headers(&self, sending: &Sending<'_>, from: &str) -> BTreeMap<String, String> {
         let now = Timestamp::from_millisecond(sending.now_ms).unwrap_or_default();
         let domain = from.rsplit('@').next().filter(|domain| domain.is_ascii());
-        // Each attempt has the same id, so that a repeated mail is known as such.
+        // Each attempt has the same id, so that a repeated mail can be recognised.
         let id = format!("<{}@{}>", sending.notification.id, domain.unwrap_or("quorate"));
         let date = now.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string();
         let mut headers = vec![("Message-Id", id), ("Date", date)];
@@ -171,7 +172,7 @@ impl Email {
                 Threading::All => String::new(),
                 Threading::Daily => now.strftime("%Y-%m-%d").to_string(),
             };
-            // The id is Alertmanager's, so that threads go on after a move.
+            // The id has Alertmanager's format, so that threads continue after a migration from it.
             let root = format!("<alert-{:.16}-{day}@alertmanager>", sending.group_hash());
             headers.extend([("References", root.clone()), ("In-Reply-To", root)]);
         }
@@ -182,7 +183,7 @@ impl Email {
     }
 }
 
-/// A list as it was rendered, and its addresses, of which there is at least one.
+/// Renders a list of addresses. Returns the rendered text and the addresses in it, of which there is at least one.
 fn addresses(sending: &mut Sending<'_>, text: &Text) -> Result<(String, Vec<String>), Verdict> {
     let (key, shown) = (text.key(), sending.required(text)?);
     match Mailbox::parse_list(&shown) {
@@ -289,7 +290,7 @@ fn read_headers(keys: &mut Keys<'_>, to: &Text, has_threading: bool) -> BTreeMap
     headers
 }
 
-/// Whether all addresses of a header are known to stand in `to`.
+/// Whether all addresses of a header are known to be in `to`. That can't be known if either is a template.
 fn are_recipients(header: &Text, to: &Text) -> bool {
     let list = |text: &Text| Mailbox::parse_list(text.literal()?).ok();
     list(header).zip(list(to)).is_some_and(|(named, to)| {
@@ -298,7 +299,7 @@ fn are_recipients(header: &Text, to: &Text) -> bool {
     })
 }
 
-/// `subject` and `SUBJECT` are one header.
+/// Normalises the case of a header's name, so that `subject` and `SUBJECT` are one header.
 fn canonical(name: &str) -> String {
     let words = name.split('-').map(|word| {
         let (first, rest) = word.split_at(word.ceil_char_boundary(1));

@@ -10,17 +10,17 @@ use quorate_yaml::{Diagnostic, Diagnostics, Node, Value};
 use super::keys::{Keys, Report, Secret};
 use crate::notify::render::Text;
 
-/// Each integration copies what it uses of `global`. These bound the memory of all of them, and allow 10,000 beside a
-/// `global` of 8 KiB.
+/// Each integration copies what it uses of `global`. These two constants bound the memory of all integrations, and
+/// allow 10,000 of them with a `global` of 8 KiB.
 const MAX_INTEGRATIONS_BYTES: usize = 256 << 20;
 const BYTES_PER_INTEGRATION: usize = 16 << 10;
 
-/// The fields have the names of their keys.
+/// The section `global`. The fields have the names of their keys.
 pub(in crate::notify) struct Globals {
     pub(in crate::notify) resolve_timeout_ms: i64,
-    /// For [`Keys::inherit`].
+    /// The section or its first error, for [`Keys::inherit`].
     pub(super) http_config: Result<Arc<HttpConfig>, Diagnostic>,
-    /// For [`Keys::inherit`].
+    /// The section or its first error, for [`Keys::inherit`].
     pub(super) smtp_tls_config: Result<TlsConfig, Diagnostic>,
     pub(super) smtp_from: Option<Text>,
     pub(super) smtp_hello: Option<String>,
@@ -150,7 +150,8 @@ fn text_bytes(node: &Node) -> usize {
     }
 }
 
-/// A section or its default, unless it has an error.
+/// Reads a section, or returns its default if it is absent. Fails with the section's first error, and adds all of its
+/// errors to `all`.
 fn sound<T: Default>(
     node: Option<&Node>,
     all: &Report,
@@ -162,7 +163,7 @@ fn sound<T: Default>(
 }
 
 impl Keys<'_> {
-    /// `http_config`, or else that of `global`.
+    /// Returns the integration's own `http_config`, or that of `global` if it has none.
     pub(super) fn http_config(&mut self, globals: &Globals) -> Arc<HttpConfig> {
         match self.own_http_config() {
             Some(own) => Arc::new(own),

@@ -8,7 +8,7 @@ use quorate_http_config::HttpConfig;
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Request, Sending, Verdict};
 
-/// incident.io takes no longer body.
+/// The largest body that incident.io accepts.
 const MAX_BODY_BYTES: usize = 512 << 10;
 
 pub(super) struct IncidentIo {
@@ -50,7 +50,8 @@ impl Receiver for IncidentIo {
         let url = sending.secret_url(&self.url).await?;
         let mut request = request(sending, &url, usize::MAX);
         if request.body.len() > MAX_BODY_BYTES {
-            // The group makes one alert there, so its first alert is enough. Alertmanager does the same.
+            // incident.io makes one alert of the whole group, so the group's first alert is enough. Alertmanager does
+            // the same.
             let what = format!("only the first alert was sent, to stay within {MAX_BODY_BYTES} bytes");
             sending.render.warn(what);
             request = self::request(sending, &url, 1);
@@ -69,7 +70,7 @@ impl Receiver for IncidentIo {
     }
 }
 
-/// The status and the common labels are those of all alerts, however few are listed.
+/// Builds a request that lists at most `max_listed` alerts. The status and the common labels still describe all alerts.
 fn request(sending: &mut Sending<'_>, url: &str, max_listed: usize) -> Request {
     let route_labels = sending.render.route_labels();
     let body = sending.render.message().webhook(route_labels);

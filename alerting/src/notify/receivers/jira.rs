@@ -17,7 +17,7 @@ use crate::notify::render::{Limit, Text};
 use crate::text::escape_path;
 
 const SUMMARY: Limit = Limit::Chars(255);
-/// The description, and every other field with text.
+/// The limit for the description and for every other text field.
 const FIELD: Limit = Limit::Chars(32_767);
 const MAX_LABEL_CHARS: usize = 255;
 
@@ -143,7 +143,7 @@ impl Receiver for Jira {
 }
 
 impl Jira {
-    /// The search for the group's issue: an open one, or one that may be reopened.
+    /// Returns the JQL query that finds the group's issue: an open one, or one that may be reopened.
     fn query(&self, project: &str, label: &str, is_firing: bool) -> String {
         // JQL escapes texts as JSON does.
         let quoted = |text: &str| Json::from(text).to_string();
@@ -215,7 +215,8 @@ impl Jira {
         Ok(fields)
     }
 
-    /// Version 3 of the API takes only Atlassian's document format. A text that isn't JSON is wrapped in it.
+    /// Renders the description. Version 3 of the API accepts only Atlassian's document format, so a text that isn't
+    /// JSON is wrapped in it.
     fn description(&self, sending: &mut Sending<'_>) -> Option<Json> {
         let text = &self.description.text;
         if !self.api_url.trim_end_matches('/').ends_with("/3") {
@@ -250,7 +251,8 @@ impl Jira {
         self.request(sending, &step, request).await.map(drop)
     }
 
-    /// A request that changes nothing, so that a lost response leaves no doubt.
+    /// Makes a read-only request and parses its response. A lost response is a temporary failure, not an unknown
+    /// outcome, because the request changes nothing.
     async fn look_up<T: DeserializeOwned>(
         &self,
         sending: &Sending<'_>,
@@ -271,7 +273,7 @@ impl Jira {
         })
     }
 
-    /// The body of the response. An error names the step.
+    /// Makes a request and returns the body of the response. An error names `step`.
     async fn request(&self, sending: &Sending<'_>, step: &str, request: Request) -> Result<String, Verdict> {
         // The names of transitions depend on the language.
         let response = sending
@@ -286,7 +288,7 @@ impl Jira {
     }
 }
 
-/// Jira Cloud searches only at a newer address, which Data Center doesn't have.
+/// Returns the URL for searches. Jira Cloud searches only at a newer URL, which Data Center doesn't have.
 fn search_url(keys: &mut Keys<'_>, api_url: &str) -> String {
     let is_cloud = match keys.string("api_type").as_deref() {
         Some("cloud") => true,

@@ -62,11 +62,11 @@ impl JsonTemplate {
     }
 }
 
-/// About the memory that a text takes as a [`Json`]. A map takes several hundred bytes, however small it is.
+/// Estimates the memory that a text takes as a [`Json`]. A map takes several hundred bytes, however small it is.
 fn parsed_bytes(text: &str) -> usize {
     let of_byte = |byte| match byte {
         b'{' => 640,
-        // A map of YAML needs no brace.
+        // A YAML map needs no brace, so each line may begin one.
         b'\n' if text.len() <= MAX_YAML_BYTES => 640,
         b',' | b':' | b'[' => 48,
         _ => 0,
@@ -94,7 +94,7 @@ fn typed(text: String) -> Json {
     }
 }
 
-/// The object `always`, with those entries of `optional` that aren't empty, null or false.
+/// Returns the object `always`, extended by those entries of `optional` that aren't empty, null or false.
 pub(super) fn with_optional(mut always: Json, optional: Json) -> Json {
     if let (Json::Object(all), Json::Object(optional)) = (&mut always, optional) {
         all.extend(optional.into_iter().filter(|(_, value)| match value {

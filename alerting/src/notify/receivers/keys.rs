@@ -12,7 +12,7 @@ use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 use super::json::JsonTemplate;
 use crate::notify::render::Text;
 
-/// What a configuration that was read back from the cluster has in the place of a secret.
+/// The text that replaces a secret in a configuration that is read back from the cluster.
 pub(in crate::notify) const MASK: &str = "<secret>";
 
 /// The diagnostics of a configuration, by severity.
@@ -20,7 +20,7 @@ pub(in crate::notify) const MASK: &str = "<secret>";
 pub(in crate::notify) struct Report {
     /// Errors that keep an integration from working. In a stored configuration, that integration fails at each attempt.
     pub(in crate::notify) diagnostics: Diagnostics,
-    /// Errors that refuse a new configuration. A stored one works in spite of them.
+    /// Errors for which a new configuration is refused. A stored one works in spite of them.
     pub(in crate::notify) rejections: Diagnostics,
     /// Keys that are accepted but have no effect.
     pub(in crate::notify) warnings: Diagnostics,
@@ -40,10 +40,10 @@ impl Report {
     }
 }
 
-/// A value that stands in the configuration as `NAME`, or in the file `NAME_file`, which is read at each attempt.
+/// A value that is given in the configuration as `NAME`, or in the file `NAME_file`, which is read at each attempt.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Secret {
-    /// Its key, for errors.
+    /// The name of the key, for errors.
     pub(super) key: &'static str,
     pub(super) source: Source,
 }
@@ -64,7 +64,7 @@ impl Default for Secret {
 }
 
 impl Secret {
-    /// The value, unless it stands in a file.
+    /// Returns the value, or `None` if it is in a file.
     pub(super) fn inline(&self) -> Option<&str> {
         match &self.source {
             Source::Inline(text) => Some(text),
@@ -73,7 +73,8 @@ impl Secret {
     }
 }
 
-/// Grafana passes numbers through floats, and writes a large one with an exponent.
+/// Rewrites a whole number that has an exponent as plain digits. Grafana passes numbers through floats, and writes a
+/// large one with an exponent.
 pub(in crate::notify) fn without_exponent(text: &str) -> Option<String> {
     let number = text.parse::<f64>().ok().filter(|_| text.contains("e+"))?;
     (number.fract() == 0.0 && number.abs() < 1e15).then(|| number.to_string())
@@ -83,7 +84,7 @@ pub(in crate::notify) fn without_exponent(text: &str) -> Option<String> {
 pub(super) struct Keys<'a> {
     /// The underlying mapping, for keys that need no method here.
     pub(super) fields: Fields<'a>,
-    /// Such as `slack_configs`.
+    /// The name of the section, such as `slack_configs`.
     section: &'a str,
     report: &'a Report,
 }
@@ -97,17 +98,17 @@ impl<'a> Keys<'a> {
         }
     }
 
-    /// Notes what keeps the integration from working.
+    /// Reports an error that keeps the integration from working.
     pub(super) fn error(&self, what: impl std::fmt::Display) {
         self.note(&self.report.diagnostics, what);
     }
 
-    /// Notes what is refused in a new file, while a stored one goes on working with it.
+    /// Reports an error for which a new file is refused, while a stored one keeps working.
     pub(super) fn reject(&self, what: impl std::fmt::Display) {
         self.note(&self.report.rejections, what);
     }
 
-    /// Notes what is accepted but has no effect.
+    /// Reports a setting that is accepted but has no effect.
     pub(super) fn warn(&self, what: impl std::fmt::Display) {
         self.note(&self.report.warnings, what);
     }
@@ -116,7 +117,7 @@ impl<'a> Keys<'a> {
         list.at(self.fields.node, format!("{}: {what}", self.section));
     }
 
-    /// Takes a key that has no effect, and says why if it is there.
+    /// Consumes a key that has no effect, and warns with the reason `why` if the key is present.
     pub(super) fn unused(&mut self, name: &str, why: &str) {
         if let Some(node) = self.fields.take(name) {
             let what = format!("{}: `{name}` has no effect: {why}", self.section);
@@ -124,7 +125,8 @@ impl<'a> Keys<'a> {
         }
     }
 
-    /// A value that has to be there. `global` is the key that could stand for it, or empty.
+    /// Returns a required value, or reports it as missing and returns the default. `global` is the key of the section
+    /// `global` that could supply the value, or empty.
     pub(super) fn require<T: Default>(&self, value: Option<T>, name: &str, global: &str) -> T {
         value.unwrap_or_else(|| {
             match global {
@@ -135,7 +137,7 @@ impl<'a> Keys<'a> {
         })
     }
 
-    /// A text as it was written; an empty one counts as absent.
+    /// Reads a text as it was written. An empty one counts as absent.
     pub(super) fn string(&mut self, name: &str) -> Option<String> {
         Some(self.fields.text(name)).filter(|text| !text.is_empty())
     }
@@ -149,12 +151,12 @@ impl<'a> Keys<'a> {
         self.fields.flag(name)
     }
 
-    /// A whole number; 0 counts as absent.
+    /// Reads a whole number. 0 counts as absent.
     pub(super) fn count(&mut self, name: &str) -> Option<usize> {
         self.fields.count(name)
     }
 
-    /// A duration as Go or as Prometheus writes it, such as `1.5s` or `1d`; 0 counts as absent.
+    /// Reads a duration as Go or as Prometheus writes it, such as `1.5s` or `1d`. 0 counts as absent.
     pub(super) fn duration(&mut self, name: &str) -> Option<Duration> {
         let read = |text: &str| {
             let as_prometheus = parse_duration(text).map(|ms| Duration::from_millis(ms.unsigned_abs()));
@@ -168,7 +170,7 @@ impl<'a> Keys<'a> {
             .filter(|duration| !duration.is_zero())
     }
 
-    /// A template, or `default` if the key is absent. An empty text is a template too.
+    /// Reads a template, or returns `default` if the key is absent. An empty text is a template too.
     pub(super) fn template(&mut self, name: &'static str, default: &'static str) -> Text {
         let own = self.optional_template(name);
         own.unwrap_or_else(|| Text::built_in(name, default))
@@ -180,19 +182,19 @@ impl<'a> Keys<'a> {
         Some(self.parse(node, name, text))
     }
 
-    /// A template that has to be there and not be empty.
+    /// Reads a template that must be present and not empty.
     pub(super) fn required_template(&mut self, name: &'static str) -> Text {
         let text = self.optional_template(name).filter(|text| !text.is_empty());
         self.require(text, name, "")
     }
 
-    /// A list of templates.
+    /// Reads a list of templates.
     pub(super) fn templates(&mut self, name: &'static str) -> Vec<Text> {
         let texts = self.fields.one_or_more(name).into_iter();
         texts.map(|(node, text)| self.parse(node, name, text)).collect()
     }
 
-    /// Templates by name.
+    /// Reads a mapping from names to templates.
     pub(super) fn template_map(&mut self, name: &'static str) -> BTreeMap<String, Text> {
         let Some(node) = self.fields.take(name) else {
             return BTreeMap::new();
@@ -211,7 +213,7 @@ impl<'a> Keys<'a> {
         map
     }
 
-    /// Any YAML, all of whose texts are templates.
+    /// Reads any YAML, all of whose texts are templates.
     pub(super) fn json(&mut self, name: &'static str) -> Option<JsonTemplate> {
         let node = self.fields.take(name)?;
         Some(JsonTemplate::read(node, &|node, text| {
@@ -226,7 +228,7 @@ impl<'a> Keys<'a> {
         })
     }
 
-    /// An address of HTTP.
+    /// Reads an HTTP URL.
     pub(super) fn url(&mut self, name: &str) -> Option<String> {
         let (node, text) = self.fields.scalar(name)?;
         self.check_url(node, name, text);
@@ -247,7 +249,7 @@ impl<'a> Keys<'a> {
         }
     }
 
-    /// `name` or `name_file`.
+    /// Reads a secret from the key `name` or `name_file`.
     pub(super) fn secret(&mut self, name: &'static str) -> Option<Secret> {
         self.secret_checked(name, |keys, node, text| {
             if text == MASK {
@@ -256,19 +258,19 @@ impl<'a> Keys<'a> {
         })
     }
 
-    /// A secret that is an address.
+    /// Reads a secret that is a URL.
     pub(super) fn secret_url(&mut self, name: &'static str) -> Option<Secret> {
         self.secret_checked(name, |keys, node, text| keys.check_url(node, name, text))
     }
 
-    /// A secret that may be a template, for [`super::Sending::templated_secret`].
+    /// Reads a secret that may be a template, for [`super::Sending::templated_secret`].
     pub(super) fn templated_secret(&mut self, name: &'static str) -> Option<Secret> {
         self.secret_checked(name, |keys, node, text| {
             keys.check_secret_template(node, name, text)
         })
     }
 
-    /// A secret address that may be a template, for [`super::Sending::templated_url`].
+    /// Reads a secret URL that may be a template, for [`super::Sending::templated_url`].
     pub(super) fn templated_url(&mut self, name: &'static str) -> Option<Secret> {
         self.secret_checked(name, |keys, node, text| {
             keys.check_secret_template(node, name, text);
@@ -289,7 +291,7 @@ impl<'a> Keys<'a> {
         if text == MASK {
             self.check_url(node, name, text);
         } else if Text::parse(name, text).is_err() {
-            // The parser's message quotes the text.
+            // The parser's message isn't shown, because it quotes the secret.
             let what = format!("`{name}` has `{{{{` in it, but is no valid template");
             self.report.diagnostics.at(node, what);
         }
@@ -312,7 +314,8 @@ impl<'a> Keys<'a> {
         Some(Secret { key, source })
     }
 
-    /// `on_doubt`, for services that charge for each message and can't recognise a repetition.
+    /// Reads `on_doubt`, which exists for services that charge for each message and can't recognise a repetition. The
+    /// default is `drop`.
     pub(super) fn drops_on_doubt(&mut self) -> bool {
         let choice = self.string("on_doubt");
         if !matches!(choice.as_deref(), None | Some("drop" | "repeat")) {
@@ -321,7 +324,7 @@ impl<'a> Keys<'a> {
         choice.as_deref() != Some("repeat")
     }
 
-    /// `webhook_url`, which has to be there.
+    /// Reads the required key `webhook_url`.
     pub(super) fn webhook_url(&mut self) -> Secret {
         let url = self.secret_url("webhook_url");
         self.require(url, "webhook_url", "")
@@ -337,7 +340,7 @@ impl<'a> Keys<'a> {
         Some(TlsConfig::read(node, &self.report.diagnostics))
     }
 
-    /// A section of `global`. If that has an error, the integration has it too.
+    /// Returns a section of `global`. If the section has an error, the integration inherits that error.
     pub(super) fn inherit<T: Clone + Default>(&self, name: &str, section: &Result<T, Diagnostic>) -> T {
         section.clone().unwrap_or_else(|diagnostic| {
             let what = format!("in `{name}` of `global`: {}", diagnostic.what);
@@ -348,13 +351,13 @@ impl<'a> Keys<'a> {
         })
     }
 
-    /// The mapping below a key.
+    /// Reads the mapping below a key.
     pub(super) fn section<T>(&mut self, name: &str, read: impl FnOnce(&mut Keys<'_>) -> T) -> Option<T> {
         let node = self.fields.take(name)?;
         Some(self.below(node, name, read))
     }
 
-    /// A list of mappings.
+    /// Reads a list of mappings.
     pub(super) fn list<T>(&mut self, name: &str, read: impl Fn(&mut Keys<'_>) -> T) -> Vec<T> {
         let items = self.fields.list(name).iter();
         items.map(|node| self.below(node, name, &read)).collect()
@@ -377,7 +380,7 @@ impl<'a> Keys<'a> {
     }
 }
 
-/// Whether a text has the scheme of HTTP, a host, and no port that is no number.
+/// Whether a text has an HTTP scheme and a host, and its port, if it has one, is a number.
 pub(super) fn is_http_url(text: &str) -> bool {
     text.split_once("://").is_some_and(|(scheme, rest)| {
         let host = rest.split(['/', '?', '#']).next().unwrap_or_default();

@@ -9,10 +9,10 @@ use quorate_http_config::{HttpConfig, Secret};
 
 use super::Transport;
 
-/// An error is cut before it could show more.
+/// The most bearer tokens that are looked for in an error. An error is truncated before it could show more.
 const MAX_BEARER_TOKENS: usize = 64;
 
-/// The secrets of an `http_config`, as they are written and as they are sent.
+/// Returns the secrets of an `http_config`, both as they are written and as they are sent.
 pub(super) async fn of_config(config: &HttpConfig, transport: &dyn Transport) -> Vec<String> {
     let mut all = vec![
         value(
@@ -73,7 +73,7 @@ pub(super) async fn of_config(config: &HttpConfig, transport: &dyn Transport) ->
     all
 }
 
-/// The secrets of a login that stands in front of the host of an address.
+/// Returns the secrets of the `user:password@` part of a URL.
 pub(super) fn of_url(url: &str) -> Vec<String> {
     let authority = url.split(['/', '?', '#']).nth(2).unwrap_or_default();
     let Some((login, _)) = authority.rsplit_once('@') else {
@@ -83,7 +83,8 @@ pub(super) fn of_url(url: &str) -> Vec<String> {
     basic(user, password).into()
 }
 
-/// What follows `Bearer` in a text. Only the HTTP client knows a token of OAuth2, so it is recognised by its place.
+/// Returns the words that follow `Bearer` in a text. Only the HTTP client knows an OAuth2 token, so it has to be
+/// recognised by its position.
 pub(super) fn bearer_tokens(text: &str) -> Vec<String> {
     let is_end = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '<' | ',' | ']');
     let rests = text.split("Bearer ").skip(1);
@@ -94,7 +95,8 @@ pub(super) fn bearer_tokens(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Where there is no password, the user's name is the secret.
+/// Returns the secret of basic authentication and the encoded login. If there is no password, the user name is the
+/// secret.
 fn basic(user: &str, password: &str) -> [String; 2] {
     let secret = if password.is_empty() { user } else { password };
     [
@@ -110,7 +112,8 @@ async fn value(inline: Option<&Secret>, file: Option<&Path>, transport: &dyn Tra
     }
 }
 
-/// A file that can't be read was not sent either.
+/// Reads a secret from a file. Returns an empty text if the file can't be read, because its content then wasn't sent
+/// either.
 async fn read(file: Option<&Path>, transport: &dyn Transport) -> String {
     let Some(path) = file.and_then(Path::to_str) else {
         return String::new();

@@ -36,7 +36,7 @@ pub(super) struct Mattermost {
     icon_url: Text,
     icon_emoji: Text,
     kind: Text,
-    /// The text above the attachments. Without `attachments` it stands in the only one instead.
+    /// The text above the attachments. Without the key `attachments`, it goes into the single attachment instead.
     text: Text,
     attachments: Vec<Attachment>,
     card: Text,
@@ -115,7 +115,7 @@ impl Receiver for Mattermost {
     }
 }
 
-/// The defaults of an integration's own keys. Those in `attachments` have none.
+/// Returns the default template of an integration's top-level key. The keys in `attachments` have no defaults.
 fn default_of(key: &str) -> &'static str {
     match key {
         "color" => r#"{{ template "mattermost.default.color" . }}"#,
@@ -161,7 +161,7 @@ impl Priority {
         priority
     }
 
-    /// Mattermost refuses an unknown level, and options that the level doesn't have.
+    /// Renders the priority. Mattermost refuses an unknown level, and options that the level doesn't have.
     fn render(&self, render: &mut Renderer<'_>) -> Json {
         let mut level = render.value(&self.level).to_lowercase();
         if !matches!(level.as_str(), "urgent" | "important" | "standard") {

@@ -57,7 +57,7 @@ use super::render::RouteTemplates;
 
 /// One kind of service, with the keys of one item of its `KIND_configs`.
 trait Receiver: Sized + Send + Sync + 'static {
-    /// `slack` in `slack_configs`.
+    /// The name of the kind, such as `slack` for `slack_configs`.
     const KIND: &'static str;
     /// The default of `send_resolved`.
     const SEND_RESOLVED: bool;
@@ -65,7 +65,7 @@ trait Receiver: Sized + Send + Sync + 'static {
     /// `http_config` are always masked.
     const SECRET_KEYS: &'static [&'static str];
 
-    /// Reads its keys and reports their errors. A key that it doesn't read is an error.
+    /// Reads the integration's keys and reports their errors. A key that isn't read is an error.
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self;
 
     /// Renders the notification and delivers it, in as many requests as that takes.
@@ -82,7 +82,7 @@ trait Receiver: Sized + Send + Sync + 'static {
     }
 }
 
-/// A [`Receiver`] without its type.
+/// A [`Receiver`] implementation with its type erased.
 struct Kind {
     read: fn(&mut Fields<'_>, &Globals, &Report) -> Vec<Integration>,
     secret_keys: &'static [&'static str],
@@ -102,7 +102,8 @@ pub(super) fn is_secret_key(key: &str) -> bool {
     KINDS.iter().any(|kind| kind.secret_keys.contains(&key))
 }
 
-/// Stored state names an integration by its place in the receiver, so new kinds go to the end.
+/// All kinds of receivers. Stored state identifies an integration by its position in the receiver, so add new kinds at
+/// the end.
 const KINDS: &[Kind] = &[
     Kind::of::<webhook::Webhook>(),
     Kind::of::<email::Email>(),
@@ -144,7 +145,7 @@ impl<R: Receiver> AnyReceiver for R {
 /// One way to notify a receiver, such as an item of `slack_configs`.
 #[derive(Clone)]
 pub struct Integration {
-    /// Whether it is notified of resolved alerts.
+    /// Whether the integration is notified of resolved alerts.
     pub send_resolved: bool,
     kind: &'static str,
     timeout: Option<Duration>,
@@ -169,12 +170,12 @@ impl Integration {
             .collect()
     }
 
-    /// The name of its kind, such as `slack`.
+    /// Returns the name of the integration's kind, such as `slack`.
     pub fn kind(&self) -> &'static str {
         self.kind
     }
 
-    /// How long one attempt may take, if the file says so. `timeout: 0s` says nothing.
+    /// Returns how long one attempt may take, if the file sets that. `timeout: 0s` counts as not set.
     pub fn timeout(&self) -> Option<Duration> {
         self.timeout
     }

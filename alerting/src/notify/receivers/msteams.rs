@@ -55,7 +55,7 @@ impl Receiver for Teams {
     }
 }
 
-/// Posts a card, whose text gets the room that the rest of it leaves.
+/// Posts a card. Its text is shortened to the space that the rest of the card leaves.
 pub(super) async fn post_card(
     sending: &mut Sending<'_>,
     http: &HttpConfig,

@@ -24,7 +24,8 @@ impl Receiver for TeamsV2 {
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let mut http = keys.http_config(globals);
-        // In Alertmanager this kind alone keeps the proxy of `global` beside an `http_config` of its own.
+        // In Alertmanager, only this kind of receiver keeps the proxy of `global` when it has an `http_config` of its
+        // own.
         if let Ok(global) = &globals.http_config
             && let Some(proxy) = &global.proxy_url
             && http.proxy_url.is_none()

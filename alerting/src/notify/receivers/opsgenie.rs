@@ -140,7 +140,7 @@ impl OpsGenie {
     }
 }
 
-/// As in Alertmanager, the space beside a comma stays.
+/// Splits a comma-separated list. As in Alertmanager, spaces next to a comma are kept.
 fn split(list: &str) -> Vec<&str> {
     list.trim().split(',').filter(|item| !item.is_empty()).collect()
 }
@@ -168,7 +168,7 @@ impl Responder {
         }
     }
 
-    /// The type `teams` is Alertmanager's short form for several of the type `team`.
+    /// Renders a responder. The type `teams` is Alertmanager's shorthand for several responders of the type `team`.
     fn render(&self, render: &mut Renderer<'_>) -> Vec<Json> {
         let texts = [&self.id, &self.name, &self.username, &self.kind].map(|text| render.value(text));
         let [id, name, username, kind] = &texts;

@@ -31,7 +31,7 @@ pub(super) struct PagerDuty {
     client_url: Text,
     description: Text,
     details: JsonTemplate,
-    /// `None` with `service_key`.
+    /// The keys of version 2 of the API. `None` if `service_key` selects version 1.
     v2: Option<KeysOfV2>,
     timeout: Option<Duration>,
 }
@@ -163,7 +163,7 @@ impl PagerDuty {
         with_optional(event, client.unwrap_or_default())
     }
 
-    /// As many alerts are in the details as fit into `room` bytes.
+    /// Renders the details, with as many alerts as fit into `room` bytes.
     fn details(&self, render: &mut Renderer<'_>, room: usize) -> Json {
         let fitting = [1, 2, 4, 16].into_iter().find_map(|share| {
             render.tentatively(|render| {

@@ -13,7 +13,7 @@ use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Renderer, Text};
 
 const TITLE: Limit = Limit::Chars(1_024);
-/// Keys of an action that Alertmanager reads and doesn't send, as its source and as its manual spell them.
+/// Keys of an action that Alertmanager reads but doesn't send, in the spellings of both its source code and its manual.
 const UNUSED_IN_ACTION: [&str; 10] = [
     "imageurl",
     "image_url",

@@ -17,12 +17,12 @@ use crate::text::{cut, escape_path, escape_query};
 /// An error is stored and shown, so a service's response is cut to this length.
 const MAX_ERROR_CHARS: usize = 400;
 const MAX_RECEIPT_BYTES: usize = 1 << 10;
-/// A shorter secret would be found in ordinary words of an error.
+/// Shorter secrets aren't removed from errors, because they would match parts of ordinary words.
 const MIN_HIDDEN_BYTES: usize = 6;
 
 pub(super) struct Sending<'a> {
     pub(super) notification: &'a Notification,
-    /// Unix milliseconds of this attempt.
+    /// The time of this attempt, in Unix milliseconds.
     pub(super) now_ms: i64,
     pub(super) render: Renderer<'a>,
     pub(super) transport: &'a dyn Transport,
@@ -30,7 +30,7 @@ pub(super) struct Sending<'a> {
     pub(super) receipt: Option<String>,
     /// The secrets that were used. A service may quote them in a refusal.
     hidden: Vec<String>,
-    /// What the requests were made with. An integration has only one.
+    /// The HTTP configuration that the requests were made with. An integration has only one.
     http_config: OnceLock<HttpConfig>,
 }
 
@@ -57,12 +57,12 @@ impl<'a> Sending<'a> {
         self.render.message().is_firing()
     }
 
-    /// One of two values, by whether any alert fires.
+    /// Returns `firing` if any alert fires, and otherwise `resolved`.
     pub(super) fn by_status<T>(&self, firing: T, resolved: T) -> T {
         if self.is_firing() { firing } else { resolved }
     }
 
-    /// The group as a short key, the same as in Alertmanager.
+    /// Returns a short key for the group, the same as Alertmanager's.
     pub(super) fn group_hash(&self) -> String {
         sha256_hex(self.notification.group_key.as_bytes())
     }
@@ -81,7 +81,7 @@ impl<'a> Sending<'a> {
         }
     }
 
-    /// The value of a secret. A file counts without the space around its text.
+    /// Returns the value of a secret. The content of a file is trimmed of surrounding whitespace.
     pub(super) async fn secret(&mut self, secret: &Secret) -> Result<String, Verdict> {
         let value = match &secret.source {
             Source::Inline(text) => text.to_string(),
@@ -91,13 +91,13 @@ impl<'a> Sending<'a> {
         Ok(value)
     }
 
-    /// A secret that is an address.
+    /// Returns the value of a secret that is a URL.
     pub(super) async fn secret_url(&mut self, secret: &Secret) -> Result<String, Verdict> {
         let url = self.secret(secret).await?;
         self.checked_url(secret.key, url)
     }
 
-    /// A secret that may be a template, such as a key that comes from a label.
+    /// Renders a secret that may be a template, such as a key that comes from a label.
     pub(super) async fn templated_secret(&mut self, secret: &Secret) -> Result<String, Verdict> {
         let text = self.secret_template(secret).await?;
         let value = self.render.exactly(&text).map_err(|_| broken(secret))?;
@@ -114,7 +114,7 @@ impl<'a> Sending<'a> {
         Ok(value.to_owned())
     }
 
-    /// A secret address that may be a template. What it fills in stays within its part of the address.
+    /// Renders a secret URL that may be a template. An inserted value can't escape from its part of the URL.
     pub(super) async fn templated_url(&mut self, secret: &Secret) -> Result<String, Verdict> {
         let text = self.secret_template(secret).await?;
         let url = self.render.url(&text).map_err(|_| broken(secret))?;
@@ -154,7 +154,7 @@ impl<'a> Sending<'a> {
         Ok(url)
     }
 
-    /// A template that has to give a text, such as the room that a message goes to.
+    /// Renders a template whose result must not be empty, such as the room that a message goes to.
     pub(super) fn required(&mut self, text: &Text) -> Result<String, Verdict> {
         match self.render.exactly(text) {
             Ok(value) if !value.trim().is_empty() => Ok(value),
@@ -169,12 +169,12 @@ impl<'a> Sending<'a> {
         }
     }
 
-    /// A POST with JSON, and with the key by which a receiver can recognise a repetition.
+    /// Builds a POST with JSON, and with the key by which a receiver can recognise a repetition.
     pub(super) fn post(&self, url: impl Into<String>, body: &impl Serialize) -> Request {
         Request::json(Method::Post, url, body).header("Idempotency-Key", &self.notification.id)
     }
 
-    /// The response, whatever its status.
+    /// Makes a request and returns the response, whatever its status.
     pub(super) async fn request(
         &self,
         config: &HttpConfig,
@@ -184,7 +184,7 @@ impl<'a> Sending<'a> {
         self.transport.http(config, request).await
     }
 
-    /// The response, if its status is 2xx.
+    /// Makes a request and returns the response if its status is 2xx.
     pub(super) async fn deliver(
         &self,
         config: &HttpConfig,
@@ -219,7 +219,8 @@ impl<'a> Sending<'a> {
     }
 }
 
-/// The engine's own error would quote the secret.
+/// Returns the failure for a secret whose template can't be rendered. The template engine's own error isn't used,
+/// because it would quote the secret.
 fn broken(secret: &Secret) -> Verdict {
     Verdict::Never(format!(
         "the template in `{}` can't be rendered for these alerts",
@@ -227,7 +228,7 @@ fn broken(secret: &Secret) -> Verdict {
     ))
 }
 
-/// Whether a server takes a segment of a path for "here" or "one up".
+/// Whether a server reads a path segment as `.` or `..`.
 pub(super) fn is_dot_segment(segment: &str) -> bool {
     matches!(
         segment.to_ascii_lowercase().replace("%2e", ".").as_str(),

@@ -163,7 +163,8 @@ impl Receiver for Slack {
     }
 }
 
-/// An integration's own credentials take precedence over those of `global`.
+/// Reads where messages go and with which credentials. An integration's own credentials take precedence over those of
+/// `global`.
 fn read_endpoint(keys: &mut Keys<'_>, globals: &Globals) -> (Endpoint, Arc<HttpConfig>) {
     let (url, mut token) = (keys.secret_url("api_url"), keys.secret("app_token"));
     let (app_url, own_http) = (keys.url("app_url"), keys.own_http_config());
@@ -244,7 +245,8 @@ impl Slack {
     }
 }
 
-/// Slack refuses with status 200. Other chat servers that take its requests respond with JSON of their own.
+/// Checks the body of a response, because Slack reports errors with status 200. Other chat servers that accept Slack's
+/// requests respond with JSON of their own.
 fn check_response(response: &ServiceResponse, now_ms: i64) -> Result<(), Verdict> {
     let json = response.json();
     match json["error"].as_str() {
@@ -259,7 +261,7 @@ fn check_response(response: &ServiceResponse, now_ms: i64) -> Result<(), Verdict
 }
 
 impl Field {
-    /// `short` is for a field that doesn't say it.
+    /// Reads a field. `short` is the default for a field without that key.
     pub(super) fn read(keys: &mut Keys<'_>, short: Option<bool>) -> Field {
         Field {
             title: keys.template("title", ""),
@@ -268,7 +270,7 @@ impl Field {
         }
     }
 
-    /// A field that has to have both texts.
+    /// Reads a field that must have both a title and a value.
     pub(super) fn read_complete(keys: &mut Keys<'_>, short: Option<bool>) -> Field {
         let field = Field::read(keys, short);
         if field.title.is_empty() || field.value.is_empty() {

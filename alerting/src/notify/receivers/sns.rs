@@ -14,7 +14,7 @@ use super::keys::is_http_url;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::render::{Limit, Text};
 
-/// A message together with its attributes.
+/// The size limit for a message together with its attributes.
 const MAX_MESSAGE_BYTES: usize = 256 << 10;
 const MAX_SMS_BYTES: usize = 1_600;
 /// SNS refuses a subject of 100 characters.
@@ -33,7 +33,7 @@ pub(super) struct Sns {
     http: Arc<HttpConfig>,
     api_url: Text,
     sigv4: SigV4,
-    /// The parameter, and its value.
+    /// The request parameter that names the destination, and its value.
     destination: (&'static str, Text),
     subject: Text,
     message: Text,

@@ -10,7 +10,7 @@ use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::render::Limit;
 
-/// One text of a `payload`.
+/// The limit for each text of a `payload`.
 const PAYLOAD_TEXT: Limit = Limit::Bytes(8 << 20);
 
 pub(super) struct Webhook {

@@ -101,7 +101,7 @@ impl WeChat {
 
     async fn new_token(&self, sending: &Sending<'_>, url: &str) -> Result<String, Verdict> {
         let response = sending.deliver(&self.http, Request::new(Method::Get, url)).await;
-        // No message has left yet, whatever became of this request.
+        // No message has been sent yet, whatever became of this request.
         let response = response.map_err(|verdict| match verdict {
             Verdict::Unknown(why) => Verdict::Later(why),
             other => other,
@@ -126,7 +126,8 @@ impl WeChat {
         let login = format!("access_token={}", escape_query(token));
         let url = with_query(&join_url(&self.api_url, "message/send"), &login);
         let response = sending.request(&self.http, sending.post(url, body)).await?;
-        // WeChat itself always says 200, so Alertmanager takes any other status for a passing fault on the way.
+        // WeChat itself always responds with 200, so Alertmanager treats any other status as a temporary fault on the
+        // way there.
         if response.status != 200 {
             return Err(response.later(sending.now_ms));
         }

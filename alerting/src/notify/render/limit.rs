@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// The length that a service takes.
+/// The maximum length of a text that a service accepts.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::notify) enum Limit {
     Chars(usize),
@@ -13,7 +13,7 @@ pub(in crate::notify) enum Limit {
 }
 
 impl Limit {
-    /// For a text whose service names no limit.
+    /// The limit for a text whose service specifies none.
     pub(in crate::notify) const DEFAULT: Limit = Limit::Bytes(1 << 20);
 
     pub(super) fn max_size(self) -> usize {
@@ -42,7 +42,7 @@ impl Limit {
         self.size_of(text) <= self.max_size()
     }
 
-    /// The beginning of `text` and then `ending`, together within the limit.
+    /// Returns the beginning of `text` followed by `ending`, together within the limit.
     pub(super) fn cut(self, text: &str, ending: &str) -> String {
         let Some(mut room) = self.max_size().checked_sub(self.size_of(ending)) else {
             return self.cut(text, "");
@@ -55,7 +55,7 @@ impl Limit {
         kept.chain(ending.chars()).collect()
     }
 
-    /// The same for HTML. Its tags are dropped, because a cut would leave some of them open.
+    /// Like `cut`, but for HTML. The tags are dropped, because a cut would leave some of them open.
     pub(super) fn cut_html(self, html: &str, ending: &str) -> String {
         let mut parts = html.split('<');
         let first = parts.next();

@@ -16,11 +16,11 @@ use super::{Notification, Transport};
 
 /// Steps that a template gets for each alert, beyond the usual budget.
 const STEPS_PER_ALERT: u32 = 500;
-/// All texts of an attempt together.
+/// The size limit for all texts of an attempt together.
 const MAX_TOTAL_BYTES: usize = 64 << 20;
-/// A value that is no prose, such as a colour, a key or an address.
+/// The size limit for a value that isn't prose, such as a colour, a key or an address.
 const MAX_VALUE_BYTES: usize = 64 << 10;
-/// The list of labels that stands for a broken template.
+/// The size limit for the list of labels that replaces a broken template.
 const MAX_FALLBACK_BYTES: usize = 4_000;
 const MAX_FALLBACK_LABELS: usize = 50;
 const MAX_WARNINGS: usize = 4;
@@ -28,9 +28,9 @@ const MAX_WARNINGS: usize = 4;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Format {
     Plain,
-    /// Values are escaped for their place in HTML.
+    /// Values are escaped according to their context in HTML.
     Html,
-    /// Values are escaped for their place in an address.
+    /// Values are escaped according to their context in a URL.
     Url,
     /// A program reads the result, so nothing may be added to it.
     Data,
@@ -60,15 +60,15 @@ pub(super) struct RouteTemplates<'a> {
     pub(super) attention: Attention,
 }
 
-/// Renders texts for one attempt, and collects what people should know about them.
+/// Renders the texts for one attempt, and collects warnings about them.
 pub(super) struct Renderer<'a> {
     templates: RouteTemplates<'a>,
     message: Message<'a>,
-    /// It limits the rendering time of an attempt.
+    /// The transport, which limits the rendering time of an attempt.
     transport: Option<&'a dyn Transport>,
-    /// Made for the first template, since a webhook usually has none.
+    /// The values that templates see. They are built when the first template runs, since a webhook usually has none.
     data: Option<TemplateData>,
-    /// `None` for a label that isn't rendered yet.
+    /// The route's labels. A value is `None` until it is rendered.
     route_labels: BTreeMap<String, Option<String>>,
     /// `.RouteLabels`, once they are rendered.
     route_labels_value: Option<Value>,
@@ -104,10 +104,10 @@ impl<'a> Renderer<'a> {
             .then(|| acknowledge_url(self.message.notification))?
     }
 
-    /// From now on the message has only the first `count` alerts, as `max_alerts` asks.
+    /// Restricts the message to its first `count` alerts, as `max_alerts` asks.
     pub(super) fn keep_first(&mut self, count: usize) {
         if let Some(alerts) = self.message.notification.alerts.get(..count) {
-            // A route's labels are those of the whole group.
+            // The route's labels are rendered first, because they must see the whole group.
             self.render_route_labels();
             self.message.alerts = alerts;
             self.data = None;
@@ -121,7 +121,8 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    /// Counts memory that is made of a rendered text, unless the attempt has too little left.
+    /// Counts memory that is derived from a rendered text against the attempt's limit. Returns `false`, and counts
+    /// nothing, if too little is left.
     pub(super) fn reserve(&mut self, bytes: usize) -> bool {
         let has_room = self.total_bytes + bytes <= MAX_TOTAL_BYTES;
         self.total_bytes += if has_room { bytes } else { 0 };
@@ -147,12 +148,12 @@ impl<'a> Renderer<'a> {
         self.fit(text, Limit::DEFAULT)
     }
 
-    /// Renders prose. If it is too long, it has fewer alerts and ends with "and N more".
+    /// Renders prose. If it is too long, it is rendered with fewer alerts and ends with "and N more".
     pub(super) fn fit(&mut self, text: &Text, limit: Limit) -> String {
         self.prose(text, Format::Plain, limit)
     }
 
-    /// The same as HTML.
+    /// Like `fit`, but renders HTML.
     pub(super) fn fit_html(&mut self, text: &Text, limit: Limit) -> String {
         self.prose(text, Format::Html, limit)
     }
@@ -172,15 +173,15 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    /// Renders a text that a program parses. If it is too long, it has fewer alerts.
+    /// Renders a text that a program parses. If it is too long, it is rendered with fewer alerts.
     pub(super) fn data(&mut self, text: &Text, limit: Limit) -> Result<String, Fallback> {
         let whole = self.run(text, Format::Data, None, limit.max_size());
         self.shorten(text, Format::Data, limit, whole)
             .map_err(|error| Fallback(self.fallback(text, Format::Plain, limit, &error)))
     }
 
-    /// A value that the service interprets, such as a colour or a priority. A broken template gives the key's default,
-    /// because the service would refuse prose.
+    /// Renders a value that the service interprets, such as a colour or a priority. A broken template gives the key's
+    /// default, because the service would refuse prose.
     pub(super) fn value(&mut self, text: &Text) -> String {
         self.short_value(text, Format::Data).unwrap_or_else(|error| {
             self.warn(format!(
@@ -197,12 +198,12 @@ impl<'a> Renderer<'a> {
         self.short_value(text, Format::Data)
     }
 
-    /// An address, in which values can't add to the path or the query.
+    /// Renders a URL, in which inserted values can't add to the path or the query.
     pub(super) fn url(&mut self, text: &Text) -> Result<String, RenderError> {
         self.short_value(text, Format::Url)
     }
 
-    /// A text with all alerts, or the error of its template.
+    /// Renders a text with all alerts, or returns the error of its template.
     pub(super) fn whole(&mut self, text: &Text, is_html: bool) -> Result<String, RenderError> {
         let format = if is_html { Format::Html } else { Format::Plain };
         self.run(text, format, None, MAX_TOTAL_BYTES / 4)
@@ -227,7 +228,7 @@ impl<'a> Renderer<'a> {
             .unwrap_or_else(|error| self.fallback(text, format, limit, &error))
     }
 
-    /// `whole` if it is within the limit, or else the text with about as many alerts as fit.
+    /// Returns `whole` if it is within the limit, and otherwise renders the text with about as many alerts as fit.
     fn shorten(
         &mut self,
         text: &Text,
@@ -336,7 +337,7 @@ impl<'a> Renderer<'a> {
         data.value(only, reason, route_labels)
     }
 
-    /// The second result is the route label that the template needs first.
+    /// Executes a template. The second result names a route label that has to be rendered before the template can run.
     fn execute(
         &self,
         text: &Text,
@@ -407,7 +408,7 @@ impl<'a> Renderer<'a> {
             texts.iter().map(|(name, text)| (name, text.source())),
         );
         for name in texts.keys() {
-            // A list instead of recursion: each label may use the whole depth of a template.
+            // This uses a stack instead of recursion, because each label may use the whole nesting depth of a template.
             let mut waiting = vec![name.clone()];
             while let Some(name) = waiting.pop() {
                 let (Some(text), Some(None)) = (texts.get(&name), self.route_labels.get(&name)) else {
@@ -440,7 +441,7 @@ impl<'a> Renderer<'a> {
     }
 }
 
-/// A text with the number of alerts that it leaves out.
+/// Appends the number of alerts that were left out to a text.
 fn and_more(mut text: String, left_out: usize, format: Format) -> String {
     let note = match (left_out, format) {
         (0, _) | (_, Format::Data | Format::Url) => return text,

@@ -18,7 +18,7 @@ pub(in crate::notify) struct Text {
     source: Arc<str>,
     /// `None` if the source has no action.
     template: Option<Arc<Template>>,
-    /// The source of what the key has when it is absent.
+    /// The source of the key's default template, which applies when the key is absent.
     default: &'static str,
 }
 
@@ -33,7 +33,7 @@ impl Text {
         })
     }
 
-    /// A template of this program.
+    /// Returns a template that is built into this program.
     pub(in crate::notify) fn built_in(key: &'static str, source: &'static str) -> Text {
         Text::parse(key, source).expect("tests read every built-in template")
     }
@@ -68,10 +68,10 @@ impl Text {
     }
 }
 
-/// These add the firing or the resolved alerts that were left out to a count, so that built-in headings stay true.
+/// The functions that add the omitted firing or resolved alerts to a count, so that built-in headings stay true.
 const COUNTS: [&str; 2] = ["__allFiring", "__allResolved"];
 
-/// The link that acknowledges the alerts, and the line of built-in texts that asks for that.
+/// The functions that return the acknowledgement link, and the line of built-in texts that asks for an acknowledgement.
 pub(in crate::notify) const ACKNOWLEDGE: [&str; 2] = ["acknowledgeURL", "__askToAcknowledge"];
 
 /// The functions of notification templates, with `routeLabels`.
@@ -83,7 +83,7 @@ pub(in crate::notify) struct RouteFunctions<'a> {
     pub(super) awaited: RefCell<Option<String>>,
     /// How many firing and how many resolved alerts a shortened text leaves out.
     pub(super) left_out: [usize; 2],
-    /// `None` while templates are only parsed.
+    /// The notification that is being rendered. `None` while templates are only parsed.
     pub(super) notification: Option<(&'a Notification, Attention)>,
 }
 

@@ -22,8 +22,8 @@ impl Notifications {
     }
 
     /// Acknowledges [firing](Notifications::firing) alerts, and returns how many have changed. Without a duration, the
-    /// `acknowledgement_timeout` of their routes applies. The same name and comment again change only the expiry, so that
-    /// a request can be retried.
+    /// `acknowledgement_timeout` of their routes applies. Acknowledging again with the same name and comment changes
+    /// only the expiry, so that a request can be retried.
     pub fn acknowledge(
         &mut self,
         alerts: &[Labels],
@@ -39,7 +39,7 @@ impl Notifications {
             let timeouts = own.filter_map(|at| Some(routes.get(at)?.acknowledgement_timeout_ms));
             timeouts.filter(|timeout_ms| *timeout_ms > 0).min()
         };
-        // Alerts with the same expiry share one.
+        // Alerts with the same expiry share one `Acknowledgement`.
         let (mut shared, mut changed) = (BTreeMap::new(), Vec::new());
         for labels in alerts {
             let lasts_ms = duration_ms.or_else(|| timeout_ms(labels));
@@ -95,7 +95,7 @@ impl Notifications {
         self.check_waits(labels, context);
     }
 
-    /// Ends up to `max` acknowledgements whose time is over. Their alerts are notified again at once.
+    /// Ends up to `max` acknowledgements that have expired. Their alerts are notified again at once.
     pub(super) fn expire_acknowledgements(&mut self, max: usize, context: Context<'_>) {
         let due = self
             .index
@@ -132,7 +132,7 @@ impl Notifications {
         }
     }
 
-    /// Who handles an alert.
+    /// Returns the acknowledgement of an alert, if it has one.
     pub fn acknowledgement(&self, labels: &Labels) -> Option<&Arc<Acknowledgement>> {
         self.episodes.get(labels)?.acknowledgement.as_ref()
     }
@@ -162,7 +162,7 @@ impl Notifications {
         episode.map_or(0, |episode| labels.as_bytes().len() + episode.bytes())
     }
 
-    /// An alert that fires again is neither acknowledged nor escalated.
+    /// Starts a new episode for an alert that fires again, in which it is neither acknowledged nor escalated.
     pub(super) fn begin_episode(&mut self, labels: &Labels, now_ms: i64) {
         let Some(last) = self.episodes.get(labels) else {
             return;
@@ -173,7 +173,7 @@ impl Notifications {
             .filter(|step| self.is_member(&step.group, labels));
         let next = Episode {
             acknowledgement: None,
-            // Its receivers may not have heard that it was resolved in between.
+            // The alert's receivers may not have been told that it resolved in between.
             reopened_at_ms: last
                 .acknowledgement
                 .as_ref()
@@ -195,7 +195,7 @@ impl Notifications {
         episode.map_or(Some(0), |episode| episode.needs_attention_since_ms(id))
     }
 
-    /// The fingerprints of a group's alerts that its receiver needn't attend to.
+    /// Returns the fingerprints of a group's alerts that its receiver needn't attend to.
     pub(super) fn handled(&self, id: &GroupId) -> BTreeSet<u64> {
         let members = self.index.members.get(id).filter(|_| !self.episodes.is_empty());
         let alerts = members.into_iter().flat_map(|members| &members.alerts);
@@ -203,10 +203,10 @@ impl Notifications {
         handled.map(fingerprint).collect()
     }
 
-    /// Whether a notification must not be sent any more: it only repeats acknowledged alerts, it escalates one, or it
-    /// would wake somebody who is no longer on call.
+    /// Whether a notification must not be sent any more, because it only repeats acknowledged alerts, escalates an
+    /// acknowledged alert, or would wake somebody who is no longer on call.
     pub fn is_needless(&self, name: &String, context: Context<'_>) -> bool {
-        // Finding the handled alerts takes a look at the whole group.
+        // Filter first, because finding the handled alerts scans the whole group.
         let intent = self
             .intents
             .get(name)
@@ -218,7 +218,7 @@ impl Notifications {
         self.is_escalation(id) || context.has_schedule(&id.receiver)
     }
 
-    /// The alerts that the receiver of a notification needn't attend to.
+    /// Returns the alerts that the receiver of a notification needn't attend to.
     pub(super) fn handled_for(&self, intent: &Intent, context: Context<'_>) -> BTreeSet<u64> {
         let (id, place) = (&intent.group, intent.integration);
         let is_plain_repeat = intent.reason == Reason::Repeat && !self.is_off_call(id, place, context);
@@ -237,7 +237,8 @@ impl Notifications {
                 && intent.firing.intersection(handled).any(is_news))
     }
 
-    /// Withdraws a needless notification, unless an attempt is under way. The next flush of its group decides anew.
+    /// Withdraws a needless notification, unless an attempt is under way. The next flush of its group decides what to
+    /// send.
     pub(super) fn withdraw(&mut self, name: &String, handled: &BTreeSet<u64>, context: Context<'_>) {
         let intent = self.intents.get(name);
         let Some(intent) =
@@ -251,7 +252,7 @@ impl Notifications {
         let mut state = IntentState::Failed;
         if intent.is_in_doubt {
             state = IntentState::Unknown;
-            // A receiver that may have heard of an alert has to hear of its end.
+            // A receiver that may have been notified of an alert has to be told when it resolves.
             let id = intent.group.clone();
             let members = self.index.members.get(&id).into_iter();
             let alerts = members.flat_map(|members| &members.alerts);
@@ -267,7 +268,8 @@ impl Notifications {
         self.intents.change(name, |intent| intent.state = state);
     }
 
-    /// Somebody who may have heard of alerts before a hand-over has to hear of their end.
+    /// Removes an intent and adds its firing alerts to the notification log. Somebody who may have been notified of
+    /// them before a hand-over has to be told when they resolve.
     fn log_in_doubt(&mut self, name: &String) {
         let Some(intent) = self.remove_intent(name) else {
             return;

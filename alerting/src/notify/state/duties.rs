@@ -1,7 +1,7 @@
 //! Notifies whoever is on call (ALR-9).
 //!
-//! The group of a schedule has the integrations of all people. Those on call are notified as usual. The others hear only
-//! of the end of alerts that they know, like the receiver of an escalation after an acknowledgement.
+//! The group of a schedule has the integrations of all people. Those on call are notified as usual. The others are only
+//! told when alerts that they know of resolve, like the receiver of an escalation after an acknowledgement.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -11,7 +11,7 @@ use crate::notify::alert::fingerprint;
 use crate::notify::group::GroupId;
 use crate::notify::on_call::{Override, Overrides};
 
-/// In place of the time of a log entry: its person went off call, and is notified again on their return.
+/// Replaces the time of a log entry whose person went off call, so that they are notified again on their return.
 const OFF_CALL_MS: i64 = 0;
 
 impl Duties {
@@ -33,7 +33,7 @@ impl Duties {
         duties
     }
 
-    /// The receiver that is notified in place of one with a schedule, or else that one itself.
+    /// Returns the receiver of whoever is on call if `receiver` has a schedule, and otherwise `receiver` itself.
     pub(super) fn acting<'a>(&'a self, receiver: &'a str) -> &'a str {
         self.receivers.get(receiver).map_or(receiver, String::as_str)
     }
@@ -63,19 +63,19 @@ impl Notifications {
         self.find_duties(context);
     }
 
-    /// When somebody else may be on call, in Unix milliseconds.
+    /// Returns the next time at which somebody else may be on call, in Unix milliseconds.
     pub(super) fn next_hand_over_ms(&self) -> Option<i64> {
         (!self.duties.receivers.is_empty()).then_some(self.duties.valid_ms.end)
     }
 
-    /// Follows a hand-over, if there was one.
+    /// Updates who is on call, if there may have been a hand-over.
     pub(super) fn follow_schedules(&mut self, context: Context<'_>) {
         if !self.duties.valid_ms.contains(&context.now_ms) {
             self.find_duties(context);
         }
     }
 
-    /// Flushes the groups at once that somebody else is on call for now.
+    /// Computes who is on call, and schedules an immediate flush of the groups for which that has changed.
     pub(super) fn find_duties(&mut self, context: Context<'_>) {
         let before = std::mem::replace(&mut self.duties, Duties::at(&self.overrides, context));
         if before.receivers == self.duties.receivers {
@@ -87,7 +87,7 @@ impl Notifications {
             };
             let has_changed = match before.receivers.get(&*id.receiver) {
                 Some(earlier) => earlier != acting,
-                // A new leader doesn't know whether the last one has followed the hand-over.
+                // A new leader doesn't know whether the previous one has handled the hand-over.
                 None => !self.duties.positions(&id.receiver, context).any(|place| {
                     group
                         .notified
@@ -106,7 +106,8 @@ impl Notifications {
         context.has_schedule(&id.receiver) && !self.duties.positions(&id.receiver, context).contains(&place)
     }
 
-    /// The positions of a group's integrations that are on call, or that may have heard of its alerts before.
+    /// Returns the positions of a group's integrations that are on call, or that may have been notified of its alerts
+    /// before.
     pub(super) fn places(&self, id: &GroupId, context: Context<'_>) -> Vec<u32> {
         let mut places: Vec<u32> = self.duties.positions(&id.receiver, context).collect();
         if context.has_schedule(&id.receiver) {
@@ -134,7 +135,7 @@ impl Notifications {
         places
     }
 
-    /// The alerts that must not be news to one integration of a schedule.
+    /// Returns the alerts that one integration of a schedule must not be notified of, unless it knows of them already.
     pub(super) fn kept_from(&self, id: &GroupId, place: u32, context: Context<'_>) -> BTreeSet<u64> {
         if self.is_off_call(id, place, context) {
             let alerts = self

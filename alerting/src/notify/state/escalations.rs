@@ -18,13 +18,13 @@ use crate::notify::group::GroupId;
 
 /// A step of the escalation of a group's alerts.
 struct Step {
-    /// The number of the route that has the step.
+    /// The index of the route that has the step.
     route: usize,
     after_ms: i64,
     group: GroupId,
 }
 
-/// The steps of those of these routes that no time interval mutes.
+/// Returns the escalation steps of these routes, except for routes that a time interval mutes.
 fn open_steps(routes: &[usize], group_labels: &Labels, context: Context<'_>) -> Vec<Step> {
     let all = &context.config.routes;
     let routes = routes.iter().filter_map(|at| Some((*at, all.get(*at)?)));
@@ -61,7 +61,7 @@ impl Notifications {
         routes.any(|route| !route.escalations.is_empty())
     }
 
-    /// Sets when [`Notifications::escalate`] looks at a group next.
+    /// Sets when [`Notifications::escalate`] next runs for a group.
     pub(super) fn set_escalation_timer(&mut self, id: &GroupId, at_ms: Option<i64>) {
         let Some(members) = self.index.members.get_mut(id) else {
             return;
@@ -74,15 +74,15 @@ impl Notifications {
             .extend(at_ms.map(|at_ms| (at_ms, id.clone())));
     }
 
-    /// Has the waits of an alert looked at at once.
+    /// Schedules an immediate check of an alert's waits.
     pub(super) fn check_waits(&mut self, labels: &Labels, context: Context<'_>) {
         for target in targets(labels, context) {
             self.set_escalation_timer(&target.id, Some(context.now_ms));
         }
     }
 
-    /// After the groups were built again: forgets what the configuration no longer has, and sets the timers. An alert
-    /// that has moved to other groups takes its longest wait along.
+    /// Drops the escalation state that the configuration no longer has, and sets the timers. Runs after the groups were
+    /// rebuilt. An alert that has moved to other groups keeps its longest wait.
     pub(super) fn resume_escalations(&mut self, context: Context<'_>) {
         let episodes: Vec<_> = self
             .episodes
@@ -203,7 +203,7 @@ impl Notifications {
         );
     }
 
-    /// The next step for an alert that is neither acknowledged, silenced nor inhibited.
+    /// Returns the next escalation step for an alert that is neither acknowledged, silenced nor inhibited.
     pub(super) fn next_escalation(
         &self,
         labels: &Labels,

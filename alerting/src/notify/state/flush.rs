@@ -12,10 +12,11 @@ use crate::notify::notification::Reason;
 use crate::notify::route::Route;
 use crate::text::cut;
 
-/// How long a notification may wait for its first attempt before a flush replaces it, and how long the end of an alert
-/// is kept for a failing receiver while the tenant is near its limits.
+/// How long a notification may wait for its first attempt before a flush replaces it. Also how long a resolved alert is
+/// kept for a failing receiver while the tenant is near its limits.
 const MAX_PENDING_MS: i64 = 15 * 60_000;
-/// The longest name of an inhibiting alert that a group keeps for each of its own, in characters.
+/// A group stores the name of the inhibiting alert for each of its inhibited alerts. The name is cut to this many
+/// characters.
 const MAX_SOURCE: usize = 200;
 const INHIBITED: &str = "inhibited by ";
 
@@ -26,7 +27,7 @@ struct Unmuted {
     resolved: BTreeSet<u64>,
 }
 
-/// Why a route is muted now, and by which time intervals.
+/// Returns why a route is muted now and by which time intervals, or `None` if it isn't muted.
 pub(super) fn muted_by<'a>(route: &'a Route, context: Context<'_>) -> Option<(String, Vec<&'a String>)> {
     let is_in = |name: &&String| {
         let mut intervals = context.config.intervals.get(*name).into_iter().flatten();
@@ -50,7 +51,7 @@ pub(super) fn inhibited_by(source: &quorate_series::Labels) -> String {
     format!("{INHIBITED}{}", cut(&show_labels(source), MAX_SOURCE))
 }
 
-/// Why another notification is due in case the `last` one, whose outcome is unknown, was delivered: an alert fires
+/// Returns why another notification is due if `last`, whose outcome is unknown, was in fact delivered: an alert fires
 /// again, or one was resolved.
 fn reason_in_doubt(last: &Intent, unmuted: &Unmuted, send_resolved: bool) -> Option<Reason> {
     let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
@@ -66,7 +67,7 @@ fn reason_in_doubt(last: &Intent, unmuted: &Unmuted, send_resolved: bool) -> Opt
 }
 
 impl Notifications {
-    /// When the next flush, escalation, hand-over or end of an acknowledgement is due, Unix milliseconds.
+    /// Returns when the next flush, escalation, hand-over or expiry of an acknowledgement is due, in Unix milliseconds.
     pub fn next_flush_ms(&self) -> Option<i64> {
         let expiry_ms = self.index.expiries.first().map(|(at_ms, _)| *at_ms);
         [self.next_group_ms(), self.next_hand_over_ms(), expiry_ms]
@@ -85,7 +86,7 @@ impl Notifications {
         self.flush_some(usize::MAX, context, new_id);
     }
 
-    /// Flushes and escalates groups that are due, the oldest first, until they had `max` alerts in sum.
+    /// Flushes and escalates groups that are due, the oldest first, until their alerts add up to `max`.
     pub fn flush_some(&mut self, max: usize, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
         self.follow_schedules(context);
         self.expire_acknowledgements(max, context);
@@ -117,7 +118,7 @@ impl Notifications {
         self.route_waiting(max, context);
     }
 
-    /// The route whose times a group follows: the first that isn't muted.
+    /// Returns the route whose timing a group follows, which is the first of its routes that isn't muted.
     pub(super) fn route_of<'a>(&self, id: &GroupId, context: Context<'a>) -> Option<(usize, &'a Route)> {
         let routes = self.index.members.get(id)?.routes.iter();
         let routes = routes.filter_map(|at| Some((*at, context.config.routes.get(*at)?)));
@@ -171,7 +172,7 @@ impl Notifications {
             is_overdue |= !self.decide(id, place, repeat_until_ms, unmuted, context, new_id);
         }
         if is_overdue {
-            // An integration has not yet been notified that they are resolved.
+            // An integration has not yet been notified that the leaving alerts are resolved.
             leaving.clear();
         }
         self.set_timer(id, now_ms.saturating_add(route.group_interval_ms.max(1)));
@@ -193,7 +194,8 @@ impl Notifications {
         self.forget_resolved(id, context);
     }
 
-    /// A notification that was decided until this time is repeated. Acknowledged alerts are no reason for that.
+    /// Returns the cut-off for repeats: a notification that was decided at or before this time is repeated.
+    /// Acknowledged alerts cause no repeat.
     fn repeat_until_ms(&self, id: &GroupId, route: &Route, unmuted: &Unmuted, now_ms: i64) -> i64 {
         let firing = unmuted.alerts.iter().filter(|alert| !alert.is_resolved(now_ms));
         let since = firing.filter_map(|alert| self.needs_attention_since_ms(&alert.labels, id));
@@ -204,8 +206,8 @@ impl Notifications {
         })
     }
 
-    /// The alerts of an escalation or a schedule for one integration. It hears of a handled alert only if it has surely
-    /// heard of it before, and of a resolved one if it may have (ALR-7).
+    /// Selects the alerts of an escalation or a schedule that one integration is sent. A handled alert is included only
+    /// if the integration was certainly notified of it before, and a resolved one if it may have been (ALR-7).
     fn without_handled(
         &mut self,
         id: &GroupId,
@@ -254,7 +256,7 @@ impl Notifications {
         }
     }
 
-    /// The undelivered notification of a group to one integration, with its id.
+    /// Returns the undelivered notification of a group to one integration, with its id.
     fn last_intent(&self, id: &GroupId, place: u32) -> Option<(String, &Intent)> {
         self.index.members.get(id)?.intents.iter().find_map(|name| {
             let intent = self
@@ -348,7 +350,7 @@ impl Notifications {
         })
     }
 
-    /// Decides what one integration is sent. `false`: it is busy with an earlier notification.
+    /// Decides what one integration is sent. Returns `false` if the integration is busy with an earlier notification.
     fn decide(
         &mut self,
         id: &GroupId,

@@ -22,13 +22,13 @@ use crate::notify::severity::Severity;
 pub(super) struct Target {
     pub(super) id: GroupId,
     pub(super) labels: Labels,
-    /// The routes that take it there.
+    /// The routes that put the alert into the group.
     pub(super) routes: Vec<usize>,
     pub(super) is_escalation: bool,
 }
 
 impl Target {
-    /// The receiver, and the labels of the group.
+    /// Returns the receiver, and the labels of the group.
     pub(super) fn shown(&self) -> (String, BTreeMap<String, String>) {
         let labels = self
             .labels
@@ -44,7 +44,7 @@ pub(super) fn targets(labels: &Labels, context: Context<'_>) -> Vec<Target> {
     groups_at(routes.map(|at| (at, labels)), context)
 }
 
-/// The groups that an alert can be escalated to from these.
+/// Returns the groups that an alert can be escalated to from `targets`.
 pub(super) fn escalation_targets(targets: &[Target], context: Context<'_>) -> Vec<Target> {
     let steps = targets.iter().flat_map(|target| {
         let routes = target
@@ -119,8 +119,8 @@ impl Index {
 }
 
 impl Notifications {
-    /// Puts all alerts into groups again: after a start, or with another configuration. Groups that stay keep their
-    /// times and what was delivered.
+    /// Rebuilds the groups of all alerts, after a start or a change of the configuration. Groups that still exist keep
+    /// their timers and their notification logs.
     pub fn regroup(&mut self, context: Context<'_>) {
         let before = std::mem::take(&mut self.index);
         let unsaved = before.members.into_iter();
@@ -174,7 +174,7 @@ impl Notifications {
         }
     }
 
-    /// The load up to which this alert is routed.
+    /// Returns the load limit that applies to routing this alert. A critical alert may use more memory.
     pub(super) fn max_routed_for(&self, alert: &Alert) -> Load {
         let mut limit = self.limits.max_routed;
         if rank(alert).0 == Severity::Critical {
@@ -183,7 +183,7 @@ impl Notifications {
         limit
     }
 
-    /// The fingerprints of the alerts that a receiver knows of, or is about to.
+    /// Returns the fingerprints of the alerts that a receiver has been notified of, or is about to be.
     fn known_alerts(&self) -> HashSet<&u64> {
         let entries = self.groups.iter().flat_map(|(_, group)| group.notified.iter());
         let logged = entries.flat_map(|(_, entry)| &entry.firing);
@@ -191,7 +191,7 @@ impl Notifications {
         logged.chain(pending).collect()
     }
 
-    /// An upper bound of the load of all alerts, which is found without routing them.
+    /// Returns an upper bound of the load of all alerts, without routing them.
     pub(super) fn most_routed(&self, context: Context<'_>) -> Load {
         let label_bytes: usize = self
             .alerts
@@ -206,8 +206,8 @@ impl Notifications {
         of_routes.sum()
     }
 
-    /// The memory that [`Notifications::regroup`] should get: at most `share_bytes`, unless the alerts that receivers know of
-    /// need more.
+    /// Returns the memory that [`Notifications::regroup`] should get: at most `share_bytes`, unless the alerts that
+    /// receivers know of need more.
     pub fn bytes_to_route(&self, share_bytes: usize, context: Context<'_>) -> usize {
         let most_bytes = self.most_routed(context).bytes;
         if most_bytes <= share_bytes {
@@ -220,7 +220,8 @@ impl Notifications {
         share_bytes.max(loads.sum::<Load>().bytes)
     }
 
-    /// At the limit, alerts that a receiver knows of stay routed, and the most urgent of the others get the rest.
+    /// Returns the alerts in the order in which they are routed: first those that a receiver knows of, so that they
+    /// stay routed at the limit, and then the others by urgency.
     pub(super) fn in_routing_order(&self) -> Vec<&Arc<Alert>> {
         let known = self.known_alerts();
         let mut alerts: Vec<&Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert).collect();
@@ -242,8 +243,8 @@ impl Notifications {
         targets
     }
 
-    /// Follows a change of the configuration. What was delivered stays with the second webhook of a receiver, say,
-    /// wherever that stands among its integrations now.
+    /// Applies a change of the configuration. The delivery state follows its integration: that of a receiver's second
+    /// webhook, for example, stays with the second webhook, whatever its position among the integrations is now.
     pub fn reconfigure(&mut self, old: &NotifyConfig, context: Context<'_>) {
         let moves = Moves::between(old, context.config);
         let place = |id: &GroupId, before: u32| *moves.of(&id.receiver)?.get(before as usize)?;
@@ -270,7 +271,7 @@ impl Notifications {
             }
         }
         self.regroup(context);
-        // The change may be a repair, or a shorter `group_interval`.
+        // The change may have repaired a receiver, or shortened `group_interval`.
         let is_refused = |name: &String| {
             self.intents
                 .get(name)
@@ -300,7 +301,8 @@ impl Notifications {
         self.update(alert, continues, context);
     }
 
-    /// Adds or updates an alert. `continues`: if it fires, that is the known episode and not a new one.
+    /// Adds or updates an alert. If the alert fires, `continues` says that it continues the known episode instead of
+    /// starting a new one.
     pub(super) fn update(&mut self, mut alert: Alert, continues: bool, context: Context<'_>) {
         let known = self.alerts.get(&alert.labels).cloned();
         let fired = known
@@ -349,7 +351,8 @@ impl Notifications {
         } else if alert.is_resolved(context.now_ms) {
             self.remove_alert(&alert.labels, context);
         } else {
-            // The share of the memory can grow, but an alert with too many pairs never fits, so no other waits for it.
+            // The tenant's share of the memory can grow, but an alert with too many pairs never fits, so it must not
+            // block the queue.
             let load = total_load(&targets(&alert.labels, context), context);
             let can_fit = load.pairs <= self.limits.max_routed.pairs;
             let had_critical = self.index.unrouted.has_critical();
@@ -395,7 +398,7 @@ impl Notifications {
             .unwrap_or_default();
         let to_reserve = escalation_load(&targets, context).beyond(reserved);
         let more = more + to_reserve;
-        // Room that is too small for a more urgent alert is kept for it.
+        // Free capacity that is still too small for a more urgent waiting alert is reserved for that alert.
         let first = self.index.unrouted.first();
         let is_outranked = first.is_some_and(|((severity, _), _)| *severity < rank(alert).0);
         let fits = (self.index.routed + more).is_within(self.max_routed_for(alert));
@@ -414,7 +417,7 @@ impl Notifications {
         true
     }
 
-    /// Whether a group is done with a resolved alert, which another of its groups may still hold.
+    /// Whether a group is done with a resolved alert. Another of the alert's groups may still hold it.
     fn has_left(&self, alert: &Alert, id: &GroupId, context: Context<'_>) -> bool {
         let Some(group) = self.groups.get(id) else {
             return true;
@@ -443,14 +446,16 @@ impl Notifications {
         }
     }
 
-    /// A critical alert that has waited for room doesn't wait for `group_interval` too.
+    /// Flushes the groups of a critical alert that has waited for room, so that it doesn't wait for `group_interval`
+    /// too.
     fn hurry(&mut self, alert: &Alert, context: Context<'_>) {
         if rank(alert).0 == Severity::Critical && !self.index.unrouted.contains(&alert.labels) {
             self.flush_soon(&alert.labels, context);
         }
     }
 
-    /// Resolved alerts keep their room until their groups have reported them.
+    /// Schedules a flush of the groups of resolved alerts, which count against the limit until their groups have
+    /// reported them.
     fn flush_resolved(&mut self, context: Context<'_>) {
         let resolved = self
             .alerts
@@ -461,7 +466,7 @@ impl Notifications {
         }
     }
 
-    /// Has the groups of an alert flushed without waiting for `group_interval`.
+    /// Schedules a flush of an alert's groups, without waiting for `group_interval`.
     pub(super) fn flush_soon(&mut self, labels: &Labels, context: Context<'_>) {
         for Target { id, .. } in self.all_targets(labels, context) {
             let group = self.groups.get(&id);
@@ -552,7 +557,7 @@ impl Notifications {
         });
     }
 
-    /// Takes alerts out of a group. A group ends with its last alert, and an alert with its last group.
+    /// Removes alerts from a group. A group is deleted with its last alert, and an alert with its last group.
     pub(super) fn leave(&mut self, id: &GroupId, context: Context<'_>, leaves: impl Fn(&Alert) -> bool) {
         let Some(members) = self.index.members.get_mut(id) else {
             return;
@@ -568,7 +573,8 @@ impl Notifications {
         }
         for labels in gone {
             if self.episodes.get(&labels).is_some() {
-                // Without `send_resolved` the log still has it, and would keep its next episode from the receiver.
+                // Without `send_resolved`, the log still lists the alert as firing, so the receiver wouldn't be
+                // notified of its next episode.
                 let print = fingerprint(&labels);
                 self.groups.change(id, |group| {
                     for notified in group.notified.values_mut() {

@@ -8,9 +8,9 @@ use quorate_series::Labels;
 use super::Context;
 use crate::notify::group::GroupId;
 
-/// About the memory for routing an alert to one integration.
+/// The approximate memory for routing an alert to one integration.
 const BYTES_PER_PAIR: usize = 512;
-/// This much of a group's key takes the memory of a pair, because a group has several copies of its labels.
+/// Each this many bytes of a group's key count like one pair, because a group has several copies of its labels.
 const KEY_BYTES_PER_PAIR: usize = 128;
 
 /// The amount of routing that some alerts need.
@@ -29,7 +29,7 @@ impl Load {
         bytes: usize::MAX,
     };
 
-    /// The load of pairs in groups whose keys have `key_bytes` in sum.
+    /// Returns the load of `pairs` pairs in groups whose keys add up to `key_bytes`.
     pub(super) fn new(pairs: usize, key_bytes: usize) -> Load {
         let counted_pairs = pairs.saturating_add(key_bytes / KEY_BYTES_PER_PAIR);
         Load {
@@ -38,7 +38,8 @@ impl Load {
         }
     }
 
-    /// The load of one alert in a group. Each alert pays for the key, because it may be the group's only one.
+    /// Returns the load of one alert in a group. The key is counted for each alert, because it may be the group's only
+    /// one.
     pub(super) fn in_group(id: &GroupId, context: Context<'_>) -> Load {
         Load::new(pairs_per_alert(&id.receiver, context), id.key.len())
     }
@@ -51,7 +52,7 @@ impl Load {
         self.pairs <= limit.pairs && self.bytes <= limit.bytes
     }
 
-    /// What this load has more than `other`.
+    /// Returns by how much this load exceeds `other`.
     pub(super) fn beyond(self, other: Load) -> Load {
         Load {
             pairs: self.pairs.saturating_sub(other.pairs),
@@ -60,7 +61,8 @@ impl Load {
     }
 }
 
-/// The integrations of a receiver. A schedule counts like the person with the most, so that a hand-over always has room.
+/// Returns the number of a receiver's integrations, and at least 1. A schedule counts like the person with the most
+/// integrations, so that a hand-over never exceeds the limit.
 pub(super) fn pairs_per_alert(receiver: &str, context: Context<'_>) -> usize {
     if context.has_schedule(receiver) {
         return context.config.on_call.most_integrations.max(1);
@@ -68,7 +70,8 @@ pub(super) fn pairs_per_alert(receiver: &str, context: Context<'_>) -> usize {
     context.integrations(receiver).len().max(1)
 }
 
-/// An upper bound of the bytes that these labels add to the key of a group. It is cheaper than building the key.
+/// Returns an upper bound of the bytes that these labels add to the key of a group. That is cheaper than building the
+/// key.
 pub(super) fn most_key_bytes(labels: &Labels) -> usize {
     /// Quoting turns a byte into at most this many.
     const QUOTED_PER_BYTE: usize = 4;

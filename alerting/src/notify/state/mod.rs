@@ -1,7 +1,7 @@
 //! The alerts of a tenant, and who is to be notified of them when.
 //!
-//! Nothing here sends. A flush of a group creates [`Intent`]s, and the caller sends them and reports their outcomes. No
-//! step looks at more than the alerts that it is about.
+//! Nothing is sent from here. A flush of a group creates [`Intent`]s, and the caller sends them and reports their
+//! outcomes. Each operation examines only the alerts that it concerns.
 
 mod acknowledgements;
 mod duties;
@@ -46,9 +46,9 @@ pub struct Context<'a> {
     pub config: &'a NotifyConfig,
     /// The external URL of the tenant's web UI.
     pub external_url: &'a str,
-    /// Unix milliseconds.
+    /// The current time, in Unix milliseconds.
     pub now_ms: i64,
-    /// How many events are kept. With 0, nothing is noted.
+    /// How many events are kept. With 0, none are recorded.
     pub max_events: usize,
 }
 
@@ -67,9 +67,9 @@ impl<'a> Context<'a> {
 pub struct Limits {
     /// The load up to which alerts are routed.
     pub max_routed: Load,
-    /// Critical alerts are routed up to this much memory, if that is more than `max_routed` has.
+    /// Critical alerts are routed up to this much memory, if that is more than `max_routed` allows.
     pub max_critical_bytes: usize,
-    /// The limit of [`Notifications::bytes`], which the caller keeps.
+    /// The limit of [`Notifications::bytes`], which the caller enforces.
     pub max_bytes: usize,
 }
 
@@ -86,7 +86,7 @@ impl Default for Limits {
 /// Everything about the alerts of a tenant. The rows are public so that they can be stored; only methods change them.
 #[derive(Clone, Debug, Default)]
 pub struct Notifications {
-    /// Alerts that fire, or whose end is not delivered yet.
+    /// Alerts that fire, or whose resolution is not delivered yet.
     pub alerts: Rows<Labels, Arc<Alert>>,
     /// The acknowledgements and escalations of alerts.
     pub episodes: Rows<Labels, Episode>,
@@ -100,10 +100,10 @@ pub struct Notifications {
     pub intents: Rows<String, Intent>,
     /// The alert history, by sequence number.
     pub events: Rows<u64, Event>,
-    /// How much it may hold.
+    /// How much this state may hold.
     pub limits: Limits,
     index: Index,
-    /// It outlasts `index`, so that a new configuration is seen as a hand-over.
+    /// Who is on call. This is kept when `index` is rebuilt, so that a new configuration is seen as a hand-over.
     duties: Duties,
     takeover: Takeover,
     /// The ids of intents that were opened since [`Notifications::take_opened`].
@@ -119,18 +119,18 @@ pub struct Notifications {
 struct Duties {
     /// The receiver of the person on call, or the fallback.
     receivers: HashMap<String, String>,
-    /// The times for which that holds, in Unix milliseconds.
+    /// The period for which `receivers` is valid, in Unix milliseconds.
     valid_ms: std::ops::Range<i64>,
 }
 
 /// What a leader doesn't know yet about the time before it began to notify.
 #[derive(Clone, Debug, Default)]
 struct Takeover {
-    /// When it began, Unix milliseconds.
+    /// When this leader began to notify, in Unix milliseconds.
     at_ms: i64,
     /// Whether the rules have yet to evaluate the ticks that were missed.
     awaits_rules: bool,
-    /// The groups with steps that are due, and wait for that.
+    /// The groups whose escalation steps are due, but wait for the rules to catch up.
     postponed: BTreeSet<GroupId>,
 }
 
@@ -142,12 +142,13 @@ struct Index {
     due: BTreeSet<(i64, GroupId)>,
     /// The groups by their next escalation.
     escalations: BTreeSet<(i64, GroupId)>,
-    /// What alerts count in `routed` for their escalations, from the start: the limit must not keep one from happening.
+    /// The load that each alert has reserved in `routed` for its escalations. It is reserved from the start, because
+    /// the limit must not prevent an escalation.
     reserved: HashMap<Labels, Load>,
     inhibitions: Inhibitions,
     /// Alerts that are in no group, because of [`Limits::max_routed`].
     unrouted: Waiting,
-    /// The acknowledgements that expire, by their end.
+    /// The acknowledgements that expire, by their expiry time.
     expiries: BTreeSet<(i64, Labels)>,
     routed: Load,
     bytes: usize,
@@ -162,13 +163,14 @@ struct Members {
     alerts: BTreeSet<Labels>,
     /// At most one for each integration.
     intents: Vec<String>,
-    /// The last flush left out an integration that was busy, and is repeated when that is done.
+    /// Whether the last flush skipped an integration that was busy. The flush is then repeated when that integration is
+    /// done.
     is_overdue: bool,
-    /// The last flush changed only the timer, which is stored with the group's next real change.
+    /// Whether the last flush changed only the timer, which is stored with the group's next real change.
     is_timer_unsaved: bool,
-    /// Its alerts were escalated to it.
+    /// Whether the group's alerts were escalated to it.
     is_escalation: bool,
-    /// Its entry in [`Index::escalations`].
+    /// The group's time in [`Index::escalations`].
     escalates_at_ms: Option<i64>,
 }
 
@@ -199,7 +201,7 @@ impl Notifications {
         self.index.bytes
     }
 
-    /// How many alerts have an end: those that others have sent, and resolved ones.
+    /// Returns how many alerts have an end time: those that clients have posted, and resolved ones.
     pub fn ending_alerts(&self) -> usize {
         self.index.posted
     }
@@ -226,7 +228,7 @@ impl Notifications {
         self.trim_history(context.max_events, usize::MAX);
     }
 
-    /// About the memory of the history.
+    /// Returns the approximate memory of the history.
     pub fn history_bytes(&self) -> usize {
         self.history_bytes
     }
@@ -247,7 +249,7 @@ impl Notifications {
         self.index.routed
     }
 
-    /// A notification of one alert that is in no group.
+    /// Builds a notification of one alert that is in no group.
     pub fn single(id: String, receiver: &str, alert: Alert, context: Context<'_>) -> Notification {
         let routes = &context.config.routes;
         let mut taking = routes.of(&alert.labels).into_iter();

@@ -1,4 +1,4 @@
-//! Where the integrations of a configuration stand in the next one.
+//! Maps the positions of a configuration's integrations to their positions in the next configuration.
 
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -25,7 +25,8 @@ impl<'a> Moves<'a> {
             let places = match [old, new].map(|config| config.on_call.schedules.contains_key(name)) {
                 [true, true] => of_schedules.clone(),
                 [false, false] => new_positions(old.integrations(name), new.integrations(name)).into(),
-                // Other people are behind the name now, and have heard of nothing.
+                // The receiver has gained or lost a schedule, so it now reaches other people, who haven't been notified
+                // of anything.
                 _ => return (name.as_str(), Rc::from([None])),
             };
             (name.as_str(), places)

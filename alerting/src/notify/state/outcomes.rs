@@ -19,14 +19,14 @@ fn integration_of<'a>(intent: &Intent, context: Context<'a>) -> Option<&'a Integ
         .get(intent.integration as usize)
 }
 
-/// For a schedule, the receiver that the integration belongs to.
+/// Returns the receiver that owns the intent's integration, if the intent is for a schedule.
 fn owner_of<'a>(intent: &Intent, context: Context<'a>) -> Option<&'a str> {
     context
         .has_schedule(&intent.group.receiver)
         .then(|| context.config.on_call.owner(intent.integration))?
 }
 
-/// The kind of the integration, and for a schedule whose it is.
+/// Returns the kind of the intent's integration, and for a schedule also its owner.
 fn describe_integration(intent: &Intent, context: Context<'_>) -> String {
     let kind = integration_of(intent, context).map_or("a former integration", Integration::kind);
     match owner_of(intent, context) {
@@ -77,7 +77,7 @@ impl Notifications {
         }
     }
 
-    /// Takes an intent for an attempt. `None`: there is nothing to send under this id.
+    /// Claims an intent for an attempt. Returns `None` if there is nothing to send under this id.
     pub fn claim(&mut self, name: &String, context: Context<'_>) -> Option<Notification> {
         self.follow_schedules(context);
         let intent = self.intents.get(name);
@@ -100,7 +100,8 @@ impl Notifications {
         }
         let is_off_call = self.is_off_call(&id, intent.integration, context);
         if is_off_call {
-            // Services take a notification with any firing alert for a page. The log keeps those alerts for their end.
+            // Services treat a notification with any firing alert as a page. The log keeps those alerts, so that their
+            // resolution is sent.
             alerts.retain(|alert| alert.is_resolved(intent.created_at_ms));
         }
         // A new silence also applies to notifications that already wait in a queue.
@@ -150,7 +151,7 @@ impl Notifications {
         Some(notification)
     }
 
-    /// The alerts of an intent that another leader has decided, each in the state that the intent gives it.
+    /// Rebuilds the alerts of an intent that another leader has decided, each firing or resolved as the intent says.
     fn recall(&self, intent: &Intent) -> Vec<Arc<Alert>> {
         let members = self
             .index
@@ -183,7 +184,7 @@ impl Notifications {
             .change_unsaved(name, |intent| intent.is_claimed = false);
     }
 
-    /// Notes that a notification arrived.
+    /// Records that a notification arrived.
     pub fn delivered(
         &mut self,
         name: &String,
@@ -199,8 +200,8 @@ impl Notifications {
         self.close(name, EventKind::Notified, &detail, details, context);
     }
 
-    /// Notes that an attempt failed. With [`IntentState::Open`] another one follows; else the next flush decides anew.
-    /// `may_have_arrived` is true if the receiver didn't respond.
+    /// Records that an attempt failed. With [`IntentState::Open`] another attempt follows, and otherwise the next flush
+    /// decides what to send. `may_have_arrived` is true if the receiver didn't respond.
     pub fn failed(
         &mut self,
         name: &String,
@@ -224,7 +225,8 @@ impl Notifications {
         let (id, error) = (intent.group.clone(), cut(why, MAX_TEXT));
         let detail = format!("{}: {why}", describe_integration(intent, context));
         let is_in_doubt = may_have_arrived || (intent.is_in_doubt && !drops);
-        // A receiver that is down for hours fills neither the history nor the log.
+        // Repeated failures aren't recorded, so that a receiver that is down for hours fills neither the history nor
+        // the log.
         let is_news = !intent.was_tried || state != IntentState::Open;
         if is_news || intent.is_in_doubt != is_in_doubt || intent.error != error {
             self.intents.change(name, |intent| {
@@ -240,7 +242,7 @@ impl Notifications {
         self.after_outcome(&id, context);
     }
 
-    /// `on_doubt: drop`: what may have arrived counts as delivered.
+    /// Implements `on_doubt: drop`: a notification that may have arrived counts as delivered.
     fn give_up(&mut self, name: &String, why: &str, context: Context<'_>) {
         let warning = format!("may not have arrived, and is not repeated (on_doubt: drop): {why}");
         let details = DeliveryDetails {
@@ -271,7 +273,8 @@ impl Notifications {
         self.groups.change(&id, |group| {
             let before = group.details.remove(place).unwrap_or_default();
             let details = DeliveryDetails {
-                // A group that fires again is another incident, with another message.
+                // The receipt is dropped once nothing fires, because a group that fires again is a new incident with a
+                // new message.
                 receipt: details
                     .receipt
                     .or(before.receipt)

@@ -4,7 +4,7 @@ use super::{Context, Notifications};
 use crate::notify::alert::Alert;
 
 impl Notifications {
-    /// Adds or updates an alert that a client has posted. A start or an end of 0 was left out.
+    /// Adds or updates an alert that a client has posted. A start or an end of 0 means that the client left it out.
     pub fn post(&mut self, mut alert: Alert, context: Context<'_>) {
         let (known, now_ms) = (self.alerts.get(&alert.labels), context.now_ms);
         // While a rule has the same alert, only the rule resolves it.
@@ -14,7 +14,7 @@ impl Notifications {
         let continues = known.is_some_and(|known| self.continues(known, alert.starts_at_ms, context));
         let has_ended = alert.is_resolved(now_ms);
         if has_ended && known.is_some_and(|known| known.has_timed_out(now_ms)) {
-            // Its sender confirms the end, so no later post continues it.
+            // The sender confirms that the alert has ended, so no later post continues this episode.
             self.begin_episode(&alert.labels, now_ms);
         }
         alert.updated_at_ms = now_ms;
@@ -27,11 +27,13 @@ impl Notifications {
         self.update(alert, continues, context);
     }
 
-    /// Posts can be lost, both those that keep an alert firing and the one that ends it. So the start decides.
+    /// Whether a post continues the episode of the `known` alert. The start time decides that, because posts can be
+    /// lost, both those that keep an alert firing and the one that ends it.
     fn continues(&self, known: &Alert, starts_at_ms: i64, context: Context<'_>) -> bool {
         if !known.is_resolved(context.now_ms) {
-            // Nobody can have acknowledged what began later. Without an acknowledgement the wait goes on, or a sender
-            // that puts the current time into each post would never be escalated.
+            // Nobody can have acknowledged an alert that began after the acknowledgement. Without an acknowledgement
+            // the episode always continues, or else the alerts of a sender that puts the current time into each post
+            // would never be escalated.
             let acknowledgement = self.acknowledgement(&known.labels);
             return acknowledgement.is_none_or(|one| starts_at_ms <= known.starts_at_ms.max(one.at_ms));
         }

@@ -1,4 +1,4 @@
-//! Follows a clock that was set back (CLK-3).
+//! Adjusts the state after the clock was set back (CLK-3).
 
 use std::sync::Arc;
 
@@ -7,8 +7,9 @@ use crate::notify::alert::Alert;
 use crate::notify::group::GroupId;
 
 impl Notifications {
-    /// Replaces by the present each time that says when something happened and is later than `latest_ms`. Otherwise nothing
-    /// would be notified, repeated or escalated until then. It includes [`Notifications::regroup`].
+    /// Sets each recorded time of a past event to the present if it is later than `latest_ms`. Otherwise nothing would
+    /// be notified, repeated or escalated until the clock reached that time again. Also calls
+    /// [`Notifications::regroup`].
     ///
     /// Silences and the history keep their times, because people have set or seen them.
     pub fn set_back(&mut self, latest_ms: i64, context: Context<'_>) {
@@ -22,7 +23,7 @@ impl Notifications {
             if alert.updated_at_ms > latest_ms {
                 let alert: &mut Alert = Arc::make_mut(alert);
                 if alert.ends_at_ms != 0 {
-                    // It has as long to go as when it was last updated.
+                    // The alert keeps the remaining lifetime that it had at its last update.
                     let left_ms = alert.ends_at_ms.saturating_sub(alert.updated_at_ms);
                     alert.ends_at_ms = now_ms.saturating_add(left_ms.max(0));
                 }

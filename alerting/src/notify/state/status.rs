@@ -20,19 +20,19 @@ use crate::notify::inhibit::Inhibitions;
 pub struct AlertStatus {
     /// The alert.
     pub alert: Arc<Alert>,
-    /// The receivers that its routes name or that it was escalated to, each with the labels of its group there.
+    /// The receivers that the alert's routes name or that it was escalated to, each with the labels of its group there.
     pub receivers: Vec<(String, BTreeMap<String, String>)>,
-    /// The ids of the silences that match it.
+    /// The ids of the silences that match the alert.
     pub silenced_by: Vec<String>,
-    /// The fingerprint of an alert that inhibits it.
+    /// The fingerprint of an alert that inhibits this one.
     pub inhibited_by: Option<u64>,
-    /// One for each integration of each receiver.
+    /// One delivery for each integration of each receiver.
     pub deliveries: Vec<Delivery>,
-    /// Who handles it.
+    /// The acknowledgement, which says who handles the alert.
     pub acknowledgement: Option<Arc<Acknowledgement>>,
-    /// Who is notified next unless it is acknowledged or muted before.
+    /// Who is notified next, unless the alert is acknowledged or muted first.
     pub next_escalation: Option<NextEscalation>,
-    /// The steps of its escalation that were taken.
+    /// The escalation steps that were taken.
     pub escalations: Vec<TakenEscalation>,
 }
 
@@ -40,7 +40,7 @@ pub struct AlertStatus {
 type Errors<'a> = HashMap<(&'a GroupId, u32), &'a str>;
 
 impl Notifications {
-    /// All alerts that fire.
+    /// Returns the status of each firing alert.
     pub fn statuses<'a>(&'a self, context: Context<'a>) -> impl Iterator<Item = AlertStatus> + 'a {
         let (rules, now_ms) = (&context.config.inhibit_rules, context.now_ms);
         let firing = move || {
@@ -106,7 +106,7 @@ impl Notifications {
         })
     }
 
-    /// The alerts that exceed `max_routed` when they are routed in the order of a new leader.
+    /// Returns the alerts that exceed `max_routed` when they are routed in the order that a new leader uses.
     fn unrouted(&self, context: Context<'_>) -> HashSet<&Labels> {
         if self.most_routed(context).is_within(self.limits.max_routed) {
             return HashSet::new();

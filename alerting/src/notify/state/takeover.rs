@@ -7,18 +7,18 @@ use super::{Context, Notifications};
 use crate::notify::alert::Alert;
 
 impl Notifications {
-    /// Notes that nobody has evaluated rules or notified for some time before now. No alert of a rule is escalated until
-    /// [`Notifications::rules_caught_up`].
+    /// Records that nobody has evaluated rules or sent notifications for some time before now. No alert of a rule is
+    /// escalated until [`Notifications::rules_caught_up`] is called.
     pub fn take_over(&mut self, now_ms: i64) {
         (self.takeover.at_ms, self.takeover.awaits_rules) = (now_ms, true);
     }
 
-    /// The time of the takeover in Unix milliseconds, as long as escalations wait for the rules.
+    /// Returns the time of the takeover in Unix milliseconds, or `None` once escalations no longer wait for the rules.
     pub fn awaits_rules_until_ms(&self) -> Option<i64> {
         self.takeover.awaits_rules.then_some(self.takeover.at_ms)
     }
 
-    /// Lets the steps be taken that have waited for the rules.
+    /// Releases the escalation steps that have waited for the rules to catch up.
     pub fn rules_caught_up(&mut self, context: Context<'_>) {
         self.takeover.awaits_rules = false;
         for id in std::mem::take(&mut self.takeover.postponed) {

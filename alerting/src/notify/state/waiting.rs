@@ -7,7 +7,7 @@ use quorate_series::Labels;
 use crate::notify::alert::Alert;
 use crate::notify::severity::Severity;
 
-/// Who gets room first: the highest severity, and within it the oldest.
+/// The order in which waiting alerts are routed: the highest severity first, and within it the oldest.
 pub(super) type Rank = (Severity, i64);
 
 pub(super) fn rank(alert: &Alert) -> Rank {
@@ -16,7 +16,8 @@ pub(super) fn rank(alert: &Alert) -> Rank {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Waiting {
-    /// `None` for an alert that exceeds the limit by itself. It is not in the queue, where it would hold up all others.
+    /// The rank of each waiting alert, or `None` for one that exceeds the limit by itself. Such an alert is not in the
+    /// queue, where it would block all others.
     ranks: HashMap<Labels, Option<Rank>>,
     queue: BTreeSet<(Rank, Labels)>,
 }
@@ -30,7 +31,7 @@ impl Waiting {
         self.ranks.contains_key(labels)
     }
 
-    /// The alert that gets the next room.
+    /// Returns the alert that is routed next when there is room.
     pub(super) fn first(&self) -> Option<&(Rank, Labels)> {
         self.queue.first()
     }

@@ -4,12 +4,13 @@ use super::escalation::{A, B, CONFIG, NOTHING};
 use super::*;
 
 impl Bench {
-    /// A client posts alert A. A time of 0 is left out.
+    /// Posts alert A as a client would. A time of 0 is left out.
     fn post(&mut self, starts_at_ms: i64, ends_at_ms: i64) {
         self.with(|state, context| state.post(alert(A, starts_at_ms, ends_at_ms), context));
     }
 
-    /// Alert A was posted, and its first notification has just been delivered. It times out after five minutes.
+    /// Returns a bench in which alert A was posted and its first notification has just been delivered. The alert times
+    /// out after five minutes.
     fn posted(starts_at_ms: i64) -> Bench {
         let mut bench = Bench::new(CONFIG);
         bench.post(starts_at_ms, 0);
@@ -17,7 +18,7 @@ impl Bench {
         bench
     }
 
-    /// No leader is up for the given time.
+    /// Simulates a period without a leader.
     fn outage(&mut self, seconds: i64) {
         self.now_ms += seconds * SECOND;
         self.state.take_over(self.now_ms);
@@ -79,7 +80,7 @@ fn a_posted_alert_is_forgotten_if_it_stays_away_after_an_outage() {
 #[test]
 fn a_posted_alert_that_has_ended_or_begins_later_is_not_acknowledged() {
     let stories: [fn(&mut Bench) -> i64; 4] = [
-        // The post of its end was lost.
+        // The post that resolved the alert was lost.
         |bench| bench.now_ms,
         |bench| {
             bench.outage(400);

@@ -29,7 +29,7 @@ pub(super) const B: &[(&str, &str)] = &[("alertname", "Disk"), ("host", "b")];
 pub(super) const NOTHING: [&str; 0] = [];
 
 impl Bench {
-    /// Alert A has fired, and its first notification has just been delivered.
+    /// Returns a bench in which alert A has fired and its first notification has just been delivered.
     pub(super) fn notified_of_a() -> Bench {
         let mut bench = Bench::new(CONFIG);
         bench.put(A, false);
@@ -45,7 +45,8 @@ impl Bench {
         self.with(|state, context| state.unacknowledge(&[labels(pairs)], "ana", context))
     }
 
-    /// Delivers everything for the given time. Returns when who got which hosts; a resolved one has a minus.
+    /// Delivers everything for the given time. Returns who was notified of which hosts, and when. A resolved host is
+    /// marked with a minus.
     pub(super) fn run(&mut self, seconds: i64) -> Vec<String> {
         let mut sent = Vec::new();
         for second in 1..=seconds {
@@ -110,7 +111,7 @@ fn an_acknowledgement_stops_repeats_and_steps_but_not_other_alerts_or_the_end() 
     assert_eq!((bench.ack(A), bench.ack(A), bench.next()), (1, 0, None));
     bench.fail_over();
     assert_eq!(bench.run(7_200), NOTHING);
-    // An alert that joins the older group has its own wait, and the boss never hears of the acknowledged one.
+    // An alert that joins the older group has its own wait, and the boss is never notified of the acknowledged one.
     bench.put(B, false);
     assert_eq!(bench.run(960), ["60s team a b", "360s lead a b", "960s boss b"]);
     bench.put(A, true);

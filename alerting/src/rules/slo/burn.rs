@@ -10,17 +10,17 @@ pub(super) const SHORTEST_MS: i64 = 5 * MINUTE_MS;
 /// The shortest window that has the workbook's ranges.
 const FOUR_WEEKS_MS: i64 = 28 * DAY_MS;
 
-/// It holds while the budget burns faster than `rate` in both ranges. The long range makes sure that the errors matter,
-/// and the short one that they go on.
+/// A condition that holds while the budget burns faster than `rate` in both ranges. The long range makes sure that the
+/// errors matter, and the short one that they are still happening.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Condition {
     pub(super) long_ms: i64,
     pub(super) short_ms: i64,
-    /// At a rate of 1, the budget lasts exactly for the window.
+    /// The burn rate. At a rate of 1, the budget lasts exactly for the window.
     pub(super) rate: f64,
 }
 
-/// An alert fires while one of its two conditions holds.
+/// The conditions of the alerts. An alert fires while one of its two conditions holds.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Conditions {
     pub(super) page: [Condition; 2],
@@ -28,8 +28,9 @@ pub(super) struct Conditions {
 }
 
 impl Conditions {
-    /// The workbook's burn rates. A window of less than four weeks has shorter ranges, so that an alert fires after the
-    /// same share of the budget. Lower rates would page for a burn that the budget can bear.
+    /// Returns the conditions with the workbook's burn rates. A window of less than four weeks gets shorter ranges, so
+    /// that an alert fires after the same share of the budget. Lowering the rates instead would page for a burn that
+    /// the budget can bear.
     pub(super) fn of(window_ms: i64) -> Conditions {
         let scaled = |range_ms: i64, least_ms: i64| {
             if window_ms >= FOUR_WEEKS_MS {
@@ -49,7 +50,8 @@ impl Conditions {
         }
     }
 
-    /// Sloth knows 30 and 28 days. For the latter it lowers the rates, and keeps the shares of the budget.
+    /// Returns Sloth's conditions. Sloth supports windows of 30 and 28 days. For the latter it lowers the rates, and
+    /// keeps the shares of the budget.
     pub(super) fn of_sloth(window_ms: i64) -> Conditions {
         let mut all = Conditions::of(window_ms);
         if window_ms == FOUR_WEEKS_MS {

@@ -58,13 +58,13 @@ impl Events {
         }
     }
 
-    /// Whether it counts all events of a range, instead of those per second.
+    /// Whether the expression counts all events of a range, instead of the events per second.
     pub(super) fn is_increase(&self) -> bool {
         let expr = self.expr(SHORTEST_MS).ok().flatten();
         expr.is_some_and(|expr| expr.calls(|function| function.name == "increase"))
     }
 
-    /// An expression for the events in a range, which still has to be summed by the labels `by`.
+    /// Returns an expression for the events in a range, which still has to be summed by the labels `by`.
     pub(super) fn summands(&self, range_ms: i64, by: &[String]) -> Result<String, QueryError> {
         let expr = match self {
             Events::Counter(selector) => {
@@ -72,7 +72,8 @@ impl Events {
             }
             Events::Rate(query, features) => parse_with(&query.over(range_ms)?, *features)?,
         };
-        // The generated sum takes the place of the user's, so that it keeps the right labels and meets no NaN.
+        // The generated sum replaces the user's, so that it keeps the right labels and NaN can be dropped before
+        // summing.
         let summands = match expr.without_parens() {
             Expr::Aggregate(outer) if matches!(outer.grouping, Grouping::Without(_)) && by.is_empty() => {
                 return Err(QueryError::Without);

@@ -14,7 +14,7 @@ use super::{MINUTE_MS, Texts, merged, show_days, texts};
 use crate::rules::group::{Rule, RuleGroup, RuleKind};
 
 const ALERT: &str = "ErrorBudgetBurn";
-/// All events and the failed ones, per second.
+/// The recorded metrics for all events and for the failed ones, per second.
 const EVENTS: &str = "slo:sli_events:rate5m";
 const ERRORS: &str = "slo:sli_errors:rate5m";
 
@@ -39,7 +39,7 @@ pub(super) struct Definition {
     pub(super) counted: Counted,
     /// For each range of the conditions, the rates of the counted events.
     pub(super) part: BTreeMap<i64, String>,
-    /// The same for all events.
+    /// For each range of the conditions, the rates of all events.
     pub(super) total: BTreeMap<i64, String>,
     pub(super) by: Vec<String>,
     pub(super) labels: Texts,
@@ -67,7 +67,8 @@ const TICKET: Urgency = Urgency {
     pace: "steadily",
 };
 
-/// A group with what a page needs, and one with the rules over long ranges, which must not delay it.
+/// Returns two groups: one with the rules that a page needs, and one with the rules over long ranges, which must not
+/// delay the first.
 pub(super) fn groups(slo: &Definition) -> Vec<RuleGroup> {
     let (labels, budget) = (slo.series_labels(), slo.budget());
     let plain = |name, expr| record(name, expr, labels.clone());
@@ -79,7 +80,7 @@ pub(super) fn groups(slo: &Definition) -> Vec<RuleGroup> {
     quick.extend(slo.alert(&PAGE, slo.page.as_ref(), &slo.conditions.page));
     let target = format_significant(slo.percent / 100.0, 12);
     quick.extend([
-        // From the ratio, so that it is 0 without a series of errors, and never more than the events.
+        // This is derived from the ratio, so that it is 0 without a series of errors, and never more than the events.
         plain(ERRORS, format!("{}\n* {}", slo.read(&current), slo.read(EVENTS))),
         plain(
             series::CURRENT_BURN_RATE,
@@ -159,7 +160,8 @@ impl Definition {
         self.aggregate("sum", expr)
     }
 
-    /// A recorded series with only the labels of `by`. Just after a change of `labels`, there are two of each.
+    /// Returns an expression that reads a recorded series with only the labels of `by`. It aggregates, because just
+    /// after a change of `labels` there are two of each series.
     fn read(&self, metric: &str) -> String {
         self.aggregate("max", &self.selector(metric))
     }
@@ -169,7 +171,7 @@ impl Definition {
         record(&error_ratio(range_ms), expr, labels)
     }
 
-    /// The share of failed events: from 0 to 1, and 0 without traffic.
+    /// Returns the rule for the share of failed events, which is from 0 to 1, and 0 without traffic.
     fn ratio_rule(&self, range_ms: i64) -> Rule {
         let (part, total) = (self.sum(&self.part[&range_ms]), self.sum(&self.total[&range_ms]));
         let expr = match self.counted {
@@ -183,8 +185,8 @@ impl Definition {
         self.record_ratio(range_ms, expr)
     }
 
-    /// The failed events of the window over all its events. The steps of the subqueries give each event the same weight, however often
-    /// the rules were evaluated or backfilled.
+    /// Returns the rule that divides the failed events of the window by all its events. The steps of the subqueries
+    /// give each event the same weight, however often the rules were evaluated or backfilled.
     fn period_rule(&self) -> Rule {
         let [window, step] = [self.window_ms, SLOW_INTERVAL_MS].map(format_duration);
         let [errors, events] =
@@ -200,7 +202,8 @@ impl Definition {
                 let (rate, budget) = (condition.rate, self.budget());
                 format!("max without ({}) ({ratio}) > {rate} * {budget}", series::WINDOW)
             });
-            // The alert has the value of the first, and the short range shows how bad it is now.
+            // The short range comes first, because the alert gets the value of the left operand, and that range shows
+            // how bad it is now.
             format!("(\n  {short}\n  and\n  {long}\n)")
         };
         let mut labels = merged([&self.id_label(), &texts([(series::SEVERITY, urgency.kind)])]);

@@ -27,7 +27,7 @@ pub(super) use sloth::{read_open_slo, read_service_level, read_sloth_file};
 /// Labels or annotations.
 type Texts = BTreeMap<String, String>;
 
-/// As long as the name of an object in Kubernetes.
+/// The longest name, which is that of an object in Kubernetes.
 const MAX_NAME_BYTES: usize = 253;
 const MINUTE_MS: i64 = 60_000;
 const DEFAULT_WINDOW_MS: i64 = 30 * DAY_MS;
@@ -38,13 +38,13 @@ const MAX_WINDOW_DAYS: i64 = 366;
 pub struct Slo {
     /// The value of the label [`series::ID`].
     pub id: String,
-    /// The time that its error budget covers, in milliseconds.
+    /// The time that the error budget covers, in milliseconds.
     pub window_ms: i64,
-    /// The names of its rule groups.
+    /// The names of the SLO's rule groups.
     pub groups: Vec<String>,
 }
 
-/// The warning for SLOs whose window is longer than the retention, if there are any. They are pairs of an id and a window.
+/// Returns a warning if the window of any SLO is longer than the retention. `slos` are pairs of an id and a window.
 pub fn retention_warning<'a>(
     slos: impl IntoIterator<Item = (&'a str, i64)>,
     retention_ms: i64,
@@ -63,7 +63,7 @@ pub fn retention_warning<'a>(
     ))
 }
 
-/// A duration in days where that is exact, because people write a window as `28d` rather than `4w`.
+/// Formats a duration in days where that is exact, because people write a window as `28d` rather than `4w`.
 pub fn show_days(duration_ms: i64) -> String {
     if duration_ms % DAY_MS == 0 {
         format!("{}d", duration_ms / DAY_MS)
@@ -72,12 +72,12 @@ pub fn show_days(duration_ms: i64) -> String {
     }
 }
 
-/// Collects the SLOs of a file, and notes what is wrong in them.
+/// Collects the SLOs of a file, and reports what is wrong in them.
 pub(super) struct SloReader<'a> {
     diagnostics: &'a Diagnostics,
     reading: Reading,
     ids: BTreeSet<String>,
-    /// The size of the rules so far. A short file can stand for very many.
+    /// The size of the rules so far. A short file can generate very many rules.
     bytes: usize,
     pub(super) slos: Vec<Slo>,
     pub(super) warnings: Vec<Diagnostic>,
@@ -103,7 +103,7 @@ impl<'a> SloReader<'a> {
         self.warnings.push(Diagnostic { line, column, what });
     }
 
-    /// Checks the rules of the SLO at `node` as those of any file, and returns its groups that have rules.
+    /// Checks the rules of the SLO at `node` like those of any file, and returns its groups that have rules.
     fn accept(
         &mut self,
         node: &Node,
@@ -168,7 +168,7 @@ enum ValueError {
     NoShare(String),
 }
 
-/// Reports it if a key is missing, and returns whether it is there.
+/// Returns whether a key is present, and reports an error if it isn't.
 fn require(fields: &Fields<'_>, key: &str) -> bool {
     let is_there = has(fields.node, key);
     if !is_there {
@@ -188,8 +188,8 @@ fn required<T>(fields: &mut Fields<'_>, key: &str, read: fn(&str) -> Result<T, V
     fields.read(key, read)
 }
 
-/// Reads a name as it is written, also if YAML would take it for a number. Names stand in selectors and templates, where
-/// these characters need no escaping.
+/// Reads a name as it is written, even if YAML would take it for a number. Names are used in selectors and templates,
+/// so they are limited to characters that need no escaping there.
 fn read_name(fields: &mut Fields<'_>, key: &str) -> Option<String> {
     require(fields, key);
     let (node, text) = fields.scalar(key)?;
@@ -212,14 +212,14 @@ fn parse_window(text: &str) -> Result<i64, ValueError> {
     window_ms.ok_or_else(|| ValueError::Window(text.to_owned()))
 }
 
-/// A number above 0 and up to 100, with or without `%`.
+/// Parses a number above 0 and up to 100, with or without `%`.
 fn parse_percentage(text: &str) -> Result<f64, ValueError> {
     let number = text.trim().trim_end_matches('%').trim_end().parse().ok();
     let percent = number.filter(|percent| *percent > 0.0 && *percent <= 100.0);
     percent.ok_or_else(|| ValueError::Percentage(text.to_owned()))
 }
 
-/// Later texts replace earlier ones of the same name.
+/// Merges labels or annotations. Later entries replace earlier ones of the same name.
 fn merged<const N: usize>(all: [&Texts; N]) -> Texts {
     all.into_iter().flat_map(Texts::clone).collect()
 }

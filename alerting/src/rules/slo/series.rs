@@ -18,7 +18,7 @@ pub const SEVERITY: &str = "sloth_severity";
 pub const OBJECTIVE: &str = "slo:objective:ratio";
 /// The length of the window.
 pub const DAYS: &str = "slo:time_period:days";
-/// The error ratio of the last five minutes, over the one that the target allows.
+/// The error ratio of the last five minutes, divided by the ratio that the target allows.
 pub const CURRENT_BURN_RATE: &str = "slo:current_burn_rate:ratio";
 /// The share of the error budget that is left. It is negative if the target is missed.
 pub const REMAINING_BUDGET: &str = "slo:period_error_budget_remaining:ratio";

@@ -1,4 +1,4 @@
-//! What the files of SLOs stand for, and what is refused. The crate `rule-tests` evaluates the rules.
+//! Which rules the files of SLOs generate, and what is refused. The crate `rule-tests` evaluates the rules.
 
 use quorate_promql::Features;
 

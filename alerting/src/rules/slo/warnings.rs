@@ -5,7 +5,8 @@ use quorate_series::{COUNTER_SUFFIXES, MatchOp};
 
 use crate::rules::group::RuleGroup;
 
-/// A scrape stores the bound `le="1"` as `1.0`, as Prometheus 3 does, so the selector finds no good events.
+/// Warns of a matcher such as `le="1"`. A scrape stores that bound as `1.0`, as Prometheus 3 does, so the selector
+/// finds no good events.
 pub(super) fn of_whole_bounds(groups: &[RuleGroup], features: Features) -> Option<String> {
     let rules = groups.iter().flat_map(|group| &group.rules);
     let bound = rules.filter(|rule| rule.expr.contains("le")).find_map(|rule| {
@@ -21,7 +22,8 @@ pub(super) fn of_whole_bounds(groups: &[RuleGroup], features: Features) -> Optio
     ))
 }
 
-/// The rate of a gauge, such as that of a probe which always fails, counts no events.
+/// Warns if a selector's metric isn't named like a counter. The rate of a gauge, such as that of a probe which always
+/// fails, counts no events.
 pub(super) fn of_gauge(key: &str, selector: &str) -> Option<String> {
     let name = selector.split('{').next().filter(|name| !name.is_empty())?;
     (!COUNTER_SUFFIXES.iter().any(|ending| name.ends_with(ending))).then(|| {

@@ -3,13 +3,13 @@
 /// One sender or recipient.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mailbox {
-    /// The name for people; it is empty if there is none.
+    /// The display name; empty if there is none.
     pub name: String,
     /// `local@domain` as SMTP takes it. It has no control characters.
     pub address: String,
 }
 
-/// Why a text is no list of addresses.
+/// Why a text is not a list of addresses.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "expected {expected} at character {position}; write addresses as `ann@example.org, Bob <bob@example.org>`"
@@ -33,7 +33,7 @@ impl Mailbox {
     }
 }
 
-/// The error says what should have come next.
+/// The result of a parsing step. The error says what should have come next.
 type Step<T> = Result<T, &'static str>;
 
 #[derive(Clone, Copy)]

@@ -1,7 +1,7 @@
 //! The section `sigv4`: whose credentials sign a request to AWS.
 //!
-//! A node's environment and its instance metadata are never asked, because every tenant could then act as the node.
-//! Credentials of the node come only from `credentials_file`, which takes the same right as every other file.
+//! A node's environment and its instance metadata are never consulted, because every tenant could then act as the node.
+//! The node's credentials come only from `credentials_file`, which requires the same permission as every other file.
 
 use quorate_aws::{Call, Credentials, endpoint, is_region};
 use quorate_http_config::HttpConfig;
@@ -15,7 +15,7 @@ const MISSING: &str = "SNS needs sigv4.access_key and secret_key, or sigv4.crede
 #[derive(Default)]
 pub(super) struct SigV4 {
     region: Option<String>,
-    /// The access key and its secret. They come before the file.
+    /// The access key and its secret, which take precedence over the file.
     keys: Option<(String, Secret)>,
     /// A shared credentials file of AWS's tools.
     credentials_file: Option<String>,
@@ -68,7 +68,7 @@ impl SigV4 {
                 .map(str::to_owned)
         };
         let region = self.region.clone().or_else(of_arn);
-        // It becomes a part of a host's name, and may come from a label.
+        // The region is validated because it becomes part of a host name, and may come from a label.
         region
             .filter(|region| is_region(region))
             .ok_or_else(|| Verdict::Never("no region is known; set sigv4.region".to_owned()))

@@ -6,7 +6,7 @@ use quorate_http_config::HttpConfig;
 use crate::notify::exchange::ServiceResponse;
 use crate::notify::receivers::{Method, Request, Sending, Verdict};
 
-/// The body of the response, if the call has succeeded.
+/// Sends a call, and returns the body of the response if the call succeeds.
 pub(super) async fn send(
     call: &Call<'_>,
     sending: &mut Sending<'_>,

@@ -20,7 +20,7 @@ use crate::notify::{Mail, Outcome, Pending, Request, ServiceResponse, Transport,
 
 const START: i64 = 1_700_000_000_000;
 
-/// The least that each kind needs.
+/// The minimal configuration of each kind of receiver.
 const KINDS: &[(&str, &str)] = &[
     ("webhook", "url: 'http://h/hush-hush'"),
     ("slack", "api_url: 'http://h/hush-hush'"),
@@ -56,7 +56,8 @@ const KINDS: &[(&str, &str)] = &[
     ),
 ];
 
-/// Gives the responses that a test has lined up, and then one that every service takes for a success.
+/// A fake service. It returns the responses that a test has queued, and then one that every receiver reads as a
+/// success.
 #[derive(Default)]
 struct Service {
     answers: Mutex<VecDeque<ServiceResponse>>,
@@ -116,7 +117,7 @@ impl Transport for Service {
         panic!("these tests send no mail")
     }
 
-    /// A file holds its own name.
+    /// Returns the name of the file as its content.
     fn read_file<'a>(&'a self, path: &'a str) -> Pending<'a, Result<String, Verdict>> {
         Box::pin(async move { Ok(format!("{path}\n")) })
     }
@@ -174,7 +175,7 @@ fn file(kind: &str, keys: &str) -> String {
     format!("route: {{receiver: r}}\nreceivers:\n- name: r\n  {kind}_configs: [{{{keys}}}]\n")
 }
 
-/// The keys of [`KINDS`] and some more.
+/// Returns a configuration with the kind's keys from [`KINDS`], plus those in `more`.
 fn usual_file(kind: &str, more: &str) -> String {
     let (_, minimal) = KINDS.iter().find(|(name, _)| *name == kind).unwrap();
     file(kind, &format!("{minimal}, {more}"))

@@ -69,7 +69,8 @@ impl SloReader<'_> {
         write().map_err(report).ok()
     }
 
-    /// Sloth ignores unknown keys, so files that work have some. A misspelt one deserves a warning.
+    /// Warns of the keys that weren't read. They aren't errors, because Sloth ignores unknown keys and working files
+    /// have some, but one may be misspelt.
     fn warn_of_rest(&mut self, fields: Fields<'_>) {
         if self.reading.ignores_unknown_keys {
             return;

@@ -15,7 +15,7 @@ const MAX_PLUGINS: usize = 32;
 /// A plugin with its configuration.
 #[derive(Clone)]
 enum Step {
-    /// It only logs, or checks what is checked anyway.
+    /// A plugin that only logs, or that checks what is checked anyway.
     Nothing,
     Ratios {
         averages_window: bool,
@@ -25,7 +25,7 @@ enum Step {
     },
     Metadata,
     Alerts,
-    /// Of the three groups, in milliseconds.
+    /// Sets the intervals of the three groups, in milliseconds.
     Intervals([i64; 3]),
     AddLabels {
         metric: String,
@@ -35,7 +35,7 @@ enum Step {
         kept: Vec<String>,
         skipped: Vec<String>,
     },
-    /// The rule lacks its expression.
+    /// Adds an alert for an exhausted budget. `rule` has no expression yet.
     ExhaustedAlert {
         rule: Rule,
         threshold: f64,
@@ -46,7 +46,7 @@ enum Step {
 #[derive(Clone)]
 struct Plugin<'a> {
     node: &'a Node,
-    /// Lower ones run first, and negative ones before the default steps.
+    /// Plugins with a lower priority run first, and those with a negative one run before the default steps.
     priority: i64,
     step: Step,
 }
@@ -59,7 +59,7 @@ pub(super) struct Chain<'a> {
 }
 
 impl<'a> Chain<'a> {
-    /// This chain, continued or replaced by the one in `fields`.
+    /// Returns this chain, extended or replaced by the one in `fields`.
     pub(super) fn extended(&self, mut fields: Fields<'a>, reader: &mut SloReader<'_>) -> Chain<'a> {
         let mut chain = self.clone();
         let items = fields.list("chain");
@@ -123,7 +123,7 @@ impl<'a> Chain<'a> {
     }
 }
 
-/// `None` if there is no such plugin.
+/// Reads the configuration of the plugin `id`, or returns `None` if there is no such plugin.
 fn read_step(id: &str, config: &mut Fields<'_>) -> Option<Step> {
     let averages_window = |config: &mut Fields<'_>| !config.flag("disableOptimized").unwrap_or_default();
     let or = |text: String, default: &str| if text.is_empty() { default.to_owned() } else { text };

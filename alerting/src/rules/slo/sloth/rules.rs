@@ -1,4 +1,5 @@
-//! The rules that Sloth generates. Thresholds are computed in its order, so that they have the same last digits.
+//! The rules that Sloth generates. Thresholds are computed in the same order of operations as in Sloth, so that they
+//! have the same last digits.
 //!
 //! The expressions and the two default annotations must be those of Sloth, which is under the Apache License 2.0.
 
@@ -12,7 +13,7 @@ use crate::rules::slo::series::{
 };
 use crate::rules::slo::{Texts, merged, texts};
 
-/// The metric of the traffic in a range, over the usual traffic, without its range.
+/// The prefix of the metric for the traffic in a range, divided by the usual traffic. The range is appended to it.
 const CORRECTION: &str = "slo:numerator_correction:ratio";
 
 impl Objective {
@@ -28,8 +29,9 @@ impl Objective {
         format!("{metric}{}", matchers(&self.id_labels()))
     }
 
-    /// The error ratio of each range. That of the window is the mean of the shortest one, if `averages_window`. With
-    /// `is_corrected`, the errors of the other ranges count for less while there is little traffic.
+    /// Returns the rules for the error ratio of each range. With `averages_window`, the ratio of the whole window is
+    /// the mean of the ratio of the shortest range. With `is_corrected`, the errors of the other ranges count for less
+    /// while there is little traffic.
     pub(super) fn ratio_rules(&self, averages_window: bool, is_corrected: bool) -> Vec<Rule> {
         let ranges = Conditions::of_sloth(self.window_ms).ranges().into_iter();
         let rule = |range_ms: i64| {

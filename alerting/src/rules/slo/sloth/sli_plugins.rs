@@ -59,12 +59,12 @@ impl Selection<'_> {
         format!("sum(rate({}[{{{{.window}}}}]))", self.selector(metric, matcher))
     }
 
-    /// The share of events that match.
+    /// Returns the query for the share of events that match.
     fn share(&self, counter: &str, matcher: &str) -> String {
         format!("{} / {}", self.rate(counter, matcher), self.rate(counter, ""))
     }
 
-    /// The same, and 0 without such events.
+    /// Like `share`, but the query gives 0 if no events match.
     fn share_or_zero(&self, counter: &str, matcher: &str) -> String {
         let (part, all) = (self.rate(counter, matcher), self.rate(counter, ""));
         format!("({part} / ({all} > 0)) or on() vector(0)")

@@ -97,7 +97,7 @@ fn read_slo(node: &Node, service: &Service<'_>, reader: &mut SloReader<'_>) -> O
     let mut fields = Fields::of(node, reader.diagnostics);
     let name = read_name(&mut fields, "name");
     let percent = required(&mut fields, "objective", parse_percentage);
-    // It is for readers of the file, and appears in no rule.
+    // The description is for readers of the file, and appears in no rule.
     fields.take("description");
     let labels = merged([&service.labels, &fields.map("labels")]);
     let chain = service.chain.extended(section(&mut fields, "plugins"), reader);
