@@ -19,7 +19,7 @@ pub(crate) struct Alert {
     pub annotations: Annotations,
     #[serde(rename = "startsAt", serialize_with = "as_time")]
     pub starts_ms: i64,
-    /// When it was resolved, or until when it fires unless it is sent again.
+    /// When the alert was resolved, or until when it fires unless it is sent again.
     #[serde(rename = "endsAt", serialize_with = "as_time")]
     pub ends_ms: i64,
     #[serde(rename = "generatorURL", serialize_with = "as_shared")]
@@ -29,7 +29,7 @@ pub(crate) struct Alert {
 }
 
 impl Alert {
-    /// Whether it is too late to send it. A firing alert that arrived after its end would count as resolved.
+    /// Whether it is too late to send the alert. A firing alert that arrived after its end would count as resolved.
     pub(crate) fn has_expired(&self, now_ms: i64) -> bool {
         let grace_ms = if self.is_resolved {
             2 * RESOLVED_RETENTION_MS
@@ -39,13 +39,13 @@ impl Alert {
         self.ends_ms.saturating_add(grace_ms) <= now_ms
     }
 
-    /// About its size, in memory and as JSON.
+    /// Returns the approximate size of the alert, in memory and as JSON.
     pub(crate) fn bytes(&self) -> usize {
         text_bytes(&self.labels, &self.annotations) + self.generator_url.len()
     }
 }
 
-/// About the size of an alert with these texts.
+/// Returns the approximate size of an alert with these texts.
 pub(crate) fn text_bytes(labels: &Labels, annotations: &Annotations) -> usize {
     let annotations = annotations.iter().map(|(name, text)| name.len() + text.len());
     size_of::<Alert>() + labels.as_bytes().len() + annotations.sum::<usize>()

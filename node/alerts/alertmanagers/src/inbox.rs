@@ -6,8 +6,8 @@ use std::sync::Arc;
 use quorate_ruler_api::RuleAlerts;
 use quorate_sorting::Order as _;
 
-/// It always has the last evaluation of each rule. Earlier ones are kept while there is room, so that an alert of one
-/// tick isn't overlooked.
+/// The waiting evaluations of a tenant's rules. The last evaluation of each rule is always kept. Earlier ones are kept
+/// while there is room, so that an alert that lasts for one tick isn't missed.
 #[derive(Default)]
 pub(crate) struct Inbox {
     by_rule: HashMap<Arc<str>, VecDeque<RuleAlerts>>,
@@ -18,7 +18,7 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    /// Returns how many earlier evaluations of the rule were dropped.
+    /// Adds an evaluation. Returns how many earlier evaluations of the rule were dropped to make room.
     pub(crate) fn push(&mut self, evaluation: RuleAlerts, max_weight: usize) -> u64 {
         let waiting = self.by_rule.entry(evaluation.rule.clone()).or_default();
         self.weight += 1 + evaluation.alerts.len();

@@ -37,8 +37,8 @@ impl AlertLabeling for Settings {
     }
 }
 
-/// Adds the external labels that an alert lacks, and then relabels it. `None`: it is dropped, or has no label left,
-/// which Alertmanager refuses.
+/// Adds the external labels that an alert lacks, and then relabels it. Returns `None` if the alert is dropped, or has
+/// no label left, which Alertmanager refuses.
 pub(crate) fn relabel(labels: &Labels, external: &Labels, relabelling: &Relabelling) -> Option<Labels> {
     if external.is_empty() && relabelling.is_empty() {
         return Some(labels.clone());

@@ -35,7 +35,7 @@ struct Shared {
     discovery: ScrapeOptions,
     discovery_failures: Counter,
     discovery_health: DiscoveryHealth,
-    /// Most alerts that wait in an inbox or a queue.
+    /// The most alerts that may wait in an inbox or a queue.
     max_waiting: usize,
 }
 
@@ -95,7 +95,7 @@ impl Alertmanagers {
             .unwrap_or_default()
     }
 
-    /// Adds its metrics to those of the process.
+    /// Registers the metrics of the Alertmanagers with those of the process.
     pub fn register(&self, registry: &mut Registry) {
         registry.register(
             "quorate_alertmanager_discovery_failures",

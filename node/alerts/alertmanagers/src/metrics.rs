@@ -1,4 +1,4 @@
-//! What `/metrics` shows of the tenants' Alertmanagers. The series of an Alertmanager go when it does.
+//! What `/metrics` shows of the tenants' Alertmanagers. The series of an Alertmanager disappear when it is removed.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,7 +31,8 @@ impl Metrics {
         values.collect()
     }
 
-    /// Two entries of `alertmanagers` may find the same URL, whose numbers are added up then.
+    /// Returns one count for each Alertmanager. Two entries of `alertmanagers` may discover the same URL, in which case
+    /// their counts are added up.
     fn by_alertmanager(&self, read: fn(Counts) -> u64) -> Values {
         let mut values = Values::new();
         for (name, tenant) in self.0.read().iter() {

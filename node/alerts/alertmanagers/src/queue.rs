@@ -12,24 +12,24 @@ use crate::alert::Alert;
 pub(crate) const MAX_BATCH_ALERTS: usize = 256;
 /// A batch ends with the alert that brings it to this size. Proxies often refuse bodies over 1 MiB.
 const BATCH_BYTES: usize = 512 << 10;
-/// Most bytes of a queue. Its texts are shared with the rules and with other queues.
+/// The most bytes in a queue. The texts of its alerts are shared with the rules and with other queues.
 pub(crate) const MAX_BYTES: usize = 512 << 20;
 
-/// The oldest come first. A newer state of an alert takes the place of the older one, so that an Alertmanager that is
-/// down costs no more memory as time goes by, and gets only what is still true.
+/// A queue of alerts, the oldest first. A newer state of an alert replaces the older one, so that an Alertmanager that
+/// is down costs no more memory as time goes by, and gets only what is still true.
 pub(crate) struct Queue {
     order: VecDeque<Labels>,
     alerts: HashMap<Labels, Arc<Alert>>,
     bytes: usize,
     max_alerts: usize,
-    /// How often it was cleared.
+    /// How often the queue was cleared.
     epoch: u64,
 }
 
 /// The alerts of one request.
 pub(crate) struct Batch {
     pub alerts: Vec<Arc<Alert>>,
-    /// How many were left out because it is too late for them.
+    /// How many alerts were left out because they had expired.
     pub expired: u64,
     epoch: u64,
 }
@@ -49,7 +49,7 @@ impl Queue {
         self.order.len()
     }
 
-    /// Returns how many old alerts were dropped.
+    /// Queues an alert. Returns how many old alerts were dropped to make room.
     pub(crate) fn push(&mut self, alert: Arc<Alert>) -> u64 {
         self.bytes += alert.bytes();
         match self.alerts.entry(alert.labels.clone()) {
@@ -88,8 +88,8 @@ impl Queue {
         }
     }
 
-    /// Queues a batch again that has failed, behind all others in case the batch itself is the reason. Returns how many
-    /// alerts had to make room.
+    /// Queues a failed batch again, behind all other alerts in case the batch itself caused the failure. Returns how
+    /// many alerts were dropped to make room.
     pub(crate) fn put_back(&mut self, batch: Batch) -> u64 {
         let mut dropped = 0;
         for alert in batch.alerts {
@@ -100,7 +100,7 @@ impl Queue {
         dropped
     }
 
-    /// Forgets all alerts, also those of a batch that is on its way.
+    /// Forgets all alerts, including those of a batch that is being sent.
     pub(crate) fn clear(&mut self) {
         *self = Queue {
             epoch: self.epoch + 1,

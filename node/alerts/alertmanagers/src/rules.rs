@@ -18,9 +18,9 @@ const RESEND_MS: i64 = 60_000;
 const VALID_INTERVALS: i64 = 4;
 /// A tick counts as late if the next one has been due for this long.
 const LATE_MS: i64 = 2_000;
-/// Longest time for which resolved alerts wait for a leader to catch up.
+/// The longest time for which resolved alerts are held back while a leader catches up.
 const MAX_HOLD_MS: i64 = 60_000;
-/// Most bytes of a tenant's resolved alerts that are kept for repeating. Further ones are sent once.
+/// The most bytes of a tenant's resolved alerts that are kept for repeating. Further ones are sent once.
 pub(crate) const MAX_RESOLVED_BYTES: usize = 64 << 20;
 
 /// The firing and resolved alerts of a tenant, by rule.
@@ -34,9 +34,9 @@ pub(crate) struct Rules {
 struct Rule {
     alerts: HashMap<Labels, Tracked>,
     generator_url: Arc<str>,
-    /// The end of its firing alerts, by its last evaluation.
+    /// The end time of the rule's firing alerts, as set by its last evaluation.
     valid_until_ms: i64,
-    /// Since when, by the clock, all its ticks were late.
+    /// The wall-clock time since which all of the rule's ticks were late.
     late_since_ms: Option<i64>,
     resolved_bytes: usize,
 }
@@ -45,7 +45,7 @@ struct Tracked {
     annotations: Annotations,
     fired_ms: i64,
     resolved_ms: Option<i64>,
-    /// The tick at which it was last sent in its present state.
+    /// The tick at which the alert was last sent in its present state.
     sent_ms: Option<i64>,
 }
 
@@ -55,7 +55,8 @@ impl Rules {
         let mut rule = self.rules.remove(&evaluation.rule).unwrap_or_default();
         self.resolved_bytes -= rule.resolved_bytes;
         rule.update(evaluation, now_ms);
-        // A late tick may resolve an alert that fires again in a later one, which Alertmanager must not take for its end.
+        // A late tick may resolve an alert that fires again in a later one. Alertmanager must not see that as the end
+        // of the alert, so resolved alerts are held back.
         let is_catching_up = rule
             .late_since_ms
             .is_some_and(|since_ms| now_ms - since_ms < MAX_HOLD_MS);
@@ -73,12 +74,12 @@ impl Rules {
         resolved_first(due)
     }
 
-    /// How many alerts of a rule are known.
+    /// Returns how many alerts of a rule are known.
     pub(crate) fn alerts_of(&self, rule: &str) -> usize {
         self.rules.get(rule).map_or(0, |rule| rule.alerts.len())
     }
 
-    /// All alerts that were sent and still count, for an Alertmanager that hasn't got them.
+    /// Returns all alerts that were sent and are still valid, for an Alertmanager that hasn't got them.
     pub(crate) fn sent(&self, now_ms: i64) -> Vec<Alert> {
         let alerts = self.rules.values().flat_map(|rule| {
             let sent = rule
@@ -91,7 +92,8 @@ impl Rules {
     }
 }
 
-/// Relabelling may give two alerts the same labels. The later one counts, and that should be the one that fires.
+/// Sorts resolved alerts before firing ones. Relabelling may give two alerts the same labels. The later one then wins,
+/// and that should be the one that fires.
 fn resolved_first(mut alerts: Vec<Alert>) -> Vec<Alert> {
     alerts.order_by_key(|alert| !alert.is_resolved);
     alerts
@@ -103,7 +105,8 @@ impl Rule {
             tick_ms, interval_ms, ..
         } = *evaluation;
         let period_ms = interval_ms.max(RESEND_MS);
-        // Counted from a tick that is long past, the end would be past too, and Alertmanager would resolve the alert.
+        // If the end were counted from a tick that is long past, it would be in the past too, and Alertmanager would
+        // resolve the alert.
         let from_ms = tick_ms.max(now_ms.saturating_sub(period_ms));
         self.valid_until_ms = from_ms.saturating_add(period_ms.saturating_mul(VALID_INTERVALS));
         let is_late = now_ms.saturating_sub(tick_ms) > interval_ms.saturating_add(LATE_MS);
@@ -150,7 +153,8 @@ impl Rule {
         }
     }
 
-    /// Also forgets the resolved alerts that are old, or beyond `room_bytes`.
+    /// Returns the alerts that are due for sending. Also forgets the resolved alerts that are old, or don't fit into
+    /// `room_bytes`.
     fn take_due(&mut self, tick_ms: i64, holds_resolved: bool, room_bytes: usize) -> Vec<Alert> {
         let mut due = Vec::new();
         self.resolved_bytes = 0;

@@ -163,7 +163,8 @@ impl Sender {
                 is_retryable: status.is_server_error() || matches!(status.as_u16(), 408 | 429),
             });
         }
-        // A redirect by 301 or 302, as from http to https, makes a GET of the request. That succeeds, and stores nothing.
+        // A redirect by 301 or 302, as from http to https, turns the request into a GET, which succeeds but stores
+        // nothing.
         if response.body.starts_with(b"[") {
             return Err(PostError {
                 why: REDIRECTED.into(),

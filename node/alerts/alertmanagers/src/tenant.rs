@@ -25,7 +25,7 @@ use crate::sender::Sender;
 /// Work on more alerts than this takes milliseconds.
 const MANY_ALERTS: usize = 200;
 
-/// Its task ends when this is dropped.
+/// The handle of a tenant's task. Dropping it ends the task.
 pub(crate) struct Tenant {
     settings: watch::Sender<Arc<Settings>>,
     exchange: Arc<Exchange>,
@@ -127,7 +127,7 @@ struct RunningSet {
     config: Arc<AlertmanagerSet>,
     discovery: AlertmanagerDiscovery,
     found: FoundAlertmanagers,
-    /// By URL.
+    /// The senders and their tasks, by URL.
     senders: BTreeMap<String, (Arc<Sender>, AbortOnDropHandle<()>)>,
 }
 
@@ -136,7 +136,8 @@ impl Task {
         self.configure(self.settings.clone());
         loop {
             tokio::select! {
-                // Evaluations that follow a change of the settings are sent by the new ones.
+                // Settings come first, so that evaluations that follow a change of the settings are sent with the new
+                // ones.
                 biased;
                 Ok(()) = changes.changed() => {
                     let settings = changes.borrow_and_update().clone();
@@ -171,7 +172,7 @@ impl Task {
         if self.sets.is_empty() {
             self.rules = Rules::default();
         }
-        // With other labels they are new alerts for Alertmanager.
+        // All alerts are sent again, because with other labels they are new alerts for Alertmanager.
         self.send(self.rules.sent(self.shared.clock.now_ms()));
         self.show();
     }
@@ -257,7 +258,7 @@ impl RunningSet {
     }
 }
 
-/// Waits for a set whose discovery has changed, and returns its index. `None` if there is no set.
+/// Waits for a set whose discovery has changed, and returns its index. Returns `None` if there is no set.
 async fn changed_set(sets: &mut [RunningSet]) -> Option<usize> {
     let changes = sets.iter_mut().enumerate().map(|(at, set)| async move {
         set.discovery.changed().await;

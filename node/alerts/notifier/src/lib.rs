@@ -17,9 +17,10 @@ use crate::transport::{NodeTransport, block_in_place};
 
 /// A notification with more alerts is rendered after the runtime has moved its other tasks to another thread.
 const MAX_INLINE_ALERTS: usize = 100;
-/// A request gets this long to report its own timeout, which names the server, or the status that it has already.
+/// A request gets this much extra time to report its own timeout, which names the server, or the status that it has
+/// already received.
 const GRACE: Duration = Duration::from_millis(100);
-/// A longer timeout is as good as none, and might not fit a clock.
+/// The longest timeout. A longer one is as good as none, and might overflow the clock.
 const MAX_TIMEOUT: Duration = Duration::from_secs(365 * 86_400);
 
 /// One attempt to deliver a notification.
@@ -29,24 +30,24 @@ pub struct Attempt<'a> {
     pub config: &'a NotifyConfig,
     /// Where the notification goes.
     pub integration: &'a Integration,
-    /// What is sent.
+    /// The notification to send.
     pub notification: &'a Notification,
     /// How long the attempt may take, unless the integration's own `timeout` is shorter.
     pub timeout: Duration,
-    /// Unix milliseconds, for signatures.
+    /// The current time in Unix milliseconds, for signatures.
     pub now_ms: i64,
 }
 
 /// Sends notifications by HTTP and SMTP. It reuses connections and tokens.
 pub struct NetworkNotifier {
-    /// Where relative paths in configurations begin.
+    /// The base folder of relative paths in configurations.
     folder: PathBuf,
     clients: Mutex<HashMap<HttpConfig, Client>>,
     tokens: Mutex<HashMap<String, String>>,
 }
 
 impl NetworkNotifier {
-    /// Relative paths in configurations begin at `folder`.
+    /// Creates a notifier that resolves relative paths in configurations against `folder`.
     pub fn new(folder: PathBuf) -> NetworkNotifier {
         NetworkNotifier {
             folder,

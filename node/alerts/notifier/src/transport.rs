@@ -19,11 +19,12 @@ const MAX_RESPONSE_BYTES: usize = 1 << 20;
 const BODY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the templates of an attempt may run together. Waiting for the network or a disk doesn't count.
 const RENDER_TIME: Duration = Duration::from_secs(10);
-/// Once an attempt has rendered for this long, its templates hold up no other task of the runtime.
+/// Once an attempt has rendered for this long, its further templates run where they block no other task of the runtime.
 const MAX_INLINE_TIME: Duration = Duration::from_millis(20);
-/// A file with a secret.
+/// The size limit for a file with a secret.
 const MAX_FILE_BYTES: u64 = 1 << 20;
-/// Beyond these numbers the caches are emptied, which forgets what old configurations have left in them.
+/// The size limits of the caches. A cache that exceeds them is emptied, which drops what old configurations have left
+/// in it.
 const MAX_CLIENTS: usize = 256;
 const MAX_TOKENS: usize = 1_024;
 const MAX_TOKEN_BYTES: usize = 8 << 10;
@@ -32,7 +33,7 @@ pub(crate) struct NodeTransport<'a> {
     notifier: &'a NetworkNotifier,
     /// When the attempt ends.
     deadline: Instant,
-    /// After this no more templates run, so that a plain text can still be sent.
+    /// After this time no more templates run, so that a plain text can still be sent.
     render_until: Mutex<std::time::Instant>,
 }
 
@@ -55,7 +56,7 @@ impl<'a> NodeTransport<'a> {
         })
     }
 
-    /// In whole milliseconds, because errors show it.
+    /// Returns the time until the deadline, in whole milliseconds because errors show it.
     fn time_left(&self) -> Duration {
         let left = self.deadline.saturating_duration_since(Instant::now());
         Duration::new(left.as_secs(), left.subsec_millis() * 1_000_000)

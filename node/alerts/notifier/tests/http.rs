@@ -117,7 +117,7 @@ async fn a_long_or_unfinished_answer_is_classified_by_its_status() {
 
 #[tokio::test]
 async fn the_shorter_timeout_ends_an_attempt() {
-    // The system takes the connections, and nobody reads from them.
+    // The operating system accepts the connections, and nobody reads from them.
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     for (own, given) in [("200ms", Duration::MAX), ("1h", Duration::from_millis(200))] {
         let keys = format!("url: 'http://{}', timeout: {own}", listener.local_addr().unwrap());

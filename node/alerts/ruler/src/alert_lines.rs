@@ -26,7 +26,7 @@ pub(crate) const LINES_WITHIN: Duration = Duration::from_secs(3);
 pub(crate) const MAX_ALERTS: usize = 100;
 /// The most alerts of a rule whose lines are read in one evaluation.
 pub(crate) const MAX_READS: usize = 20;
-/// How many of them are read at once.
+/// How many alerts have their lines read concurrently.
 const AT_ONCE: usize = 4;
 /// The most log queries of one expression that are read.
 const MAX_SOURCES: usize = 4;
@@ -44,7 +44,7 @@ pub(crate) struct RecentLines {
 }
 
 impl RecentLines {
-    /// Forgets the series that don't fire, and returns those to read now: first the ones that were never read.
+    /// Forgets the series that don't fire, and returns those to read now, beginning with the ones that were never read.
     fn take_due(&mut self, firing: &[&Labels], time_ms: i64) -> Vec<Labels> {
         let still: HashSet<&Labels> = firing.iter().copied().collect();
         self.due_ms.retain(|series, _| still.contains(series));
@@ -64,7 +64,8 @@ impl RecentLines {
         all.take(MAX_READS).cloned().collect()
     }
 
-    /// A series keeps its lines only if the read has failed. Otherwise they may have been deleted.
+    /// Stores the result of a read, where `None` is a failure. The old lines are kept only after a failure. Otherwise
+    /// they are replaced, because they may have been deleted.
     fn put(&mut self, series: &Labels, read: Option<Vec<AlertLine>>, time_ms: i64) {
         let after_ms = if read.is_some() { REFRESH_MS } else { RETRY_MS };
         self.due_ms.insert(series.clone(), time_ms + after_ms);

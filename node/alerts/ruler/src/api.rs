@@ -36,7 +36,8 @@ use crate::{counts, health, reads};
 
 /// Longest wait for a response, elections included.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longest wait for the newest state before a read uses the local one: people look at alerts when much is broken.
+/// The longest wait for the newest state before a read uses the local one. It is short, because people look at alerts
+/// when much is broken.
 pub(crate) const FRESH_WITHIN: Duration = Duration::from_millis(500);
 /// For how long a node tries to report to the leader what it has done.
 const REPORT_WITHIN: Duration = Duration::from_secs(120);
@@ -125,7 +126,7 @@ impl RulerApi for Ruler {
                 RulerRequest::ApplyRules { namespaces, prune } if view.level < level::STAGED_CHANGES => {
                     self.apply_in_turn(tenant, namespaces, prune).await
                 }
-                // A node of an earlier release may have to respond.
+                // The request is sent as `Rules`, because a node of an earlier release may have to respond.
                 RulerRequest::RuleGroups => {
                     let request = RulerRequest::Rules;
                     self.call(Message::Request { tenant, request }).await
@@ -145,7 +146,7 @@ fn unexpected() -> ApiError {
     ApiError::new(ErrorCode::Internal, "an unexpected answer about alerts")
 }
 
-/// During an upgrade the leader may be of a release that knows no revisions.
+/// Fails if a request needs revisions. During an upgrade, the leader may run a release that knows none.
 pub(crate) fn refuse_preconditions(request: &RulerRequest) -> Result<(), ApiError> {
     use RulerRequest::{ChangeRules, PutConfigIf, PutSilenceIf, RestoreSilences};
     match request {
@@ -155,7 +156,8 @@ pub(crate) fn refuse_preconditions(request: &RulerRequest) -> Result<(), ApiErro
     }
 }
 
-/// During an upgrade the leader may be of a release that knows no schedules, and that prunes the rules of the web UI.
+/// Fails if a request needs format level 7 for on-call features or for rules of the web UI. During an upgrade, the
+/// leader may run a release that knows no schedules, and that prunes the rules of the web UI.
 fn refuse_on_call(request: &RulerRequest) -> Result<(), ApiError> {
     let feature = match request {
         RulerRequest::AcknowledgeFor(..) => Some("an acknowledgement that expires"),
@@ -184,7 +186,8 @@ fn needs_revisions() -> ApiError {
     ApiError::new(ErrorCode::Disabled, what)
 }
 
-/// During an upgrade the leader may be of a release that can't evaluate Quorate's own functions.
+/// Fails if a rule calls one of Quorate's own functions. During an upgrade, the leader may run a release that can't
+/// evaluate them.
 pub(crate) fn refuse_own_functions(request: &RulerRequest) -> Result<(), ApiError> {
     let calls =
         |text: &str| quorate_promql::parse(text).is_ok_and(|expr| expr.calls(FunctionSpec::is_extension));
@@ -229,8 +232,8 @@ impl Ruler {
         }
     }
 
-    /// Has the leader make the changes. A leader of an earlier release can't delete a single group, so it gets the rest of
-    /// the namespace, as it does from the nodes of its own release.
+    /// Sends changes of rules to the leader. A leader of an earlier release can't delete a single group, so it gets the
+    /// rest of the namespace instead, as it does from the nodes of its own release.
     pub(crate) async fn change_rules(
         &self,
         tenant: String,
@@ -267,7 +270,8 @@ impl Ruler {
         call(RulerRequest::ReplaceRules { namespace, groups }).await
     }
 
-    /// During an upgrade the leader may be of a release that takes only one namespace at a time.
+    /// Applies the namespaces one after another. During an upgrade, the leader may run a release that takes only one at
+    /// a time.
     async fn apply_in_turn(
         &self,
         tenant: String,
@@ -290,7 +294,7 @@ impl Ruler {
     /// Reports to the current leader what this node has done while it led.
     pub(crate) async fn report(&self, message: Message) {
         let deadline = Instant::now() + REPORT_WITHIN;
-        // A try that hangs at a failed leader has to end while the next leader still waits for this node.
+        // A call that hangs at a failed leader has to time out while the next leader still waits for this node.
         while let Err(error) = self.call_within(&message, LEASE / 2).await {
             if Instant::now() >= deadline {
                 return tracing::warn!(%error, "no leader was found to take a report; its work may be done again");
@@ -299,7 +303,7 @@ impl Ruler {
         }
     }
 
-    /// Has a request handled on this node or on another one.
+    /// Handles a request, on this node or on another one.
     pub(crate) async fn call(&self, message: Message) -> Result<RulerResponse, ApiError> {
         let mut timeout = RESPONSE_TIMEOUT;
         if let Some(RulerRequest::Test { .. }) = message.as_read() {

@@ -35,8 +35,8 @@ pub(crate) trait Log: Send + Sync {
     /// it leads.
     fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<(), ApiError>>;
 
-    /// The term in which this replica leads, as far as it knows. What a leader began counts only in its term: others
-    /// may have led in between.
+    /// Returns the term in which this replica leads, as far as it knows. Work that a leader began is valid only in its
+    /// term, because others may have led in between.
     fn lead_term(&self) -> Option<u64>;
 
     /// Whether this replica may show its rows when it can't catch up. One that is joining may be empty.
@@ -148,18 +148,20 @@ fn lead_term(status: &GroupStatus) -> Option<u64> {
 /// A sample with its time in Unix milliseconds.
 pub(crate) type Sample = (i64, RuleResult);
 
-/// Samples that were refused for good.
+/// Samples that were refused permanently.
 #[derive(Debug, Clone)]
 pub(crate) struct Refusal {
     pub(crate) text: String,
     pub(crate) samples: u64,
-    /// Whether all of them met another value at their time, as when a tick is evaluated again.
+    /// Whether all samples were refused because their series already had another value at that time, as when a tick is
+    /// evaluated again.
     pub(crate) are_duplicates: bool,
 }
 
 /// Stores the samples that rules produce.
 pub(crate) trait Recorder: Send + Sync {
-    /// Writes samples, and says what was refused for good. What was written at its time already stays as it is.
+    /// Writes samples, and returns what was refused permanently. A value that is already stored for the same time stays
+    /// as it is.
     fn write<'a>(
         &'a self,
         tenant: &'a Arc<str>,

@@ -1,4 +1,5 @@
-//! Counts a tenant's alerts. Every open page asks for that every few seconds, so in a storm they share the response.
+//! Counts a tenant's alerts. Every open page asks for the counts every few seconds, so in a storm the pages share one
+//! response.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -16,13 +17,13 @@ use tokio::time::Instant;
 const MAX_LISTED: usize = 20;
 /// The longest severity that is shown, in characters.
 const MAX_SEVERITY: usize = 64;
-/// A response is reused for this many times as long as it took, up to [`MAX_REUSE`].
+/// A response is reused for this many times as long as it took to compute, up to [`MAX_REUSE`].
 const REUSE_FACTOR: u32 = 10;
 const MAX_REUSE: Duration = Duration::from_secs(5);
 /// A group is late once two intervals, its last evaluation's duration and this much have passed.
 const GRACE_MS: i64 = 60_000;
 
-/// A response and its end. Whoever computes it holds the lock.
+/// A response and its expiry time. Whoever computes the response holds the lock.
 type CacheEntry = Arc<tokio::sync::Mutex<Option<(AlertCounts, Instant)>>>;
 
 /// The last counts of each tenant.
@@ -30,7 +31,7 @@ type CacheEntry = Arc<tokio::sync::Mutex<Option<(AlertCounts, Instant)>>>;
 pub(crate) struct CountsCache(Mutex<HashMap<Arc<str>, CacheEntry>>);
 
 impl CountsCache {
-    /// The last counts if they are recent enough, or else the result of `fresh`.
+    /// Returns the last counts if they are recent enough, and otherwise the result of `fresh`.
     pub(crate) async fn get(
         &self,
         tenant: &Arc<str>,
@@ -60,7 +61,7 @@ impl CountsCache {
         Ok(counts)
     }
 
-    /// Whoever has made a change expects to see it.
+    /// Drops the cached counts of a tenant, because whoever has made a change expects to see it.
     pub(crate) fn forget(&self, tenant: &str) {
         self.0.lock().remove(tenant);
     }

@@ -24,7 +24,7 @@ impl DashboardGroup for Ruler {
 }
 
 impl Ruler {
-    /// Handles the request of another node. `None` if it isn't about dashboards.
+    /// Handles the request of another node. Returns `None` if it isn't about dashboards.
     pub(crate) async fn handle_dashboards(&self, request: &[u8]) -> Option<Result<Bytes, CallError>> {
         Some(match Request::decode(request)? {
             Ok(request) => self
@@ -53,7 +53,7 @@ impl Ruler {
         };
         match request {
             Request::DryRun(..) => log.catch_up(4 * FRESH_WITHIN).await.map_err(|error| {
-                // With this code the caller tries again, so that a change outlasts an election.
+                // This error code makes the caller retry, so that a change survives an election.
                 let what = format!(
                     "dashboards can't be changed without a majority: {}",
                     error.message

@@ -7,14 +7,14 @@ use quorate_ruler_api::Definitions;
 
 use crate::rows::{self, Kind};
 
-/// What the keys of the rows that [`read_definitions`] takes begin with.
+/// Returns the key prefixes of the rows that [`read_definitions`] takes.
 pub fn definition_prefixes(tenant: &str) -> Vec<Vec<u8>> {
     rows::prefixes(tenant, &[Kind::Rules, Kind::Source, Kind::Silence])
 }
 
 /// Decodes the rows of one tenant.
 pub fn read_definitions(rows: Vec<(Bytes, Bytes)>) -> Result<Definitions, ApiError> {
-    // At the end of time, no silence has to be compiled.
+    // At `i64::MAX` every silence has expired, so none has to be compiled.
     let tenant = rows::load(rows, i64::MAX).map_err(|error| {
         let what = format!("the stored rules and silences can't be read by this version ({error})");
         ApiError::new(ErrorCode::Internal, what)

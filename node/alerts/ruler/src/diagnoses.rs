@@ -1,6 +1,6 @@
 //! Fills in the annotation `diagnosis: auto` just before a notification is sent.
 //!
-//! The text is part of the attempt alone, as a rendered template is: nothing of it is stored or replicated.
+//! Like a rendered template, the text belongs only to the attempt: it is neither stored nor replicated.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -22,11 +22,12 @@ const ANNOTATION: &str = "diagnosis";
 const AUTO: &str = "auto";
 /// The longest that a notification waits for its diagnosis.
 const MAX_WAIT: Duration = Duration::from_secs(3);
-/// For how long a diagnosis serves retries and other integrations, and counts against the limits.
+/// For how long a diagnosis is reused for retries and other integrations, and counts against the limits.
 const KEPT_FOR: Duration = Duration::from_secs(60);
-/// The most diagnoses of a tenant in that time.
+/// The most diagnoses of a tenant within `KEPT_FOR`.
 const MAX_OF_TENANT: usize = 6;
-/// The most of them for alerts of one name, so that the storm of one rule leaves some for the others.
+/// The most diagnoses for alerts of one name within `KEPT_FOR`, so that the storm of one rule leaves some for the
+/// others.
 const MAX_OF_NAME: usize = 2;
 
 /// The text of a diagnosis, or `None` if it failed.
@@ -57,8 +58,8 @@ impl Diagnoses {
         *self.diagnoser.lock() = Some(diagnoser);
     }
 
-    /// The notification with the diagnosis in the annotation of the diagnosed alert, and without `auto` in any other.
-    /// `None` if no alert asks for one.
+    /// Returns the notification with the diagnosis in the annotation of the diagnosed alert, and without `auto` in any
+    /// other. Returns `None` if no alert asks for a diagnosis.
     pub(crate) async fn fill_in(
         &self,
         tenant: &Arc<str>,
@@ -88,7 +89,8 @@ impl Diagnoses {
             Arc::make_mut(&mut Arc::make_mut(alert).annotations).remove(ANNOTATION);
         }
         if let Some((at, text)) = diagnosed {
-            // Receivers limit the length of messages. So the text is there once, and first, where it isn't cut off.
+            // Receivers limit the length of messages. So the diagnosis appears only once, and its alert comes first,
+            // where it isn't cut off.
             filled.alerts[..=at].rotate_right(1);
             let annotations = Arc::make_mut(&mut Arc::make_mut(&mut filled.alerts[0]).annotations);
             annotations.insert(ANNOTATION.to_owned(), text.to_string());
@@ -96,7 +98,7 @@ impl Diagnoses {
         Some(filled)
     }
 
-    /// The recent diagnosis of an alert, or a new one. `None` beyond the limits.
+    /// Returns the recent diagnosis of an alert, or starts a new one. Returns `None` if that would exceed the limits.
     fn text_of(&self, tenant: &Arc<str>, alert: &Labels) -> Option<Text> {
         let diagnoser = self.diagnoser.lock().as_ref()?.upgrade()?;
         let (mut by_tenant, now) = (self.by_tenant.lock(), Instant::now());
@@ -114,7 +116,8 @@ impl Diagnoses {
         if recent.len() >= MAX_OF_TENANT || of_name.count() >= MAX_OF_NAME {
             return None;
         }
-        // It has a task of its own, because an attempt is polled only while it holds the permits to compute.
+        // The diagnosis gets a task of its own, because an attempt is polled only while it holds the permits to
+        // compute.
         let task = tokio::spawn(diagnose(diagnoser, tenant.clone(), alert.clone(), now + MAX_WAIT));
         let text = task.map(|done| done.ok().flatten()).boxed().shared();
         recent.push(Recent {
@@ -155,7 +158,7 @@ mod tests {
 
     use super::*;
 
-    /// Hangs or fails for alerts of those names.
+    /// A diagnoser that counts its calls. It hangs or fails for alerts whose names say so.
     #[derive(Default)]
     struct Counting(AtomicUsize);
 

@@ -27,7 +27,7 @@ use crate::rule_step::{RuleStep, StepContext};
 
 /// While storage is healthy, a stage waits this long for its `ALERTS`, so that later rules and users see them.
 const ALERTS_WITHIN: Duration = Duration::from_millis(500);
-/// Storing more samples of `ALERTS` at once would take the CPU that their notifications need.
+/// From this many samples on, writing `ALERTS` is deferred, because it would take the CPU that the notifications need.
 const DEFERRED_FROM: usize = 10_000;
 /// How long alerts wait for the samples of the recording rules in their group: longer than an election, plus some time
 /// for each sample.
@@ -40,7 +40,7 @@ pub(crate) struct Evaluator {
     pub(crate) lines: Arc<dyn LineApi>,
     pub(crate) recorder: Arc<dyn Recorder>,
     pub(crate) external: Arc<dyn ExternalAlerting>,
-    /// Most alerts of a rule.
+    /// The most alerts of a rule.
     pub(crate) max_alerts: usize,
     pub(crate) not_stored: Counter,
 }
@@ -50,7 +50,8 @@ impl Evaluator {
         AlertSeries::new(self.recorder.clone(), tenant.clone(), self.not_stored.clone())
     }
 
-    /// An error means that the cluster couldn't respond: then the ticks don't count, and are evaluated again.
+    /// Evaluates the jobs. An error means that the cluster couldn't respond, in which case the ticks don't count and
+    /// are evaluated again.
     pub(crate) async fn run(&self, scope: &Scope, jobs: &mut [Job]) -> Result<(), ApiError> {
         let any_new = jobs.iter().any(|job| job.version.plan.get().is_none());
         let is_alone = jobs.len() == 1;
@@ -83,7 +84,7 @@ impl Evaluator {
         Ok(())
     }
 
-    /// The responses to the queries of a stage, in order. All rules of a bundle have the same language.
+    /// Runs the queries of a stage, and returns their responses in order. All rules of a bundle have the same language.
     async fn query(
         &self,
         tenant: &Arc<str>,
@@ -112,7 +113,7 @@ impl Evaluator {
         self.queries.evaluate_all(tenant.clone(), queries).await
     }
 
-    /// Reads the lines that annotations show. An alert whose lines can't be read goes on without them.
+    /// Reads the lines that annotations show. An alert whose lines can't be read is evaluated without them.
     async fn read_lines(&self, tenant: &Arc<str>, stage: &[RuleStep<'_>], responses: &[RuleQueryResult]) {
         let (deadline, mut end) = (tokio::time::Instant::now() + LINES_WITHIN, 0);
         for step in stage {
@@ -140,8 +141,8 @@ impl Evaluator {
         }
     }
 
-    /// Stores the samples of recording rules. If storage is full or doesn't respond, a group with alerts goes on and the
-    /// others wait. A bundle fails first, so that each of its groups is retried alone.
+    /// Stores the samples of recording rules. If storage is full or doesn't respond, a group with alerts continues and
+    /// the others wait. A bundle of several groups fails first, so that each of its groups is retried alone.
     async fn record(
         &self,
         scope: &Scope,
@@ -179,7 +180,8 @@ impl Evaluator {
                 Err(error) if made > 0 => (made, &error.message),
                 _ => continue,
             };
-            // A group that waits longer than its interval has to leave ticks out.
+            // The wait counts towards the duration, because a group that waits longer than its interval has to skip
+            // ticks.
             step.done.took += std::mem::take(&mut waited);
             self.not_stored.inc_by(lost);
             step.done.error = format!("samples are not stored: {why}");
@@ -187,7 +189,7 @@ impl Evaluator {
         Ok(())
     }
 
-    /// All rules, by stage.
+    /// Returns the rules of all jobs, sorted by stage.
     fn steps<'a>(&self, jobs: &'a mut [Job]) -> Vec<RuleStep<'a>> {
         let mut steps = Vec::new();
         for job in jobs {

@@ -8,8 +8,8 @@ use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::table::{TableKind, TableSpec};
 use quorate_cluster::{Db, level};
 
-/// An attempt to notify may go on for this long after the leadership was last confirmed. A new leader waits at most as long for
-/// the old one.
+/// An attempt to notify may continue for this long after the leadership was last confirmed. A new leader waits at most
+/// as long for the old one.
 pub(crate) const LEASE: Duration = Duration::from_secs(10);
 
 /// The table that holds rules, alerts and notifications.
@@ -18,7 +18,8 @@ pub static RULES_TABLE: TableSpec = TableSpec {
     group: RULES_GROUP,
     prefix: b"watch/",
     level: level::RULES,
-    // Alerts go on when the disk is nearly full, above all the alert about that. Their log is purged every minute.
+    // Alerting continues when the disk is nearly full, above all for the alert about that. The group's log is purged
+    // every minute.
     ignores_shortages: true,
     leader_lease: LEASE,
 };

@@ -12,7 +12,7 @@ use crate::ruler::Ruler;
 
 /// The beginning of each rule's error while a node that evaluates no rules leads.
 pub(crate) const NOT_EVALUATED: &str = "not evaluated: ";
-/// How long the majority may take to respond. An election fits into it.
+/// How long the majority may take to respond. This is long enough for an election.
 const MAJORITY_WITHIN: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -21,7 +21,7 @@ const QUIET: &str = "no rules are evaluated and no notifications are sent: the c
 const NO_MAJORITY: &str = "alerts may be out of date: this node reaches no majority of the cluster, and unless other \
                            nodes have one, no rules are evaluated and no notifications are sent";
 
-/// What stops the alerting of all tenants, if anything does.
+/// Returns what stops the alerting of all tenants, if anything does.
 pub(crate) async fn of_cluster(ruler: &Ruler) -> Option<String> {
     if ruler.is_quiet() {
         return Some(QUIET.to_owned());
@@ -37,7 +37,8 @@ pub(crate) async fn of_cluster(ruler: &Ruler) -> Option<String> {
     None
 }
 
-/// Only the leader knows that it evaluates no rules, and it says so in their errors.
+/// Returns why rules aren't evaluated, if they aren't. Only the leader knows that it evaluates no rules, and it says so
+/// in their errors.
 pub(crate) fn of_rules(groups: &[LoadedGroup]) -> Option<String> {
     let mut rules = groups.iter().flat_map(|group| &group.rules);
     let rule = rules.find(|rule| rule.last_error.starts_with(NOT_EVALUATED))?;

@@ -16,7 +16,8 @@ use crate::record::{AlertSeries, Problem};
 use crate::tenant::GroupName;
 use crate::transition::AlertChange;
 
-/// A query may take as long as the interval of its group, and at least this long. So may the templates of a rule.
+/// The minimum timeout. A query may take as long as the interval of its group, but at least this long, and so may the
+/// templates of a rule.
 const MIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The series that a rule wrote at a tick.
@@ -33,9 +34,9 @@ pub(crate) struct Version {
     pub(crate) interval_ms: i64,
     /// How far queries and samples lie before the tick.
     pub(crate) offset_ms: i64,
-    /// Made at the first evaluation, so that the leader's loop doesn't wait for it.
+    /// The parsed rules. They are planned at the first evaluation, so that the leader's loop doesn't wait for that.
     pub(crate) plan: OnceLock<Vec<Planned>>,
-    /// Set when the group is changed or deleted, or the lead ends: its templates stop then.
+    /// Set when the group is changed or deleted, or the leadership ends. The group's templates then stop running.
     pub(crate) is_obsolete: AtomicBool,
 }
 
@@ -73,35 +74,35 @@ impl Version {
 /// One evaluation of a group.
 pub(crate) struct Job {
     pub(crate) version: Arc<Version>,
-    /// Unix milliseconds.
+    /// The time of the tick, in Unix milliseconds.
     pub(crate) tick_ms: i64,
-    /// The tick before, if there was one.
+    /// The previous tick, if there was one.
     pub(crate) last_tick_ms: Option<i64>,
-    /// Whether its samples may have been written already.
+    /// Whether the samples of this tick may have been written already.
     pub(crate) may_be_repeat: bool,
-    /// Whether the tick before took long, or there was none.
+    /// Whether the previous tick took long, or there was none.
     pub(crate) may_be_slow: bool,
     /// Whether a rule may have to fit series to their history.
     pub(crate) may_fit: bool,
     /// Whether a rule may wait for the store of the archive. `None` until the group is planned.
     pub(crate) reads_archive: Option<bool>,
-    /// What each rule made at the tick before; after the evaluation, at this one.
+    /// The outcome of each rule at the previous tick. The evaluation replaces them by the outcomes of this tick.
     pub(crate) rules: Vec<RuleOutcome>,
 }
 
 /// The result of one evaluation of a rule.
 pub(crate) struct RuleOutcome {
-    /// Why it failed; empty if it didn't.
+    /// Why the evaluation failed; empty if it didn't.
     pub(crate) error: String,
     pub(crate) took: Duration,
     pub(crate) alerts: Arc<[ActiveAlert]>,
-    /// How they differ from those of the tick before.
+    /// How the alerts differ from those of the previous tick.
     pub(crate) changes: Vec<AlertChange>,
     /// Samples of `ALERTS` that are too numerous to be written before the alerts have been routed.
     pub(crate) deferred: Vec<Sample>,
     /// The additional memory of the alerts, reserved until the worker has counted them.
     pub(crate) reservation: Option<Reservation>,
-    /// `None` if this node didn't evaluate it.
+    /// The series that the rule wrote, or `None` if this node didn't evaluate it.
     pub(crate) written: Option<Written>,
 }
 

@@ -12,7 +12,8 @@ fn needs_level(subject: &str) -> ApiError {
     ApiError::new(ErrorCode::Disabled, what)
 }
 
-/// A node of an earlier release may lead next, and couldn't read the tenant's rules.
+/// Fails if a request stores a LogQL group. A node of an earlier release may lead next, and couldn't read the tenant's
+/// rules.
 pub(crate) fn refuse_logql(request: &RulerRequest) -> Result<(), ApiError> {
     match request
         .groups()
@@ -27,7 +28,8 @@ pub(crate) fn refuse_logql(request: &RulerRequest) -> Result<(), ApiError> {
     }
 }
 
-/// The request in a form that a leader of an earlier release knows. All stored groups are in PromQL then.
+/// Converts a request to a form that a leader of an earlier release knows. At that format level, all stored groups are
+/// in PromQL.
 pub(crate) fn without_languages(request: RulerRequest) -> Result<RulerRequest, ApiError> {
     refuse_logql(&request)?;
     match request {

@@ -9,7 +9,7 @@ use quorate_proto::ErrorCode;
 use quorate_records_api::LineApi;
 use tokio::time::{Instant, timeout};
 
-/// How long after its deadline a read may still say why it has failed.
+/// How long after its deadline a read may still report why it has failed.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Evaluates a metric query. An error means that the cluster can't answer at the moment.

@@ -55,7 +55,7 @@ impl Message {
         }
     }
 
-    /// The bytes of the response, for the node that asked.
+    /// Encodes the response for the node that sent this message.
     pub(crate) fn encode_response(&self, response: &RulerResponse) -> Vec<u8> {
         let Message::Packed { .. } = self else {
             return postcard::to_allocvec(response).unwrap_or_default();

@@ -57,7 +57,8 @@ impl RulerMetrics {
             .inc_by((now_ms - job.tick_ms).max(0) as f64 / 1e3);
     }
 
-    /// Sets how many rules of a tenant fail, and how many of its groups are suspended. `None`: it has no rules.
+    /// Sets how many rules of a tenant fail, and how many of its groups are suspended. `None` means that the tenant has
+    /// no rules.
     pub(crate) fn set_rules(&self, tenant: &str, counts: Option<(usize, usize)>) {
         let labels = OfTenant {
             tenant: tenant.to_owned(),
@@ -97,7 +98,7 @@ impl RulerMetrics {
         self.diagnoses.get_or_create(&OfOutcome { outcome }).inc();
     }
 
-    /// Adds them to the metrics of the process.
+    /// Registers these metrics with those of the process.
     pub fn register(&self, registry: &mut Registry) {
         registry.register(
             "quorate_rules_evaluating",
@@ -169,7 +170,7 @@ impl RulerMetrics {
             "Attempts to deliver notifications, by kind of receiver and outcome",
             self.attempts.clone(),
         );
-        // They begin at 0, so that `increase` sees the first failure.
+        // The counters begin at 0, so that `increase` sees the first failure.
         for outcome in ["included", "failed", "skipped"] {
             self.diagnoses.get_or_create(&OfOutcome { outcome }).inc_by(0);
         }

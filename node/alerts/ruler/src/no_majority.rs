@@ -19,7 +19,7 @@ use crate::tenant::Tenant;
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How long an attempt to deliver may take, and the pause before the next one.
 const RETRY: Duration = Duration::from_secs(30);
-/// Most names of alerts in the text.
+/// The most names of alerts in the text.
 const MAX_NAMES: usize = 20;
 
 struct Notice {
@@ -34,7 +34,7 @@ pub(crate) async fn notify_of_lost_majorities(ruler: &Ruler, (table, log): &Loca
         sleep(CHECK_INTERVAL).await;
         let mut due = Instant::now() + after;
         let mut unsent: Option<Vec<Notice>> = None;
-        // A replica that is joining or has left hears of no leader, although the group may have one.
+        // A replica that is joining or has left knows of no leader, although the group may have one.
         while !ruler.is_quiet() && log.serves_stale_reads() && log.catch_up(CHECK_INTERVAL).await.is_err() {
             if Instant::now() >= due {
                 let unsent = unsent.get_or_insert_with(|| {
@@ -56,7 +56,7 @@ pub(crate) async fn notify_of_lost_majorities(ruler: &Ruler, (table, log): &Loca
     }
 }
 
-/// Gives the notice back if another attempt is worth it.
+/// Makes one attempt. Returns the notice if it should be retried.
 async fn attempt(ruler: &Ruler, notice: Notice) -> Option<Notice> {
     let verdict = once(
         ruler,

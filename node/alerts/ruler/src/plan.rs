@@ -41,16 +41,17 @@ impl Expression {
 
 /// A rule that is ready to be evaluated.
 pub(crate) struct Planned {
-    /// The expression was checked when it was stored, but this node may support less of its language.
+    /// The parsed expression. It was checked when it was stored, but may fail here because this node supports less of
+    /// its language.
     pub(crate) query: Result<Expression, QueryError>,
     pub(crate) compiled: Compiled,
-    /// What its annotations get from `lines`.
+    /// What the rule's annotations get from `lines`.
     pub(crate) lines: Mutex<RecentLines>,
-    /// From 0, without gaps.
+    /// The rule's stage. Stages are numbered from 0, without gaps.
     pub(crate) stage: usize,
 }
 
-/// The rules of a group, in their order.
+/// Plans the rules of a group, and returns them in their order.
 pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
     // By metric: the first stage that may read it, and the first that may write it.
     let mut readable: HashMap<&str, usize> = HashMap::new();
@@ -96,9 +97,10 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
     planned
 }
 
-/// About the memory of the regular expressions that the plan of a group compiles.
+/// Returns the approximate memory of the regular expressions that the plan of a group compiles.
 pub(crate) fn regex_bytes(group: &RuleGroup) -> usize {
-    /// A parsed LogQL query doesn't tell, so each of its regular expressions counts as a usual one.
+    /// The size that is assumed for each regular expression in LogQL, because a parsed query doesn't report the real
+    /// one.
     const USUAL_REGEX_BYTES: usize = 16 << 10;
     let of_rule = |rule: &Rule| match (rule.expr.matches('~').count(), group.language) {
         (0, _) => 0,
@@ -117,7 +119,8 @@ pub(crate) fn regex_bytes(group: &RuleGroup) -> usize {
     group.rules.iter().map(of_rule).sum()
 }
 
-/// Whether an expression or a template may call such a function. It is cheap, because nothing is parsed.
+/// Whether an expression or a template may call a function for which `is` holds. The check is cheap, because nothing is
+/// parsed.
 pub(crate) fn may_call(text: &str, is: fn(&FunctionSpec) -> bool) -> bool {
     FUNCTIONS.iter().filter(|function| is(function)).any(|function| {
         let mut rests = text.split(function.name).skip(1);
@@ -136,7 +139,7 @@ pub(crate) fn may_fit(group: &RuleGroup) -> bool {
     texts.any(|text| may_call(text, FunctionSpec::has_baseline))
 }
 
-/// `None`: it may read any.
+/// Returns the metrics that a query reads, or `None` if it may read any.
 fn metrics_read(query: &ParsedQuery) -> Option<Vec<&str>> {
     let mut metrics = Vec::new();
     for selector in query.expr.reads() {

@@ -25,11 +25,12 @@ pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 const LARGE_BYTES: usize = 64 << 10;
 /// How long a large read waits for its permit.
 const MAX_PERMIT_WAIT: Duration = Duration::from_secs(10);
-/// The memory that a tenant's lists take for each byte that one of them reads: seven times, for about six lists that are
-/// being built or serialised at once.
+/// The memory that a tenant's lists take for each byte that one of them reads: seven bytes for each of about six lists
+/// that are being built or serialised at once.
 const LIST_MEMORY_PER_READ_BYTE: u64 = 42;
 
-/// Tells the node's memory budget of a list that is made of `read_bytes`, so that it doesn't refuse writes for it.
+/// Tells the node's memory budget about a list that is built from `read_bytes`, so that the budget doesn't refuse
+/// writes because of it.
 pub(crate) fn note_list(ruler: &Ruler, read_bytes: usize) {
     if read_bytes > LARGE_BYTES {
         ruler
@@ -157,7 +158,8 @@ fn respond(
     })
 }
 
-/// Anybody can ask for a calendar, so the configuration is parsed only for somebody who knows a link.
+/// Whether a calendar link has this hash. Anybody can ask for a calendar, so this is checked before the configuration
+/// is parsed.
 fn has_link(table: &Table, tenant_name: &str, hash: &LinkHash) -> bool {
     let links = rows::load(
         rows::of_kinds(table, tenant_name, &[Kind::CalendarLink]),

@@ -21,13 +21,14 @@ use crate::logql;
 use crate::plan::{Expression, Planned};
 use crate::transition::changes;
 
-/// Once a rule's alerts take this fraction of what its tenant's may take, their total is extrapolated from those so
-/// far.
+/// Once a rule's alerts take more than the tenant's limit divided by this, their total size is extrapolated from those
+/// made so far.
 const LARGE_SHARE: usize = 32;
-/// The alerts of a rule may take this many bytes beyond their tenant's limit, so that a storm of one rule doesn't suppress
-/// the others.
+/// A rule whose alerts take at most this many bytes may exceed its tenant's limit, so that a storm of one rule doesn't
+/// suppress the others.
 const SMALL_BYTES: usize = 16 << 10;
-/// The texts of the same alerts change with their values. Growth by this part doesn't fail a rule because another tenant has a storm.
+/// The texts of the same alerts change with their values. A rule's alerts may grow by their size divided by this
+/// without failing because another tenant has a storm.
 const STEADY_SHARE: usize = 64;
 
 /// The `query` of a template has a result that templates can't use.
@@ -38,7 +39,7 @@ struct NoVector;
 /// A rule of a job.
 pub(crate) struct RuleStep<'a> {
     pub(crate) version: &'a Version,
-    /// The place of the rule in its group.
+    /// The index of the rule in its group.
     pub(crate) at: usize,
     pub(crate) planned: &'a Planned,
     pub(crate) query: &'a Expression,
@@ -47,7 +48,7 @@ pub(crate) struct RuleStep<'a> {
     pub(crate) replay_ms: Option<i64>,
     pub(crate) may_be_repeat: bool,
     pub(crate) done: &'a mut RuleOutcome,
-    /// The samples that it has produced.
+    /// The samples that the rule has produced.
     pub(crate) samples: Vec<Sample>,
 }
 
@@ -56,7 +57,7 @@ impl RuleStep<'_> {
         self.version.group.rules[self.at].kind == RuleKind::Alerting
     }
 
-    /// The times of its queries: that of the replay, if any, and that of the tick.
+    /// Returns the times of the rule's queries: that of the replay, if any, and that of the tick.
     pub(crate) fn times_ms(&self) -> Vec<i64> {
         let ticks = self.replay_ms.into_iter().chain([self.tick_ms]);
         ticks.map(|tick_ms| tick_ms - self.version.offset_ms).collect()
@@ -67,7 +68,7 @@ impl RuleStep<'_> {
 pub(crate) struct StepContext<'a> {
     pub(crate) queries: &'a dyn RuleQueries,
     pub(crate) lines: &'a dyn LineApi,
-    /// Most alerts of a rule.
+    /// The most alerts of a rule.
     pub(crate) max_alerts: usize,
 }
 
@@ -156,7 +157,7 @@ impl StepContext<'_> {
         done.took = response.took + started.elapsed();
     }
 
-    /// Runs the `query` of a template. As in Loki, it has the language of its group. It blocks.
+    /// Runs the `query` of a template, blocking the thread. As in Loki, the query has the language of its group.
     fn template_query(
         &self,
         tenant: &Arc<str>,

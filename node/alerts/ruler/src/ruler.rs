@@ -26,12 +26,12 @@ use crate::metrics::RulerMetrics;
 use crate::pools::{Kind, Pools};
 use crate::slots::Slots;
 
-/// Critical alerts may exceed a tenant's memory for routing by this part of it.
+/// Critical alerts may exceed a tenant's memory limit for routing by that limit divided by this.
 const ROUTED_PER_CRITICAL: usize = 8;
 
 /// The most changes that wait for the leader's loop.
 const MAX_CALLS: usize = 256;
-/// The large responses that are being built.
+/// The queue that limits how many large responses are built at a time.
 const LARGE_RESPONSES: QueueOptions = QueueOptions {
     max_running: Bound::fixed(2),
     max_waiting_per_tenant: Bound::fixed(256),
@@ -51,23 +51,23 @@ pub struct RulerOptions {
     pub logql_query_offset_ms: i64,
     /// The memory budget of the node, of which the state of all tenants may take a part.
     pub memory: Arc<MemoryBudget>,
-    /// Most rules of a tenant.
+    /// The most rules of a tenant.
     pub max_rules: usize,
-    /// Most alerts of one rule, and most alerts of a tenant that come from elsewhere.
+    /// The most alerts of one rule, and the most alerts of a tenant that come from elsewhere.
     pub max_alerts: usize,
     /// The memory that all alerts of a tenant may take.
     pub max_alerts_bytes: usize,
-    /// Most pairs of an alert and an integration that it is routed to, of a tenant.
+    /// The most pairs of an alert and an integration that it is routed to, for one tenant.
     pub max_routed: usize,
     /// Whether this node evaluates rules when it leads.
     pub evaluates_rules: bool,
-    /// Most silences of a tenant.
+    /// The most silences of a tenant.
     pub max_silences: usize,
-    /// Most events that are kept of a tenant.
+    /// The most events that are kept for a tenant.
     pub max_events: usize,
-    /// Most PromQL groups that are evaluated at a time, besides one of each tenant.
+    /// The most PromQL groups that are evaluated at a time, besides one of each tenant.
     pub max_concurrent: usize,
-    /// Most LogQL groups that are evaluated at a time, besides one of each tenant.
+    /// The most LogQL groups that are evaluated at a time, besides one of each tenant.
     pub max_concurrent_logql: usize,
     /// After how long without a majority this node sends `QuorateNoMajority`.
     pub no_majority_after: Option<Duration>,
@@ -97,7 +97,7 @@ pub struct Ruler {
     pub(crate) large_responses: FairQueue,
     pub(crate) counts: CountsCache,
     pub(crate) notifier: Arc<dyn Notifier>,
-    /// It is set when the ruler runs.
+    /// The tenants' alerting settings and their own Alertmanagers. This is set when the ruler starts to run.
     pub(crate) external: OnceLock<Arc<dyn ExternalAlerting>>,
     pub(crate) diagnoses: Diagnoses,
     pub(crate) client: GroupClient,
@@ -143,7 +143,7 @@ impl Ruler {
         self.diagnoses.set_diagnoser(diagnoser);
     }
 
-    /// Its queues, for metrics.
+    /// Returns the ruler's queues, for metrics.
     pub fn queues(&self) -> [&FairQueue; 6] {
         let [promql, logql, slow_logql, archive, fitting] = self.slots.queues();
         [promql, logql, slow_logql, archive, fitting, &self.large_responses]
@@ -154,7 +154,7 @@ impl Ruler {
         &self.pools
     }
 
-    /// Its metrics.
+    /// Returns the ruler's metrics.
     pub fn metrics(&self) -> &RulerMetrics {
         &self.metrics
     }
@@ -168,7 +168,8 @@ impl Ruler {
         }
     }
 
-    /// A restored cluster evaluates no rules and sends no notifications until it is resumed.
+    /// Whether the cluster was restored and hasn't been resumed yet. Until then it evaluates no rules and sends no
+    /// notifications.
     pub(crate) fn is_quiet(&self) -> bool {
         self.view.get().is_some_and(|view| view.is_quiet())
     }

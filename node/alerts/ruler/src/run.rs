@@ -44,7 +44,7 @@ impl Ruler {
         stream::unfold(self.clone(), next).boxed()
     }
 
-    /// Waits until this node has a replica. `None` if the group was given another kind than a table.
+    /// Waits until this node has a replica. Returns `None` if the group's kind is not a table.
     async fn next_replica(&self) -> Option<LocalReplica> {
         let replica = self.replicas.until_open(RULES_TABLE.group).await;
         let table = replica.state::<Table>()?.clone();
@@ -96,7 +96,7 @@ impl Ruler {
         }
     }
 
-    /// Returns when the replica is closed.
+    /// Leads whenever the replica is elected, and returns when it is closed.
     async fn lead_whenever_elected(
         self: &Arc<Self>,
         evaluator: &Evaluator,
@@ -122,7 +122,7 @@ impl Ruler {
     }
 }
 
-/// Never returns.
+/// Records each election in `succession`. Never returns.
 async fn follow_elections(log: &dyn Log, succession: &Mutex<Succession>) {
     let mut term = 0;
     loop {

@@ -20,8 +20,8 @@ use crate::tenant::{GroupName, Tenant};
 const MAX_BEHIND_MS: i64 = 30 * 60_000;
 /// After a longer gap, such as a jump of the clock, no ticks are caught up: they would only delay the current one.
 const MAX_GAP_MS: i64 = 24 * 3_600_000;
-/// A group leaves out ticks once slow evaluations have set it back by this many intervals. Each counts for at most one, so
-/// a failover alone skips none.
+/// A group skips ticks once slow evaluations have set it back by this many intervals. Each evaluation counts for at
+/// most one interval, so a failover alone skips none.
 const MAX_LOST_INTERVALS: i64 = 3;
 /// Shortest time between two tries of a tick that the cluster couldn't evaluate.
 const RETRY_MS: i64 = 250;
@@ -39,18 +39,19 @@ struct Scheduled {
     /// The series that each rule wrote last.
     written: Vec<Option<Written>>,
     is_busy: bool,
-    /// When its last evaluation began.
+    /// When the group's last evaluation began.
     began_ms: i64,
     /// By how much evaluations have lately taken longer than the interval, with their reads and writes.
     lost_ms: i64,
-    /// When it is tried again, if the cluster couldn't respond.
+    /// When the tick is retried, if the cluster couldn't respond.
     retry_at_ms: Option<i64>,
     /// When the cluster first couldn't answer this tick.
     postponed_since_ms: Option<i64>,
     is_suspended: bool,
-    /// Whether this leader has completed an evaluation of it.
+    /// Whether this leader has completed an evaluation of the group.
     has_counted: bool,
-    /// Whether it may fit series. That is slow whenever the fit cache lacks them, however fast its last tick was.
+    /// Whether the group may fit series. That is slow whenever the fit cache lacks them, however fast the last tick
+    /// was.
     may_fit: bool,
 }
 
@@ -59,7 +60,7 @@ impl Scheduled {
         (!self.is_busy && !self.is_suspended).then_some(self.retry_at_ms.unwrap_or(self.next_tick_ms))
     }
 
-    /// Leaves out the ticks up to a time, and says how many these are.
+    /// Skips the ticks up to a time, and returns how many were skipped.
     fn skip_to(&mut self, time_ms: i64) -> u64 {
         let (before_ms, interval_ms) = (self.next_tick_ms, self.version.interval_ms);
         self.next_tick_ms = before_ms.max(next_tick(time_ms, interval_ms, self.phase_ms));
@@ -191,7 +192,7 @@ impl Schedule {
         group.is_some_and(|group| !group.is_suspended && group.next_tick_ms <= time_ms)
     }
 
-    /// The groups that are due, in bundles. Each is busy until it is [`Schedule::done`] or postponed.
+    /// Returns the groups that are due, in bundles. Each is busy until it is [`Schedule::done`] or postponed.
     pub(crate) fn take_due(
         &mut self,
         ruler: &Ruler,
@@ -240,7 +241,7 @@ impl Schedule {
         bundles
     }
 
-    /// Notes an evaluation. `false`: it doesn't count, since the group was changed meanwhile.
+    /// Records a completed evaluation. Returns `false` if it doesn't count, because the group was changed meanwhile.
     pub(crate) fn done(&mut self, ruler: &Ruler, job: &Job) -> bool {
         let Some(group) = self.release(job) else {
             return false;
@@ -254,7 +255,7 @@ impl Schedule {
         let lost_ms = (now_ms - group.began_ms - interval_ms).min(interval_ms);
         group.lost_ms = (group.lost_ms + lost_ms).clamp(0, max_lost_ms);
         let falls_behind = group.lost_ms == max_lost_ms && !mutant!("slow_ticks_never_skipped");
-        // It would never catch up, and its alerts would come later and later.
+        // Without skipping ticks, the group would never catch up, and its alerts would come later and later.
         if falls_behind || took >= Duration::from_millis(interval_ms.unsigned_abs()) {
             let missed = group.skip_to(now_ms - interval_ms);
             ruler.metrics.missed_ticks.inc_by(missed);
@@ -262,15 +263,15 @@ impl Schedule {
         true
     }
 
-    /// The cluster couldn't respond: the same tick is tried again. Says for how many milliseconds that has been so, unless
-    /// the group was changed meanwhile.
+    /// Schedules a retry of a tick for which the cluster couldn't respond. Returns for how many milliseconds the tick
+    /// has been postponed, or `None` if the group was changed meanwhile.
     pub(crate) fn postpone(&mut self, ruler: &Ruler, job: &Job) -> Option<i64> {
         let (group, now_ms) = (self.release(job)?, ruler.clock.now_ms());
         group.retry_at_ms = Some(now_ms + RETRY_MS);
         Some(now_ms - *group.postponed_since_ms.get_or_insert(now_ms))
     }
 
-    /// The group is not due again until it is resumed.
+    /// Suspends a group, so that it is not due again until it is resumed.
     pub(crate) fn suspend(&mut self, job: &Job) {
         if let Some(group) = self.release(job) {
             group.is_suspended = true;

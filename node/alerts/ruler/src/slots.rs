@@ -8,16 +8,17 @@ use quorate_runtime::{Bound, FairQueue, Permit, QueueError, QueueOptions, Reserv
 
 use crate::job::Job;
 
-/// Each tenant has one slot of each kind, and all share the others. No limit on waiting evaluations is needed, because a rule
-/// group has at most one.
+/// The evaluation slots. Each tenant has one slot of each kind, and all share the others. No limit on waiting
+/// evaluations is needed, because a rule group has at most one.
 pub(crate) struct Slots {
     promql: FairQueue,
     logql: FairQueue,
     /// A slow or new LogQL group needs one of these too, so that such groups leave half of the slots to the quick ones.
     slow_logql: FairQueue,
-    /// For PromQL groups that read the archive, which keep their slots for as long as the store hangs.
+    /// The slots for PromQL groups that read the archive, which keep their slots for as long as the store hangs.
     archive: FairQueue,
-    /// For PromQL groups that fit series to their history, which keep their slots for minutes after a failover.
+    /// The slots for PromQL groups that fit series to their history, which keep their slots for minutes after a
+    /// failover.
     fitting: FairQueue,
 }
 

@@ -11,7 +11,7 @@ use crate::group::LEASE;
 /// a later one. So a lease ends at most [`LEASE`] after the next election, however many follow.
 pub(crate) struct Succession {
     last: Option<Election>,
-    /// Any node may have led until then, in a term whose leader this replica doesn't know.
+    /// Until this time any node may have led, in a term whose leader this replica doesn't know.
     unknown_until: Instant,
     /// When each known leader was last replaced.
     replaced: HashMap<u64, Instant>,
@@ -38,7 +38,7 @@ impl Succession {
         self.last = Some(election);
     }
 
-    /// When a node has ended all attempts that it began before the last election.
+    /// Returns the time by which a node has ended all attempts that it began before the last election.
     pub(crate) fn lease_end(&self, node: u64) -> Instant {
         let replaced = self.replaced.get(&node).copied();
         replaced.map_or(self.unknown_until, |at| at.max(self.unknown_until)) + LEASE

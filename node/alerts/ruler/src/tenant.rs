@@ -9,7 +9,7 @@ use quorate_ruler_api::on_call::LinkHash;
 use quorate_ruler_api::{NotifySource, config_revision};
 use serde::{Deserialize, Serialize};
 
-/// The tenants without a configuration share this one.
+/// The configuration that all tenants without one of their own share.
 static NOBODY: LazyLock<Arc<NotifyConfig>> = LazyLock::new(|| {
     let config = NotifyConfig::read_with_fragments(None, &[], &[]);
     Arc::new(config.expect("the text is constant, and right"))
@@ -36,7 +36,7 @@ pub(crate) struct Progress {
 pub(crate) struct Tenant {
     pub(crate) rules: Rows<GroupName, RuleGroup>,
     pub(crate) progress: Rows<GroupName, Progress>,
-    /// The alerts of each rule, by its place in the group.
+    /// The alerts of each rule, by its index in the group.
     pub(crate) active: Rows<(GroupName, u32), Arc<[ActiveAlert]>>,
     /// For each group, how many evaluations in a row were started and never finished.
     pub(crate) unfinished: Rows<GroupName, u32>,
@@ -76,12 +76,12 @@ impl Tenant {
         Some(config_revision(&source.text, &source.templates, nonce))
     }
 
-    /// About the memory of the notification configuration with its fragments.
+    /// Returns the approximate memory of the notification configuration with its fragments.
     pub(crate) fn config_bytes(&self) -> usize {
         config_bytes(&self.config, self.source.get(&()), &self.fragments)
     }
 
-    /// Replaces by `now_ms` each time of an evaluation that is later than `latest_ms`, because the clock was set back.
+    /// Sets each time of an evaluation that is later than `latest_ms` to `now_ms`, after the clock was set back.
     pub(crate) fn set_rules_back(&mut self, now_ms: i64, latest_ms: i64) {
         let set_back = |time_ms: &mut i64| {
             if *time_ms > latest_ms {
@@ -114,7 +114,7 @@ impl Tenant {
     }
 }
 
-/// About the memory of a configuration, and of the texts that it was read from.
+/// Returns the approximate memory of a configuration, and of the texts that it was read from.
 pub(crate) fn config_bytes(
     config: &NotifyConfig,
     source: Option<&NotifySource>,
@@ -132,7 +132,7 @@ pub(crate) fn config_bytes(
     config.memory_bytes() + 2 * text_bytes
 }
 
-/// The configuration in force.
+/// Parses the stored configuration that is to be in force.
 pub(crate) fn read_config(
     source: Option<&NotifySource>,
     fragments: &Rows<String, String>,

@@ -9,7 +9,7 @@ use quorate_series::Labels;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Transition {
     Fired,
-    /// It has other annotations.
+    /// The alert's annotations have changed.
     Changed,
     Resolved,
 }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::rules::{MAX_RESOLVED_BYTES, Rules};
 
-/// The ends of what is sent, in seconds.
+/// Returns the end times of the alerts that are sent, in seconds.
 fn ends(rules: &mut Rules, evaluation: &RuleAlerts, now_s: i64) -> Vec<i64> {
     let due = rules.evaluated(evaluation, now_s * 1_000);
     due.iter().map(|alert| alert.ends_ms / 1_000).collect()

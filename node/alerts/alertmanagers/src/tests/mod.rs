@@ -26,7 +26,7 @@ fn firing(instance: &str, fired_at_ms: i64) -> ActiveAlert {
     }
 }
 
-/// Of the tenant `a`, every 15 s.
+/// Returns an evaluation of a rule of the tenant `a`, with an interval of 15 s.
 fn evaluation(tick_ms: i64, alerts: impl IntoIterator<Item = ActiveAlert>) -> RuleAlerts {
     RuleAlerts {
         tenant: "a".into(),

@@ -1,4 +1,4 @@
-//! Through the trait, to Debian's Alertmanager.
+//! Tests that send alerts through the trait to Debian's Alertmanager.
 
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
@@ -23,7 +23,7 @@ struct Alertmanager {
 }
 
 impl Alertmanager {
-    /// It doesn't answer at once. Its paths begin with `/am`.
+    /// Starts an Alertmanager whose paths begin with `/am`. It doesn't respond immediately.
     fn start(address: &str) -> Alertmanager {
         let folder = tempfile::tempdir().unwrap();
         let config = "route: {receiver: none, group_wait: 1h}\nreceivers: [{name: none}]";
@@ -250,7 +250,7 @@ async fn failures_and_drops_are_shown_and_what_waited_arrives() {
     alertmanager.await_firing(&["0", "1"].map(|instance| json!({"alertname": "Down", "instance": instance})));
     wait_for(|| all.list("a").problems.is_empty().then_some(()));
 
-    // The next lead begins anew, and its three alerts are one too many for the queue.
+    // The next leadership starts from scratch, and its three alerts are one too many for the queue.
     all.lead_ended();
     all.evaluated(alerts(3));
     await_problem("its queue was full");

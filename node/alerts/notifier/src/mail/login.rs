@@ -16,8 +16,8 @@ pub(super) enum Mechanism {
 }
 
 impl Mechanism {
-    /// The first of the server's mechanisms for which there are credentials. A password is used only on a connection
-    /// that `is_private`.
+    /// Chooses the first of the server's mechanisms for which there are credentials. A password is used only on a
+    /// connection that `is_private`.
     pub(super) fn choose(offered: &str, login: &MailLogin, is_private: bool) -> Result<Mechanism, MailError> {
         let usable = offered.split_whitespace().filter_map(|name| match name {
             "PLAIN" if !login.password.is_empty() => Some(Mechanism::Plain),
@@ -67,7 +67,7 @@ impl Mechanism {
             }
         };
         let mut reply = session.command(&last).await?;
-        // Some servers repeat a command that they refuse.
+        // Some servers echo a command that they refuse.
         let sent = last.rsplit(' ').next().unwrap_or(&last);
         for line in &mut reply.lines {
             *line = line.replace(sent, "<secret>");

@@ -45,7 +45,7 @@ fn header(name: &str, value: &str) -> String {
     let value = if is_plain(value) {
         value.to_owned()
     } else if has_addresses && let Ok(mailboxes) = Mailbox::parse_list(value) {
-        // Only names may be encoded: nobody could answer to an encoded address.
+        // Only display names may be encoded, because nobody could reply to an encoded address.
         mailboxes.iter().map(mailbox).collect::<Vec<_>>().join(", ")
     } else {
         encoded_words(value)
@@ -64,7 +64,7 @@ fn header(name: &str, value: &str) -> String {
     header + "\r\n"
 }
 
-/// Whether a text can stand in a header as it is, folded at its spaces.
+/// Whether a text can be put into a header as it is, folded at its spaces.
 fn is_plain(text: &str) -> bool {
     text.bytes()
         .all(|byte| byte == b'\t' || (b' '..=b'~').contains(&byte))

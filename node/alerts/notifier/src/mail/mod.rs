@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use self::login::Mechanism;
 use self::session::{Extensions, Session, SessionError};
 
-/// The mail is delivered or refused by then, so the response to QUIT is only a courtesy.
+/// How long to wait for the response to QUIT. The mail is delivered or refused by then, so waiting is only a courtesy.
 const QUIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Why a mail wasn't delivered.
@@ -126,7 +126,8 @@ impl Delivery<'_> {
         self.finish(session, &extensions, true).await
     }
 
-    /// There is no login unless both sides have one: a global login must not stop mail to an open relay.
+    /// Chooses the login mechanism. Returns `None` unless credentials are configured and the server offers a login,
+    /// because a global login must not stop mail to an open relay.
     fn mechanism(&self, extensions: &Extensions, is_private: bool) -> Result<Option<Mechanism>, MailError> {
         let both = self.mail.login.as_ref().zip(extensions.get("AUTH"));
         both.map(|(login, offered)| Mechanism::choose(offered, login, is_private))

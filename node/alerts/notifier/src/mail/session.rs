@@ -77,7 +77,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         Session(BufReader::new(stream))
     }
 
-    /// Gives the connection back. What the server has sent ahead is dropped, so that nothing from before STARTTLS
+    /// Returns the connection. Bytes that the server has already sent are dropped, so that nothing from before STARTTLS
     /// counts as encrypted.
     pub(super) fn into_stream(self) -> S {
         self.0.into_inner()

@@ -17,14 +17,14 @@ use super::groups::{self, EXTERNAL_URL, Group};
 use super::mocks::{Mocks, Process, TIMEOUT, is_installed, say};
 
 const PROGRAM: &str = "prometheus-alertmanager";
-/// The sender's name and the link to its page differ on purpose. Both get the same here, so that the texts around
-/// them are compared.
+/// Templates for the sender's name and the link to its page, which differ on purpose. Both senders get the same ones
+/// here, so that the texts around them are compared.
 const NAMES: &str = r#"{{ define "__alertmanager" }}Sender{{ end }}
 {{ define "__alertmanagerURL" }}{{ .ExternalURL }}/page?receiver={{ .Receiver | urlquery }}{{ end }}"#;
 /// Alertmanager opens a connection for each notification, so it gets a limited number of groups at once.
 const GROUPS_AT_ONCE: usize = 50;
 
-/// Requests by the service's way and the group's name, in the order of their arrival.
+/// Requests by the mock's `way` and the group's name, in the order of their arrival.
 type Requests = BTreeMap<(String, String), Vec<Json>>;
 
 fn now_ms() -> i64 {
@@ -126,14 +126,14 @@ impl Senders {
         assert!(answer.status.is_success(), "{answer:?}");
     }
 
-    /// Lets both notify of the groups' beginning or end, and compares their requests.
+    /// Lets both senders notify of the groups' beginning or end, and compares their requests.
     async fn compare(&self, groups: &mut [Group], reason: Reason, tally: &mut Tally) {
         let integrations = |group: &Group| self.config.receivers[group.receiver].len();
         for batch in groups.chunks_mut(GROUPS_AT_ONCE) {
             for group in &mut *batch {
                 match reason {
                     Reason::First => group.begin(now_ms()),
-                    // The end is ahead, so that Alertmanager has all alerts of the group when it comes.
+                    // The end is in the future, so that Alertmanager has all alerts of the group by then.
                     _ => group.end(now_ms() + 1_000),
                 }
                 self.post(group).await;
@@ -178,7 +178,7 @@ impl Senders {
         assert!(theirs.is_empty(), "only Alertmanager sent {:?}", theirs.keys());
     }
 
-    /// Alertmanager counts a request when it has ended.
+    /// Returns how many requests Alertmanager has counted. It counts a request when that has ended.
     async fn delivered_by_alertmanager(&self) -> usize {
         let url = format!("http://{}/metrics", self.address);
         let page = self
@@ -199,7 +199,7 @@ impl Senders {
     }
 }
 
-/// A request names its group, or the hash of the group's key.
+/// Assigns the requests to their groups. Each request contains the name of its group, or the hash of the group's key.
 fn sort(requests: Vec<Json>, groups: &[Group]) -> Requests {
     let hash = |group: &Group| -> String {
         let hash = digest(&SHA256, group.key().as_bytes());
@@ -234,7 +234,7 @@ struct Tally {
     equal: usize,
     /// How many requests needed each of the known differences.
     known: BTreeMap<&'static str, usize>,
-    /// The count and the first example of every other difference, by its place.
+    /// The count and the first example of every other difference, by where in the request it occurs.
     unknown: BTreeMap<String, (usize, String)>,
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-/// What both have sent for one notification.
+/// What Alertmanager and Quorate have sent for one notification.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Pair {
     pub(crate) ours: Json,
@@ -10,7 +10,7 @@ pub(crate) struct Pair {
 }
 
 pub(crate) struct Difference {
-    /// How the ways of the mocks begin that it concerns.
+    /// The prefixes of each `way` of the mocks that the difference applies to.
     pub(crate) ways: &'static [&'static str],
     pub(crate) what: &'static str,
     /// Takes this difference, and no other, out of a pair.
@@ -130,7 +130,7 @@ pub(crate) const DIFFERENCES: &[Difference] = &[
 ];
 
 impl Pair {
-    /// Accepts our text if theirs has reached the limit, and ours is within it and says that it is not whole.
+    /// Accepts our text if theirs has reached the limit, and ours is within the limit and says that it was shortened.
     fn shortened(&mut self, place: &str, size: fn(&str) -> usize, limit: usize) {
         let Some(ours) = self.ours.pointer(place).and_then(Json::as_str) else {
             return;

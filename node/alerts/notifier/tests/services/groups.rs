@@ -36,9 +36,9 @@ pub(crate) struct Group {
     pub(crate) name: String,
     /// `defaults` or `keys`.
     pub(crate) receiver: &'static str,
-    /// In Alertmanager's order. Those with an end are resolved from the start.
+    /// The alerts, in Alertmanager's order. Those with an end are resolved from the start.
     alerts: Vec<Alert>,
-    /// Whether all its alerts end after the first notification.
+    /// Whether all of the alerts end after the first notification.
     pub(crate) ends: bool,
 }
 
@@ -104,7 +104,8 @@ impl Group {
         }
     }
 
-    /// Lets the alerts begin just now: Alertmanager doesn't wait for the rest of a group whose first alert is old.
+    /// Makes the alerts begin just now, because Alertmanager doesn't wait for the rest of a group whose first alert is
+    /// old.
     pub(crate) fn begin(&mut self, now_ms: i64) {
         for alert in &mut self.alerts {
             alert.starts_at_ms = now_ms - 2;

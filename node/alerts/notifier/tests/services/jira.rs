@@ -14,7 +14,7 @@ fn receiver(more: &str) -> String {
     )
 }
 
-/// The requests of a delivery, and their methods and paths.
+/// Delivers a notification. Returns the requests, and a summary of their methods and paths.
 async fn deliver(mocks: &Mocks, receiver: &str, notification: &Notification) -> (Vec<Json>, String) {
     let (outcome, requests) = mocks.send(receiver, notification).await;
     assert_eq!(outcome.verdict, Verdict::Delivered);

@@ -24,7 +24,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 /// SHA-256 of the group key of [`firing`].
 pub(crate) const GROUP_HASH: &str = "7dc2b238e969a6fcfd28f30b38e452c266e729d9ef566c6f528f0a4f8e7b54eb";
 
-/// Prints past the test harness, which hides the output of tests that pass.
+/// Prints a line, bypassing the test harness, which hides the output of tests that pass.
 pub(crate) fn say(line: &str) {
     let _unprinted = writeln!(std::io::stdout().lock(), "{line}");
 }
@@ -54,7 +54,7 @@ impl Drop for Process {
 
 pub(crate) struct Mocks {
     _process: Process,
-    /// Holds `cert.pem` and `key.pem`. Relative paths of configurations begin here.
+    /// The folder with `cert.pem` and `key.pem`. Relative paths of configurations are resolved against it.
     pub(crate) folder: TempDir,
     addresses: BTreeMap<String, String>,
     client: Client,
@@ -115,7 +115,7 @@ impl Mocks {
         self.client.send(request).await.ok()
     }
 
-    /// What has arrived since the last call.
+    /// Returns the requests that have arrived since the last call.
     pub(crate) async fn taken(&self) -> Vec<Json> {
         let answer = self
             .ask(Method::GET, self.fill("http://%HTTP%/taken"), String::new())
@@ -123,7 +123,8 @@ impl Mocks {
         serde_json::from_slice(&answer.unwrap().body).unwrap()
     }
 
-    /// One attempt by the only integration of a receiver with these keys, and what arrived.
+    /// Makes one attempt with the only integration of a receiver with these keys. Returns the outcome and the requests
+    /// that arrived.
     pub(crate) async fn send(&self, receiver: &str, notification: &Notification) -> (Outcome, Vec<Json>) {
         self.send_within(TIMEOUT, receiver, notification).await
     }
@@ -162,13 +163,13 @@ pub(crate) fn config_text(receiver: &str) -> String {
     format!("route: {{receiver: ops}}\nreceivers: [{{name: ops, {receiver}}}]")
 }
 
-/// That configuration, or its errors.
+/// Parses the configuration that `config_text` returns, or fails with its errors.
 pub(crate) fn read(receiver: &str) -> Result<NotifyConfig, String> {
     let files: [TemplateFile; 0] = [];
     NotifyConfig::read(&config_text(receiver), &files).map_err(|diagnostics| format!("{diagnostics:?}"))
 }
 
-/// Makes a certificate as `openssl req -x509` does: an authority that serves.
+/// Makes a certificate as `openssl req -x509` does: a self-signed CA certificate that the server itself uses.
 fn write_certificate(folder: &Path) {
     let names = ["127.0.0.1".to_owned(), "127.0.0.2".to_owned()];
     let mut parameters = rcgen::CertificateParams::new(names).unwrap();
@@ -229,7 +230,7 @@ pub(crate) fn firing(count: usize) -> Notification {
     }
 }
 
-/// The same alerts after their end.
+/// Like `firing`, but the alerts have resolved.
 pub(crate) fn resolved(count: usize) -> Notification {
     let mut notification = firing(count);
     notification.reason = Reason::AllResolved;

@@ -1,4 +1,4 @@
-//! Notifications as mail servers and services get them, and beside those of the real Alertmanager.
+//! Tests of notifications as mail servers and services get them, and comparisons with those of the real Alertmanager.
 
 mod alertmanager;
 mod differences;

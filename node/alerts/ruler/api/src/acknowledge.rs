@@ -1,4 +1,4 @@
-//! Builds the requests that acknowledge alerts, alike for HTTP and gRPC.
+//! Builds the requests that acknowledge alerts, in the same way for HTTP and gRPC.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::author::author;
 
 const MAX_FINGERPRINTS: usize = 10_000;
-/// Each matcher is tried on every alert of the tenant.
+/// The most matchers of a selection. Each is tried on every alert of the tenant.
 const MAX_MATCHERS: usize = 100;
 /// How many fingerprints the audit log names.
 const NAMED_FINGERPRINTS: usize = 10;
@@ -23,9 +23,9 @@ fn bad(what: impl Into<String>) -> ApiError {
 /// Some of a tenant's firing alerts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertSelection {
-    /// An alert must have one of these, unless there is none.
+    /// An alert must have one of these fingerprints, unless the set is empty.
     pub fingerprints: BTreeSet<u64>,
-    /// An alert must match all of these.
+    /// An alert must match all of these matchers.
     pub matchers: Vec<SilenceMatcher>,
 }
 
@@ -88,9 +88,9 @@ impl fmt::Display for AlertSelection {
 /// Acknowledges alerts, or takes that back.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcknowledgeChange {
-    /// Which ones.
+    /// The alerts to change.
     pub alerts: AlertSelection,
-    /// Who asks.
+    /// Who makes the change.
     pub by: String,
     /// The comment of the acknowledgement, which may be empty. `None` takes the acknowledgement back.
     pub comment: Option<String>,
@@ -99,7 +99,7 @@ pub struct AcknowledgeChange {
 }
 
 impl AcknowledgeChange {
-    /// The change is made in the name of the login. `name` counts only where none is needed.
+    /// Creates a change in the name of the login. `name` is used only if no login is required.
     pub fn new(
         alerts: AlertSelection,
         grant: &Grant,

@@ -10,14 +10,14 @@ use quorate_series::Labels;
 
 use crate::on_call::shift_message;
 
-/// Most alerts that a template is rendered with.
+/// The most alerts that a template is rendered with.
 pub const MAX_EXAMPLE_ALERTS: usize = 10_000;
 
 fn bad(what: impl ToString) -> ApiError {
     ApiError::new(ErrorCode::BadData, what.to_string())
 }
 
-/// The routes that take an alert with these labels.
+/// Returns the routes that handle an alert with these labels.
 pub fn routes(
     config: &NotifyConfig,
     overrides: &Overrides,
@@ -66,7 +66,7 @@ pub fn routes(
     Ok(routes.collect())
 }
 
-/// Renders a template for one notification of all the alerts, by the first route that takes the first of them.
+/// Renders a template for one notification of all the alerts, using the first route that handles the first alert.
 pub fn render(
     config: &NotifyConfig,
     request: &v1::RenderTemplateRequest,

@@ -1,4 +1,4 @@
-//! How many alerts of a tenant fire, and how many of them still need somebody.
+//! How many alerts of a tenant fire, and how many of them still need attention.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

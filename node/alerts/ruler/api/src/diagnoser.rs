@@ -6,6 +6,6 @@ use quorate_series::Labels;
 
 /// Says what changed with an alert, for its notifications.
 pub trait AlertDiagnoser: Send + Sync {
-    /// A few lines of text about the firing alert with these labels.
+    /// Returns a few lines of text about the firing alert with these labels.
     fn summarize(&self, caller: Caller, labels: Labels) -> BoxFuture<'_, Result<String, ApiError>>;
 }

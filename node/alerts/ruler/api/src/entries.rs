@@ -46,7 +46,7 @@ pub struct Entry<'a> {
 }
 
 impl Entry<'_> {
-    /// How much attention it needs.
+    /// Returns how much attention the alert needs.
     pub fn urgency(&self) -> Urgency {
         match Severity::of(self.labels) {
             _ if self.is_pending() => Urgency::Pending,
@@ -57,7 +57,7 @@ impl Entry<'_> {
         }
     }
 
-    /// Whether it waits for the `for` of its rule.
+    /// Whether the alert waits for the `for` of its rule.
     pub fn is_pending(&self) -> bool {
         self.rule
             .is_some_and(|(_, alert)| alert.state == AlertState::Pending)
@@ -67,23 +67,23 @@ impl Entry<'_> {
         self.routed.is_some_and(DispatchedAlert::is_suppressed)
     }
 
-    /// Who handles it.
+    /// Returns the acknowledgement, which says who handles the alert.
     pub fn acknowledgement(&self) -> Option<&Acknowledgement> {
         self.routed?.acknowledgement.as_deref()
     }
 
-    /// Whether it fires, isn't meant to, and is neither acknowledged nor suppressed.
+    /// Whether the alert fires, isn't one that is meant to fire, and is neither acknowledged nor suppressed.
     pub fn is_unhandled(&self) -> bool {
         matches!(self.urgency(), Urgency::Critical | Urgency::Firing) && self.acknowledgement().is_none()
     }
 
-    /// Whether one of its notifications has failed, and is tried again.
+    /// Whether one of the alert's notifications has failed, and is being retried.
     pub fn is_retrying(&self) -> bool {
         let mut deliveries = self.routed.iter().flat_map(|routed| &routed.deliveries);
         deliveries.any(|delivery| delivery.state == DeliveryState::Retrying)
     }
 
-    /// The receivers that its routes name.
+    /// Returns the receivers that the alert's routes name.
     pub fn receivers(&self) -> impl Iterator<Item = &str> {
         let receivers = self.routed.iter().flat_map(|routed| &routed.receivers);
         receivers.map(|(name, _)| name.as_str())
@@ -100,7 +100,8 @@ fn name_of(labels: &Labels) -> &str {
     labels.get("alertname").unwrap_or_default()
 }
 
-/// Each alert once. A routed alert has the external labels besides those of its rule's alert.
+/// Joins the alerts of rules with the routed alerts, so that each appears once. A routed alert has the external labels
+/// besides those of its rule's alert.
 pub fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAlert]) -> Vec<Entry<'a>> {
     let mut entries = Vec::new();
     let mut firing: HashMap<&Labels, usize> = HashMap::new();
@@ -153,8 +154,8 @@ pub fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAlert]) -> 
     entries
 }
 
-/// The most urgent alerts, the oldest first. Among equally urgent ones the names take turns, so that the storm of
-/// one rule hides no other.
+/// Returns up to `limit` of the most urgent alerts, the oldest first. Among equally urgent ones the alert names take
+/// turns, so that the storm of one rule hides no other.
 pub fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entry<'_>> {
     entries.order_by_key(|entry| entry.since_ms);
     let mut turns: HashMap<(Urgency, &str), usize> = HashMap::new();
@@ -169,11 +170,12 @@ pub fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entry<'_>> 
     ranked.into_iter().take(limit).map(|(_, entry)| entry).collect()
 }
 
-/// Firing alerts first, then by severity, then those that nobody handles, and then the newest.
+/// Sorts firing alerts first, then by severity, then those that nobody handles first, and then the newest first.
 pub fn sort_by_severity(entries: &mut [Entry<'_>]) {
     entries.order_by_cached_key(|entry| {
         let handling = (entry.is_suppressed(), entry.acknowledgement().is_some());
-        // An alert with a long `for` has been active for long when it begins to fire.
+        // The start of the firing is used, because an alert with a long `for` has been active for long when it begins
+        // to fire.
         let began_ms = entry
             .routed
             .map_or(entry.since_ms, |routed| routed.alert.starts_at_ms);

@@ -19,35 +19,38 @@ pub trait AlertLabeling: Send + Sync {
 /// The alerts of one alerting rule after an evaluation that is committed.
 #[derive(Clone, Debug)]
 pub struct RuleAlerts {
-    /// Whose rule it is.
+    /// The tenant that owns the rule.
     pub tenant: Arc<str>,
-    /// It distinguishes the rule from all others of the tenant, and stays when the rule is edited or moves in its group.
+    /// An identifier that distinguishes the rule from all others of the tenant. It doesn't change when the rule is
+    /// edited or moves within its group.
     pub rule: Arc<str>,
     /// The time of the evaluation, Unix milliseconds. A new leader evaluates missed ticks, so it can lie in the past.
     pub tick_ms: i64,
     /// How often the rule is evaluated, milliseconds.
     pub interval_ms: i64,
-    /// The link to a chart of its expression.
+    /// The link to a chart of the rule's expression.
     pub generator_url: Arc<str>,
-    /// Its pending and firing alerts, without external labels. An alert that fired and is absent now is resolved.
+    /// The rule's pending and firing alerts, without external labels. An alert that fired and is absent now is
+    /// resolved.
     pub alerts: Arc<[ActiveAlert]>,
-    /// Whether the rule was deleted: it has no alerts then, and is not evaluated again.
+    /// Whether the rule was deleted. A deleted rule has no alerts, and is not evaluated again.
     pub is_deleted: bool,
 }
 
 /// Knows the alerting settings of all tenants, and sends alerts to their own Alertmanagers.
 pub trait ExternalAlerting: Send + Sync {
-    /// It is asked often, and gives the same `Arc` until the settings change. `None`: alerts keep their labels.
+    /// Returns how a tenant's alerts are labelled, or `None` if they keep their labels. This is called often, and
+    /// returns the same `Arc` until the settings change.
     fn labeling(&self, tenant: &str) -> Option<Arc<dyn AlertLabeling>>;
 
-    /// Takes each evaluation of each alerting rule, also one without alerts. It must not block.
+    /// Receives each evaluation of each alerting rule, including those without alerts. It must not block.
     fn evaluated(&self, alerts: RuleAlerts);
 
-    /// This node evaluates rules no more.
+    /// Reports that this node no longer evaluates rules.
     fn lead_ended(&self);
 }
 
-/// No tenant has such settings.
+/// An implementation for which no tenant has such settings.
 pub struct NoExternalAlerting;
 
 impl ExternalAlerting for NoExternalAlerting {

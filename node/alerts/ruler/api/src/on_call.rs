@@ -1,4 +1,4 @@
-//! Who is on call, and the changes of overrides and calendar links, alike for HTTP and gRPC.
+//! Who is on call, and the changes of overrides and calendar links, in the same way for HTTP and gRPC.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -32,9 +32,9 @@ fn bad(what: impl Into<String>) -> ApiError {
 pub struct OnCallState {
     /// The text of the notification configuration, with its secrets.
     pub config: Option<String>,
-    /// Its fragments.
+    /// The fragments of the notification configuration.
     pub fragments: Vec<Fragment>,
-    /// By id.
+    /// The overrides with their ids.
     pub overrides: Vec<(String, Override)>,
     /// The people whose calendar has a link.
     pub linked: BTreeSet<String>,
@@ -54,7 +54,8 @@ pub enum OnCallChange {
 }
 
 impl OnCallChange {
-    /// The change that adds an override, with its id. The id follows from the request, so that it can be repeated.
+    /// Returns the change that adds an override, with its id. The id is derived from the request, so that the request
+    /// can be retried.
     pub fn add_override(
         request: &v1::AddOverrideRequest,
         grant: &Grant,
@@ -77,7 +78,7 @@ impl OnCallChange {
         Ok((id.clone(), OnCallChange::AddOverride(id, wanted)))
     }
 
-    /// Describes it for the audit log.
+    /// Describes the change for the audit log.
     pub fn words(&self) -> String {
         match self {
             OnCallChange::AddOverride(id, one) => format!(
@@ -110,12 +111,12 @@ fn check_period(period_ms: &Range<i64>, of: &str) -> Result<(), ApiError> {
 }
 
 impl OnCallState {
-    /// The configuration in force without its template files, if there is one.
+    /// Parses the configuration in force without its template files, if there is one.
     pub fn read_config(&self) -> Result<Option<NotifyConfig>, ApiError> {
         self.read_config_with(&[])
     }
 
-    /// The same with template files.
+    /// Like `read_config`, but with these template files.
     pub fn read_config_with(&self, files: &[TemplateFile]) -> Result<Option<NotifyConfig>, ApiError> {
         if self.config.is_none() && self.fragments.is_empty() {
             return Ok(None);
@@ -131,7 +132,7 @@ impl OnCallState {
         Overrides::stored(self.overrides.iter().cloned())
     }
 
-    /// The people, shifts and overrides of a period.
+    /// Lists the people, shifts and overrides of a period.
     pub fn list(&self, period_ms: Range<i64>) -> Result<v1::GetOnCallResponse, ApiError> {
         check_period(&period_ms, "the period")?;
         let on_call = self

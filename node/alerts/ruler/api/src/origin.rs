@@ -1,8 +1,8 @@
 //! The namespaces of rules that don't come from files.
 
-/// The names of those that hold copies of PrometheusRules are this, followed by `NAMESPACE/NAME` of the object.
+/// The prefix of the namespaces that hold copies of PrometheusRules. It is followed by `NAMESPACE/NAME` of the object.
 pub const KUBERNETES_PREFIX: &str = "kubernetes:";
-/// The names of those that are edited in the web UI begin with this.
+/// The prefix of the namespaces that are edited in the web UI.
 pub const WEB_UI_PREFIX: &str = "ui:";
 
 /// Whether pruning deletes a namespace.

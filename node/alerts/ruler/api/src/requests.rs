@@ -18,14 +18,14 @@ use crate::external_alerting::AlertLabeling;
 use crate::on_call::{LinkHash, OnCallChange, OnCallState};
 use crate::revision::Precondition;
 
-/// A question or a change, of one tenant.
+/// A read or a change for one tenant.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum RulerRequest {
-    /// All rule groups and how they are.
+    /// Reads all rule groups with their status.
     Rules,
     /// Puts a rule group into a namespace, or replaces it.
     PutRules {
-        /// As in the ruler's API: the file that it came from.
+        /// The namespace. As in the ruler's API, it stands for the file that the group came from.
         namespace: String,
         /// The group.
         group: RuleGroup,
@@ -34,74 +34,74 @@ pub enum RulerRequest {
     ReplaceRules {
         /// The namespace.
         namespace: String,
-        /// Its groups.
+        /// The new groups of the namespace.
         groups: Vec<RuleGroup>,
     },
-    /// All alerts that somebody may be notified of.
+    /// Reads all alerts that somebody may be notified of.
     Alerts,
-    /// Takes alerts from elsewhere, such as a Prometheus.
+    /// Posts alerts from elsewhere, such as a Prometheus.
     PutAlerts(Vec<Alert>),
-    /// All silences.
+    /// Reads all silences.
     Silences,
     /// Makes a silence, or changes it.
     PutSilence {
-        /// The one to change.
+        /// The id of the silence to change.
         id: Option<String>,
-        /// What it is to be.
+        /// The new content of the silence.
         silence: Silence,
     },
     /// Ends a silence.
     ExpireSilence(String),
-    /// The notification configuration.
+    /// Reads the notification configuration.
     Config,
     /// Changes the notification configuration.
     PutConfig(NotifySource),
-    /// The last events, the oldest first.
+    /// Reads the last events, the oldest first.
     Events,
     /// Sends a harmless notification to a receiver.
     Test {
-        /// Its name.
+        /// The name of the receiver.
         receiver: String,
     },
-    /// Gives each of these namespaces its groups and no others: all of them, or none.
+    /// Gives each of these namespaces its groups and no others. Either all namespaces are changed, or none.
     ApplyRules {
         /// The groups of each namespace. A namespace without groups is deleted.
         namespaces: BTreeMap<String, Vec<RuleGroup>>,
         /// Whether all other namespaces are deleted.
         prune: bool,
     },
-    /// As `Rules`, but the rules need not have their alerts, which can be many.
+    /// Like `Rules`, but the response may leave out the alerts of the rules, which can be many.
     RuleGroups,
     /// Acknowledges firing alerts, or takes that back.
     Acknowledge(AcknowledgeChange),
-    /// How many alerts fire. The answer may be a few seconds old. It is never sent to another node.
+    /// Reads how many alerts fire. The response may be a few seconds old. This request is never sent to another node.
     Counts,
-    /// Whether alerting has stopped, as in [`AlertCounts::stoppage`]. It is never sent to another node.
+    /// Reads whether alerting has stopped, as in [`AlertCounts::stoppage`]. This request is never sent to another node.
     Health,
-    /// As `Config`, with its revision.
+    /// Like `Config`, but also reads the revision.
     ConfigWithRevision,
     /// Makes all of these changes, or none if a precondition fails.
     ChangeRules(Vec<RuleChange>),
-    /// As `PutConfig`, if the precondition holds.
+    /// Like `PutConfig`, but only if the precondition holds.
     PutConfigIf(NotifySource, Precondition),
-    /// As `PutSilence` with this id, if the precondition holds.
+    /// Like `PutSilence` with this id, but only if the precondition holds.
     PutSilenceIf(String, Silence, Precondition),
     /// Stores silences with their ids and times, if all preconditions hold.
     RestoreSilences(Vec<RestoredSilence>),
     /// From format level 7 on: a change of rules that replaces and deletes only the stored groups in these languages. Any
     /// other change of rules touches only those in PromQL.
     InLanguages(Vec<Language>, Box<RulerRequest>),
-    /// As `Acknowledge`, for this many milliseconds. This request and those below exist from format level 7 on.
+    /// Like `Acknowledge`, but for this many milliseconds. This request and those below exist from format level 7 on.
     AcknowledgeFor(AcknowledgeChange, i64),
-    /// What decides who is on call.
+    /// Reads the state that decides who is on call.
     OnCall,
-    /// The same, if this is the secret of a calendar's link.
+    /// Like `OnCall`, but only if this is the hash of the secret in a calendar's link.
     Calendar(LinkHash),
     /// Changes an override or a calendar's link.
     ChangeOnCall(OnCallChange),
-    /// The fragments of the notification configuration, with their secrets.
+    /// Reads the fragments of the notification configuration, with their secrets.
     Fragments,
-    /// Gives fragments these texts, and deletes those without one. A text that is refused changes nothing.
+    /// Sets the texts of fragments, and deletes those whose text is `None`. A text that is refused changes nothing.
     ChangeFragments(BTreeMap<String, Option<String>>),
 }
 
@@ -115,7 +115,7 @@ impl RulerRequest {
         }
     }
 
-    /// The rule groups that it stores.
+    /// Returns the rule groups that the request stores.
     pub fn groups(&self) -> Vec<&RuleGroup> {
         match self {
             RulerRequest::PutRules { group, .. } => vec![group],
@@ -135,7 +135,7 @@ impl RulerRequest {
         }
     }
 
-    /// The namespaces into which it stores rule groups, or from which it deletes some by name.
+    /// Returns the namespaces into which the request stores rule groups, or from which it deletes some by name.
     pub fn namespaces(&self) -> Vec<&str> {
         match self {
             RulerRequest::PutRules { namespace, .. } | RulerRequest::ReplaceRules { namespace, .. } => {
@@ -150,7 +150,8 @@ impl RulerRequest {
         }
     }
 
-    /// `PutConfigIf`, or without a precondition `PutConfig`, which leaders of earlier releases know too.
+    /// Returns `PutConfigIf`, or `PutConfig` if there is no precondition, because leaders of earlier releases know that
+    /// request too.
     pub fn put_config(source: NotifySource, precondition: Precondition) -> RulerRequest {
         if precondition.is_empty() {
             return RulerRequest::PutConfig(source);
@@ -166,7 +167,7 @@ pub struct RuleChange {
     pub namespace: String,
     /// What is changed.
     pub edit: RuleEdit,
-    /// It applies to the group, or for [`RuleEdit::Replace`] to the namespace.
+    /// The precondition on the group, or for [`RuleEdit::Replace`] on the namespace.
     pub precondition: Precondition,
 }
 
@@ -182,7 +183,7 @@ pub enum RuleEdit {
 }
 
 impl RuleChange {
-    /// The request for this change alone. If possible, it is one that leaders of earlier releases know too.
+    /// Returns the request for this change alone. If possible, it is one that leaders of earlier releases know too.
     pub fn into_request(self) -> RulerRequest {
         let namespace = self.namespace.clone();
         match self.edit {
@@ -196,7 +197,7 @@ impl RuleChange {
         }
     }
 
-    /// The groups that it stores.
+    /// Returns the groups that the change stores.
     pub fn groups(&self) -> &[RuleGroup] {
         match &self.edit {
             RuleEdit::Put(group) => std::slice::from_ref(group),
@@ -205,7 +206,7 @@ impl RuleChange {
         }
     }
 
-    /// Describes it for the audit log.
+    /// Describes the change for the audit log.
     pub fn words(&self) -> String {
         let namespace = &self.namespace;
         match &self.edit {
@@ -238,7 +239,7 @@ impl RuleChange {
 pub struct Definitions {
     /// The rule groups, each with its namespace.
     pub groups: Vec<(String, RuleGroup)>,
-    /// The silences with their ids, in the order of these.
+    /// The silences with their ids, sorted by id.
     pub silences: Vec<(String, Silence)>,
     /// The notification configuration, with its secrets.
     pub config: Option<NotifySource>,
@@ -247,20 +248,20 @@ pub struct Definitions {
 /// A silence from a backup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RestoredSilence {
-    /// Its id.
+    /// The id of the silence.
     pub id: String,
-    /// Its content.
+    /// The content of the silence.
     pub silence: Silence,
-    /// It applies to the silence that has this id now.
+    /// The precondition on the silence that has this id now.
     pub precondition: Precondition,
 }
 
 /// Alertmanager's configuration with its templates.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NotifySource {
-    /// The file.
+    /// The text of the configuration file.
     pub text: String,
-    /// The template files that it names.
+    /// The template files that the configuration names.
     pub templates: Vec<TemplateFile>,
 }
 
@@ -269,64 +270,65 @@ pub struct NotifySource {
 pub enum RulerResponse {
     /// The change is made.
     Done,
-    /// To `Rules`.
+    /// The response to `Rules`.
     Rules(Vec<LoadedGroup>),
-    /// To `Alerts`.
+    /// The response to `Alerts`.
     Alerts(Vec<DispatchedAlert>),
-    /// To `Silences`, by id.
+    /// The response to `Silences`, by id.
     Silences(BTreeMap<String, Silence>),
-    /// To `PutSilence`: the id.
+    /// The response to `PutSilence`: the id.
     Silence(String),
-    /// To `Config`. `None`: no notifications are sent.
+    /// The response to `Config`. With `None`, no notifications are sent.
     Config(Option<NotifySource>),
-    /// To `Events`.
+    /// The response to `Events`.
     Events(Vec<Event>),
-    /// To `Test`: what came of each integration.
+    /// The response to `Test`: the result for each integration.
     Tested(Vec<Tested>),
-    /// To `Acknowledge`.
+    /// The response to `Acknowledge`.
     Acknowledged {
         /// How many firing alerts were selected.
         matched: usize,
-        /// How many of them weren't already as the request wants them.
+        /// How many of the selected alerts weren't in the requested state already.
         changed: usize,
     },
-    /// To `Counts`.
+    /// The response to `Counts`.
     Counts(AlertCounts),
-    /// To `Health`.
+    /// The response to `Health`.
     Health(Option<String>),
-    /// To `ConfigWithRevision`. The revision is 0 without a configuration, and `None` below format level 7.
+    /// The response to `ConfigWithRevision`. The revision is 0 without a configuration, and `None` below format level
+    /// 7.
     ConfigWithRevision(Option<NotifySource>, Option<u64>),
-    /// To `OnCall`.
+    /// The response to `OnCall`.
     OnCall(OnCallState),
-    /// To `Calendar`, with the person whose link it is. `None` if it is nobody's.
+    /// The response to `Calendar`, with the person who owns the link. `None` if nobody does.
     Calendar(Option<(String, OnCallState)>),
-    /// To `Fragments`, with their problems. A change of the configuration can give them errors.
+    /// The response to `Fragments`, with their problems. A change of the configuration can give fragments errors.
     Fragments(Vec<Fragment>, BTreeMap<String, FragmentProblems>),
-    /// To `ChangeFragments`: the problems of the new texts. Those with errors are refused.
+    /// The response to `ChangeFragments`: the problems of the new texts. Those with errors are refused.
     FragmentProblems(BTreeMap<String, FragmentProblems>),
 }
 
-/// A rule group and how it is.
+/// A rule group with its status.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct LoadedGroup {
-    /// Its namespace.
+    /// The namespace of the group.
     pub namespace: String,
     /// The group.
     pub group: RuleGroup,
-    /// How often it is evaluated, milliseconds.
+    /// How often the group is evaluated, in milliseconds.
     pub interval_ms: i64,
-    /// When it was evaluated last, Unix milliseconds; 0: not yet.
+    /// When the group was last evaluated, in Unix milliseconds, or 0 if it hasn't been yet.
     pub last_tick_ms: i64,
-    /// How its rules are, in order.
+    /// The status of each rule, in order.
     pub rules: Vec<LoadedRule>,
 }
 
-/// How a rule is.
+/// The status of a rule.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct LoadedRule {
     /// Why the last evaluation failed; empty if it didn't.
     pub last_error: String,
-    /// How long it took, microseconds.
+    /// How long the last evaluation took, in microseconds.
     pub evaluation_us: u64,
     /// Alerts that are pending or fire.
     pub alerts: Vec<ActiveAlert>,
@@ -337,39 +339,40 @@ pub struct LoadedRule {
 pub struct DispatchedAlert {
     /// The alert.
     pub alert: Alert,
-    /// The receivers that its routes name, each with the labels of the group that it is in there.
+    /// The receivers that the alert's routes name, each with the labels of the alert's group there.
     pub receivers: Vec<(String, BTreeMap<String, String>)>,
-    /// Ids of silences that keep it quiet.
+    /// The ids of the silences that mute the alert.
     pub silenced_by: Vec<String>,
-    /// The alert that keeps it quiet.
+    /// The fingerprint of the alert that inhibits this one.
     pub inhibited_by: Option<u64>,
-    /// How far the notification of each integration is. Earlier releases know no such field, so it travels apart.
+    /// The delivery status at each integration. Earlier releases don't know this field, so it is serialised separately.
     #[serde(skip)]
     pub deliveries: Vec<Delivery>,
-    /// Who handles it. It travels apart too.
+    /// The acknowledgement, which says who handles the alert. Like `deliveries`, it is serialised separately.
     #[serde(skip)]
     pub acknowledgement: Option<Arc<Acknowledgement>>,
-    /// Who is notified next unless it is acknowledged or muted before. It travels apart too.
+    /// Who is notified next, unless the alert is acknowledged or muted first. Like `deliveries`, this is serialised
+    /// separately.
     #[serde(skip)]
     pub next_escalation: Option<NextEscalation>,
-    /// The steps of its escalation that were taken. They travel apart too.
+    /// The escalation steps that were taken. Like `deliveries`, they are serialised separately.
     #[serde(skip)]
     pub escalations: Vec<TakenEscalation>,
 }
 
 impl DispatchedAlert {
-    /// Whether it is silenced or inhibited.
+    /// Whether the alert is silenced or inhibited.
     pub fn is_suppressed(&self) -> bool {
         !self.silenced_by.is_empty() || self.inhibited_by.is_some()
     }
 }
 
-/// What came of a test.
+/// The result of a test notification to one integration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tested {
     /// The kind of the integration, such as `slack`.
     pub integration: String,
-    /// Why it failed; `None`: it arrived.
+    /// Why the notification failed, or `None` if it arrived.
     pub error: Option<String>,
 }
 
@@ -380,15 +383,15 @@ pub struct EvaluationSettings {
     pub interval_ms: i64,
     /// How far queries lie before their ticks, in milliseconds.
     pub query_offset_ms: i64,
-    /// What happens to the labels of its alerts before they are routed.
+    /// What happens to the labels of the group's alerts before they are routed.
     pub labeling: Option<Arc<dyn AlertLabeling>>,
 }
 
-/// Watches over series: rules, alerts and notifications.
+/// The ruler's interface for rules, alerts and notifications.
 pub trait RulerApi: Send + Sync {
-    /// Answers a question or makes a change, wherever in the cluster that happens.
+    /// Handles a read or a change, on whichever node of the cluster can do that.
     fn ask(&self, tenant: Arc<str>, request: RulerRequest) -> BoxFuture<'_, Result<RulerResponse, ApiError>>;
 
-    /// How this node would evaluate a group.
+    /// Returns how this node would evaluate a group.
     fn evaluation_settings(&self, tenant: &str, group: &RuleGroup) -> EvaluationSettings;
 }

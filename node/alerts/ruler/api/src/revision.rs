@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub enum Revisions {
     /// Every revision of an object that exists.
     Any,
-    /// These revisions.
+    /// Only the listed revisions.
     OneOf(Vec<u64>),
 }
 
@@ -38,7 +38,7 @@ pub struct Precondition {
 }
 
 impl Precondition {
-    /// The object must have this revision, or must not exist for 0.
+    /// Returns the precondition that the object has this revision. For 0, the object must not exist.
     pub fn revision(revision: u64) -> Precondition {
         Precondition {
             if_match: (revision > 0).then(|| Revisions::OneOf(vec![revision])),
@@ -46,12 +46,13 @@ impl Precondition {
         }
     }
 
-    /// Whether it requires nothing.
+    /// Whether the precondition requires nothing.
     pub fn is_empty(&self) -> bool {
         *self == Precondition::default()
     }
 
-    /// Fails with [`ErrorCode::Conflict`] unless it holds for `object`, which has the revision `stored` if it exists.
+    /// Fails with [`ErrorCode::Conflict`] unless the precondition holds for `object`, which has the revision `stored`
+    /// if it exists.
     pub fn check(&self, object: impl std::fmt::Display, stored: Option<u64>) -> Result<(), ApiError> {
         let what = match (stored, &self.if_match, &self.if_none_match) {
             (None, Some(_), _) => "doesn't exist; it may have been deleted since it was read",
@@ -67,9 +68,9 @@ impl Precondition {
     }
 }
 
-/// Never 0, which stands for an object that doesn't exist.
+/// Hashes content into a revision. The result is never 0, which stands for an object that doesn't exist.
 fn hash(content: &impl Serialize) -> u64 {
-    // It can't fail: these types are stored with postcard.
+    // Serialising can't fail, because these types are stored with postcard.
     xxh3_64(&postcard::to_allocvec(content).unwrap_or_default()).max(1)
 }
 
@@ -78,7 +79,8 @@ pub fn group_revision(group: &RuleGroup) -> u64 {
     hash(group)
 }
 
-/// The revision of a namespace with these groups, in the order of their names. Without groups, it doesn't exist.
+/// Returns the revision of a namespace with these groups, in the order of their names. Returns `None` without groups,
+/// because the namespace then doesn't exist.
 pub fn namespace_revision<'a>(groups: impl IntoIterator<Item = &'a RuleGroup>) -> Option<u64> {
     let revisions: Vec<u64> = groups.into_iter().map(group_revision).collect();
     (!revisions.is_empty()).then(|| hash(&revisions))
@@ -90,8 +92,8 @@ pub fn silence_revision(silence: &Silence) -> u64 {
     hash(&(&silence.matchers, times_ms, &silence.created_by, &silence.comment))
 }
 
-/// The revision of a notification configuration. A hash of its secrets would let readers guess them, so `nonce` stands for
-/// them: a random number that every change replaces.
+/// Returns the revision of a notification configuration. A hash of its secrets would let readers guess them, so `nonce`
+/// is hashed instead: a random number that every change replaces.
 pub fn config_revision(text: &str, templates: &[TemplateFile], nonce: Option<u64>) -> u64 {
     hash(&(mask_secrets(text), templates, nonce))
 }

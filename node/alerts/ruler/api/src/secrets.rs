@@ -16,8 +16,8 @@ pub fn keep_secrets(
     let stored = stored.unwrap_or_default().text;
     source.text = restore_secrets(&source.text, &stored, revision.unwrap_or_default())
         .map_err(|diagnostic| ApiError::new(ErrorCode::BadData, diagnostic.to_string()))?;
-    // A secret that somebody replaces meanwhile must not come back. The leader refuses to replace what the web UI
-    // maintains unless the client itself has named a revision.
+    // Requiring the stored revision keeps a secret that somebody replaces meanwhile from coming back. That isn't done
+    // for what the web UI maintains, which the leader must replace only if the client itself has named a revision.
     let revision = revision.filter(|_| precondition.is_empty() && !is_of_web_ui(&stored));
     Ok(revision.map_or(precondition, Precondition::revision))
 }

@@ -11,7 +11,7 @@ use quorate_runtime::{Clock as _, SystemClock};
 
 /// Alertmanager's configuration file, checked.
 pub struct NotifyFile {
-    /// Its text, and the templates that it names in the order in which they are defined.
+    /// The text of the file, and the templates that it names, in the order in which they are defined.
     pub source: NotifySource,
     /// The parsed configuration.
     pub config: NotifyConfig,
@@ -19,7 +19,7 @@ pub struct NotifyFile {
     pub warnings: Vec<String>,
 }
 
-/// The configuration in a file with the templates that it names.
+/// Reads and checks the configuration in a file, with the templates that it names.
 pub fn read_notify_file(file: &Path) -> anyhow::Result<NotifyFile> {
     let text = quorate_config::read_file(file)?;
     let config =

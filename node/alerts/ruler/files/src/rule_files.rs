@@ -30,9 +30,9 @@ pub struct Naming {
 /// The rules of one namespace.
 #[derive(Debug)]
 pub struct Namespace {
-    /// The file that defines it.
+    /// The file that defines the namespace.
     pub file: PathBuf,
-    /// Its rule groups.
+    /// The rule groups of the namespace.
     pub groups: Vec<RuleGroup>,
     /// The file's own text, if a node parses it the same way. The node's errors then have the right line numbers.
     pub text: Option<String>,
@@ -62,9 +62,9 @@ pub struct RuleSet {
 /// A file to be read.
 struct RuleFilePath {
     path: PathBuf,
-    /// Its namespace, unless it names one.
+    /// The file's namespace, unless the file names one itself.
     name: String,
-    /// A file that was found in a directory need not be a rule file.
+    /// Whether the file was found in a directory. Such a file need not be a rule file.
     is_in_folder: bool,
 }
 
@@ -97,7 +97,8 @@ impl RuleSet {
         set
     }
 
-    /// An SLO in two files would write each series twice. So would one beside the rules that were generated from it.
+    /// Warns of an SLO that is in two files, or that is present together with the rules that were generated from it.
+    /// Either would write each series twice.
     fn warn_of_repeated_slos(&mut self) {
         let mut first_files = BTreeMap::new();
         let mut files_by_group: BTreeMap<&str, Vec<&PathBuf>> = BTreeMap::new();
@@ -137,7 +138,7 @@ impl RuleSet {
         Ok(self)
     }
 
-    /// All groups, for commands that ignore namespaces. Fails on an error or a path without rules.
+    /// Returns all groups, for commands that ignore namespaces. Fails on an error or a path without rules.
     pub fn into_groups(self) -> anyhow::Result<Vec<RuleGroup>> {
         let lines = [self.diagnostics, self.empty].concat();
         ensure!(lines.is_empty(), lines.join("\n"));
@@ -265,7 +266,8 @@ impl Search {
             return Ok(());
         }
         for name in names_in(folder)? {
-            // These are `.git`, files of editors, and `..data`, where Kubernetes keeps the files a second time.
+            // Hidden entries are skipped: `.git`, files of editors, and `..data`, where Kubernetes keeps the files a
+            // second time.
             if name.to_string_lossy().starts_with('.') {
                 continue;
             }

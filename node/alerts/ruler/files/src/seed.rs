@@ -9,7 +9,7 @@ use quorate_ruler_api::RulerRequest;
 use crate::notify_file::read_notify_file;
 use crate::rule_files::{Naming, RuleSet};
 
-/// Rules and receivers that a new cluster begins with. Warnings go to the log.
+/// Returns the requests for the rules and receivers that a new cluster begins with. Warnings go to the log.
 pub fn seed(config: &Config) -> anyhow::Result<Vec<RulerRequest>> {
     let (seed, warnings) = read_seed(config)?;
     for warning in warnings {
@@ -21,7 +21,7 @@ pub fn seed(config: &Config) -> anyhow::Result<Vec<RulerRequest>> {
     Ok(seed)
 }
 
-/// What [`seed`] gives, and the warnings.
+/// Like [`seed`], but returns the warnings instead of logging them.
 pub fn read_seed(config: &Config) -> anyhow::Result<(Vec<RulerRequest>, Vec<String>)> {
     let (mut seed, mut warnings) = (Vec::new(), Vec::new());
     if let Some(file) = &config.alerting.notify_file {

@@ -6,7 +6,7 @@ use super::accounts::{ENTRY_BYTES, override_bytes};
 use super::worker::Worker;
 
 impl Worker {
-    /// What the tenant's silences and overrides take.
+    /// Returns the memory of the tenant's silences and overrides.
     pub(super) fn silence_bytes(&self) -> usize {
         let notifications = &self.tenant.notifications;
         let silences = &notifications.silences;
@@ -23,14 +23,16 @@ impl Worker {
     }
 
     pub(super) fn count_alerts(&self) {
-        // A firing alert of a rule is in both, and shares its texts.
+        // The larger sum counts, because a firing alert of a rule is in both the evaluations and the notifications,
+        // which share its texts.
         let of_rules = self.evaluations.active_bytes;
         self.accounts
             .alerts
             .set_used(of_rules.max(self.tenant.notifications.bytes()));
     }
 
-    /// Takes the room for routing the alerts that were loaded. Those that a receiver knows of keep theirs, whatever the limit.
+    /// Reserves the memory for routing the alerts that were loaded. Those that a receiver knows of get their memory
+    /// whatever the limit.
     pub(super) fn reserve_routing(&mut self) {
         let share_bytes = self.accounts.notifications.limit_bytes();
         let routed_bytes = self
@@ -46,7 +48,7 @@ impl Worker {
         };
     }
 
-    /// Brings the accounts up to date, and the history and the routing within what they allow.
+    /// Updates the accounts, and limits the history and the routing to what the accounts allow.
     pub(super) fn settle_accounts(&mut self) {
         self.count_rules();
         self.count_alerts();

@@ -11,24 +11,24 @@ use crate::pools::{Account, Kind};
 use crate::ruler::Ruler;
 use crate::tenant::{GroupName, Tenant};
 
-/// The leader has a rule group as a row, as a value, in its schedule and in parsed form.
+/// The leader holds a rule group four times: as a row, as a value, in its schedule and in parsed form.
 const MEMORY_PER_RULE_BYTE: usize = 4;
-/// About the memory of a rule besides its texts: its plan, its progress and its last error.
+/// The approximate memory of a rule besides its texts: its plan, its progress and its last error.
 const RULE_BYTES: usize = 2 << 10;
-/// About the memory of a silence or an override besides its texts.
+/// The approximate memory of a silence or an override besides its texts.
 pub(super) const ENTRY_BYTES: usize = 512;
 
-/// The accounts of a tenant. That of its dashboards belongs to the task that changes them.
+/// The accounts of a tenant. The account for dashboards isn't here, because it belongs to the task that changes them.
 pub(super) struct Accounts {
     pub(super) rules: Account,
-    /// Evaluations reserve their new alerts in it.
+    /// The account in which evaluations reserve memory for their new alerts.
     pub(super) alerts: Arc<Account>,
     pub(super) notifications: Account,
     pub(super) history: Account,
     pub(super) silences: Account,
-    /// The memory of each rule group. Measuring it needs the parser.
+    /// The memory of each rule group. It is kept here because measuring it needs the parser.
     group_bytes: HashMap<GroupName, usize>,
-    /// Their sum.
+    /// The sum of `group_bytes`.
     pub(super) rule_bytes: usize,
     /// The memory of the notification configuration in force.
     pub(super) config_bytes: usize,
@@ -58,7 +58,7 @@ impl Accounts {
         self.group_bytes.get(name).copied().unwrap_or_default()
     }
 
-    /// Notes the memory of a rule group, or that it is deleted.
+    /// Records the memory of a rule group, or with `None` that it is deleted.
     pub(super) fn set_group(&mut self, name: &GroupName, bytes: Option<usize>) {
         self.rule_bytes = self.rule_bytes - self.group_bytes(name) + bytes.unwrap_or_default();
         match bytes {
@@ -72,7 +72,7 @@ pub(super) fn stored_bytes(value: &impl serde::Serialize) -> usize {
     postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default()).unwrap_or(usize::MAX)
 }
 
-/// About the memory of a rule group at the leader.
+/// Returns the approximate memory of a rule group at the leader.
 pub(super) fn group_bytes(name: &GroupName, group: &RuleGroup) -> usize {
     let name_bytes = name.namespace.len() + name.group.len();
     // Each rule has a copy of the group's name and labels.

@@ -32,7 +32,8 @@ impl Worker {
         let matchers = matchers.map_err(|error| ApiError::new(ErrorCode::BadData, error.to_string()))?;
         let is_wanted = |alert: &Alert| {
             let is_selected = if alerts.fingerprints.is_empty() {
-                // A Watchdog never resolves, so its heartbeats would stop for ever.
+                // Matchers alone don't acknowledge a Watchdog. It never resolves, so its heartbeats would stop for
+                // ever.
                 comment.is_none() || Severity::of(&alert.labels) != Severity::Expected
             } else {
                 alerts.fingerprints.contains(&alert.fingerprint())
@@ -60,7 +61,8 @@ impl Worker {
         Ok(RulerResponse::Acknowledged { matched, changed })
     }
 
-    /// Only a comment is refused at the limit: an alert can always be acknowledged.
+    /// Fails if storing the comment with each alert would exceed the tenant's limit. Only a comment can be refused:
+    /// without one, an alert can always be acknowledged.
     fn check_comment(&self, alerts: &[Labels], comment: &str) -> Result<(), ApiError> {
         let notifications = &self.tenant.notifications;
         let known = |labels| {

@@ -27,12 +27,13 @@ const ATTEMPT: (Duration, Duration) = (Duration::from_secs(10), Duration::from_s
 /// The right to send a notification from this node.
 pub(super) struct SendGuard {
     ruler: Arc<Ruler>,
-    /// Tenant and id.
+    /// The tenant, and the id of the notification.
     key: (Arc<str>, String),
 }
 
 impl SendGuard {
-    /// `None` if this node is sending the notification already, perhaps from before its worker restarted.
+    /// Takes the guard, or returns `None` if this node is sending the notification already, perhaps from before its
+    /// worker restarted.
     pub(super) fn take(ruler: &Arc<Ruler>, tenant: &Arc<str>, id: &str) -> Option<SendGuard> {
         let key = (tenant.clone(), id.to_owned());
         let is_free = ruler.sending.lock().insert(key.clone());
@@ -58,12 +59,13 @@ pub(super) struct Sending {
     pub(super) threads: [Arc<Semaphore>; 2],
     pub(super) config: Arc<NotifyConfig>,
     pub(super) notification: Notification,
-    /// Cancelled by an acknowledgement that makes the notification needless, or when none could cancel it any more.
+    /// Cancelled by an acknowledgement that makes the notification needless, or when no acknowledgement could cancel it
+    /// any more.
     pub(super) needless: CancellationToken,
 }
 
-/// Begins attempts. The leadership is confirmed after their guards were taken, so a new leader that has found this node
-/// idle is never wrong.
+/// Begins attempts. The leadership is confirmed after their guards were taken, so once a new leader has found this node
+/// idle, no attempt can begin here.
 pub(super) fn begin_all(
     leadership: &Arc<Leadership>,
     attempts: Vec<Sending>,
@@ -83,14 +85,14 @@ pub(super) fn begin_all(
     }
 }
 
-/// A moment at which this node is sure to have led.
+/// Confirms the leadership, and returns a moment at which this node is sure to have led.
 async fn confirm(leadership: &Leadership) -> Option<Instant> {
     let began = Instant::now();
     let is_current = leadership.log.catch_up(CONFIRM_TIMEOUT).await.is_ok();
     (is_current && leadership.log.lead_term() == Some(leadership.term)).then_some(began)
 }
 
-/// Renews the lease for as long as that works.
+/// Keeps renewing the lease, and returns when it has expired.
 async fn lease_ends(leadership: &Leadership, mut confirmed: Instant) {
     loop {
         sleep_until(confirmed + LEASE / 2).await;

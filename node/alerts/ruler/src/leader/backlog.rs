@@ -21,11 +21,13 @@ pub(super) struct Batch {
 pub(super) struct Backlog {
     pub(super) batches: VecDeque<Batch>,
     pub(super) len: usize,
-    /// Alerts that the notifications had when the comparison began. Those that no rule has after it are resolved.
+    /// The alerts that the notifications had when the comparison began. Those that no rule has when it ends are
+    /// resolved.
     pub(super) unconfirmed: Vec<Labels>,
     pub(super) is_reconciling: bool,
     pub(super) is_within_batch: bool,
-    /// How many alerts of rules fire under these labels. Several rules can make the same, and so can relabelling.
+    /// How many alerts of rules fire under each set of labels. Several rules can produce the same labels, and so can
+    /// relabelling.
     pub(super) sources: HashMap<Labels, u32>,
 }
 
@@ -50,7 +52,7 @@ impl Backlog {
         }
     }
 
-    /// Counts a transition, and says whether an alert with these labels fires afterwards.
+    /// Counts a transition, and returns whether an alert with these labels fires afterwards.
     pub(super) fn count(&mut self, labels: &Labels, transition: Transition) -> bool {
         match (transition, self.sources.get_mut(labels)) {
             (Transition::Fired, Some(sources)) => *sources += 1,

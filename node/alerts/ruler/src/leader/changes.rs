@@ -21,9 +21,10 @@ use crate::message::Message;
 use crate::rows::Formats;
 use crate::tenant::{GroupName, Progress, config_bytes, read_config};
 
-/// What the rules of a tenant may take when they are stored, however large the memory budget is. They are committed at once.
+/// The most bytes that the stored rules of a tenant may take, however large the memory budget is, because they are
+/// committed at once.
 const MAX_RULES_BYTES: usize = 64 << 20;
-/// Alerts and groups whose change needs no thread of its own.
+/// A change of this few alerts or groups needs no thread of its own.
 const FEW: usize = 100;
 
 /// The groups that a change stores, and with `None` those that it deletes.
@@ -37,7 +38,8 @@ pub(super) fn too_large<T: Into<String>>(what: T) -> ApiError {
     ApiError::new(ErrorCode::TooLarge, what)
 }
 
-/// Only the leader's check counts, because no other change can come between it and the change itself.
+/// Fails unless a precondition holds. Only the leader's check counts, because no other change can come between it and
+/// the change itself.
 pub(super) fn check(
     precondition: &Precondition,
     object: impl std::fmt::Display,
@@ -203,7 +205,7 @@ impl Worker {
 
     /// Fails for a value that is too large to be stored before the upgrade is finalised.
     pub(super) fn check_storable(&self, what: &str, value: &impl serde::Serialize) -> Result<(), ApiError> {
-        /// The key of the row, which has the tenant and a name.
+        /// An allowance for the key of the row, which has the tenant and a name.
         const KEY_BYTES: usize = 512;
         let max = self.leadership.committer.max_row_bytes() - KEY_BYTES;
         if stored_bytes(value) > max {
@@ -256,7 +258,7 @@ impl Worker {
         Ok(RulerResponse::Done)
     }
 
-    /// Takes the memory for a change of rule groups, unless the tenant has no room for it.
+    /// Reserves the memory for a change of rule groups. Fails if the tenant has no room for it.
     fn account_for_rules(&mut self, groups: &NewGroups) -> Result<(), ApiError> {
         let mut sizes = Vec::new();
         let (mut before_bytes, mut after_bytes) = (0, 0);
@@ -276,7 +278,8 @@ impl Worker {
         Ok(())
     }
 
-    /// A change that makes nothing larger is always taken, also by a tenant that is over a limit.
+    /// Checks a change of rule groups against the limits. A change that makes nothing larger is always accepted, even
+    /// from a tenant that is over a limit.
     fn check_rules(&self, groups: &NewGroups) -> Result<(), ApiError> {
         let new = || {
             groups
@@ -295,7 +298,7 @@ impl Worker {
             (after > limit.max(before)).then_some(after)
         };
         let max_rules = self.leadership.ruler.options.max_rules;
-        // A group without rules has a tick all the same.
+        // A group without rules counts as one, because it still has ticks.
         if let Some(rules) = exceeds(|(_, group)| group.rules.len().max(1), max_rules) {
             return Err(refuse(format!(
                 "there would be {rules} rules, more than {max_rules} (alerting.max_rules)"
@@ -310,7 +313,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Past a limit, the known alerts of a request are taken all the same: else they would time out, and resolve.
+    /// Stores posted alerts. If the request exceeds a limit, its known alerts are still updated, because otherwise they
+    /// would time out and resolve.
     fn put_alerts(&mut self, mut alerts: Vec<Alert>) -> Result<RulerResponse, ApiError> {
         let checked = self.check_alerts(&alerts);
         if checked.is_err() {
@@ -332,7 +336,8 @@ impl Worker {
         checked.map(|()| RulerResponse::Done)
     }
 
-    /// Only what is new counts, so that a sender at the limit can repeat and resolve its alerts.
+    /// Checks posted alerts against the limits. Only what is new counts, so that a sender at the limit can repeat and
+    /// resolve its alerts.
     fn check_alerts(&self, alerts: &[Alert]) -> Result<(), ApiError> {
         let (options, notifications, now_ms) = (
             &self.leadership.ruler.options,
@@ -350,7 +355,7 @@ impl Worker {
             }
         }
         let refusal = |more: usize, limit: usize, unit: &str| {
-            // What can never fit must not be sent again.
+            // A request that can never fit gets a code that tells the sender not to retry.
             let code = if more > limit {
                 ErrorCode::TooLarge
             } else {
@@ -377,7 +382,8 @@ impl Worker {
         })
     }
 
-    /// What was written in the browser may exist nowhere else, so a file replaces it only at its revision.
+    /// Refuses to replace a configuration that the web UI maintains. What was written in the browser may exist nowhere
+    /// else, so a file replaces it only if the request names its revision.
     fn spare_web_ui(&self, new: &NotifySource) -> Result<(), ApiError> {
         let stored = self.tenant.source.get(&());
         let is_lost = stored.is_some_and(|stored| is_of_web_ui(&stored.text) && stored != new);
@@ -441,7 +447,7 @@ impl Worker {
         Ok(RulerResponse::Done)
     }
 
-    /// Puts the parsed form of the tenant's rows in force.
+    /// Puts `config` in force, which is the parsed form of the tenant's rows.
     pub(super) fn reconfigure(&mut self, config: Arc<NotifyConfig>) {
         let old = std::mem::replace(&mut self.tenant.config, config);
         self.accounts.config_bytes = self.tenant.config_bytes();

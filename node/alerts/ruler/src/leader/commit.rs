@@ -1,7 +1,7 @@
-//! Brings the changes of all tenants into the log, whatever their size (ALR-2).
+//! Commits the changes of all tenants to the log, whatever their size (ALR-2).
 //!
-//! A tenant waits with at most one part at a time, and parts are taken in their order. So a change of any size delays
-//! that of another tenant by one entry.
+//! A change is split into parts. A tenant has at most one part waiting at a time, and parts are taken in order. So a
+//! change of any size delays that of another tenant by one entry.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,7 +18,7 @@ use crate::rows::Formats;
 
 /// How many parts fill an entry.
 const PARTS_OF_ENTRY: usize = 8;
-/// What an entry has besides its rows.
+/// The bytes that an entry needs besides its rows.
 const FRAME_BYTES: usize = 64;
 
 /// Rows that are committed in the same entry.
@@ -43,7 +43,7 @@ pub(super) struct Committer {
 }
 
 impl Committer {
-    /// The future proposes entries, beginning at the state `number`, until one fails.
+    /// Returns a committer, and a future that proposes its entries, beginning at the state `number`, until one fails.
     pub(super) fn new(
         log: Arc<dyn Log>,
         number: u64,
@@ -87,7 +87,8 @@ impl Committer {
         Ok(())
     }
 
-    /// During an upgrade a large change is committed entry by entry. A new leader repairs one that is half done.
+    /// Commits a large change entry by entry, which is needed during an upgrade. A new leader repairs a change that is
+    /// half done.
     async fn commit_in_turn(&self, rows: Vec<Row>) -> Result<(), ApiError> {
         let (max, mut entry, mut bytes) = (self.log.max_entry_bytes() - FRAME_BYTES, Vec::new(), 0);
         for mut row in rows {

@@ -15,7 +15,7 @@ use super::{CONFIRM_TIMEOUT, Leadership, MAX_CALLS};
 use crate::pools::{Account, Kind};
 use crate::ruler::Ruler;
 
-/// The most that dashboards add to the log, which is purged only once a minute.
+/// The most bytes per second that dashboards add to the log, which is purged only once a minute.
 const MAX_BYTES_PER_SECOND: f64 = (2 << 20) as f64;
 
 /// The accounts of the tenants that have dashboards or annotations.
@@ -25,7 +25,7 @@ struct Accounts<'a> {
 }
 
 impl<'a> Accounts<'a> {
-    /// All that is stored counts, whatever the limits.
+    /// Opens the accounts. All that is stored counts, whatever the limits.
     fn open(ruler: &'a Ruler, table: &Table) -> Accounts<'a> {
         let rows = table.state().rows;
         let mut by_tenant = HashMap::new();

@@ -25,7 +25,7 @@ pub(super) struct Evaluations {
     pub(super) series: AlertSeries,
     /// Samples of `ALERTS` that wait until the backlog is empty.
     pub(super) deferred: Vec<(Vec<Sample>, Problem)>,
-    /// What the alerts of each rule take, and the sum.
+    /// The size of each rule's alerts. `active_bytes` is their sum.
     pub(super) bytes: HashMap<(GroupName, u32), usize>,
     pub(super) active_bytes: usize,
     /// Whether the metrics of rules have to be counted again.

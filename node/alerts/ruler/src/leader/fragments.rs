@@ -9,18 +9,18 @@ use quorate_ruler_api::RulerResponse;
 use super::worker::Worker;
 use crate::tenant::{config_bytes, read_config};
 
-/// The limits of one tenant. Every read of its alerts parses its fragments.
+/// The limits for one tenant. They are needed because every read of the tenant's alerts parses its fragments.
 const MAX_FRAGMENTS: usize = 1_000;
 const MAX_FRAGMENTS_BYTES: usize = 2 << 20;
 
-/// About the memory that a fragment adds to a configuration.
+/// Returns the approximate memory that a fragment adds to a configuration.
 fn fragment_bytes(name: &str, text: &str) -> usize {
     let alone = Rows::stored([(name.to_owned(), text.to_owned())]);
     config_bytes(&read_config(None, &alone), None, &alone)
 }
 
 impl Worker {
-    /// Makes each change that is right, so that one fragment can't hold back the others.
+    /// Applies each valid change and refuses the others, so that one fragment can't hold back the rest.
     pub(super) fn change_fragments(
         &mut self,
         mut changes: BTreeMap<String, Option<String>>,

@@ -45,7 +45,7 @@ use crate::{Ruler, rows};
 
 /// How long an election may take to be confirmed.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
-/// Most changes of one tenant that wait for its worker.
+/// The most changes of one tenant that may wait for its worker.
 const MAX_CALLS: usize = 256;
 
 /// What the workers of one term share.
@@ -55,20 +55,21 @@ struct Leadership {
     term: u64,
     evaluator: Evaluator,
     committer: Committer,
-    /// Groups that may have crashed a process are evaluated one at a time, so that the innocent ones are cleared.
+    /// Groups that may have crashed a process hold this while they are evaluated. They run one at a time, so that those
+    /// which didn't cause the crash are cleared of suspicion.
     suspects: Arc<Semaphore>,
     /// Becomes true once the previous leader can't be sending any more, and has had time to report its deliveries.
     handed_over: watch::Sender<bool>,
 }
 
-/// The workers of all tenants. They end with the lead.
+/// The workers of all tenants. They end when the leadership does.
 struct Workers {
     leadership: Arc<Leadership>,
     tasks: JoinSet<Result<(), ApiError>>,
     inboxes: HashMap<String, mpsc::Sender<Call>>,
 }
 
-/// Leads until this replica doesn't any more, or something fails.
+/// Does the leader's work until this replica loses the leadership, or something fails.
 pub(crate) async fn lead(
     ruler: &Arc<Ruler>,
     evaluator: Evaluator,

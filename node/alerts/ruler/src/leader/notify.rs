@@ -8,7 +8,7 @@ use super::attempt::{self, SendGuard, Sending};
 use super::outbox::{AttemptResult, QueuedNotification};
 use super::worker::Worker;
 
-/// `Retry-After` is obeyed up to this: a wrong header must not keep people from being notified for hours.
+/// The longest `Retry-After` that is obeyed. A wrong header must not keep people from being notified for hours.
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 
 fn ticket(notifications: &Notifications, id: String, attempts: u32) -> Option<QueuedNotification> {
@@ -37,13 +37,14 @@ impl Worker {
         }
     }
 
-    /// After a change of the configuration, what waits is tried at once: the change may be the repair.
+    /// Makes all waiting notifications due at once. This follows a change of the configuration, which may have repaired
+    /// a receiver.
     pub(super) fn requeue_all(&mut self) {
         self.outbox.clear();
         self.enqueue(self.tenant.notifications.open_intents());
     }
 
-    /// Keeps claimed attempts from sending that an acknowledgement or an override has made needless.
+    /// Cancels the claimed attempts that an acknowledgement or an override has made needless.
     pub(super) fn cancel_needless(&self) {
         self.outbox.cancel(|id| self.is_needless(id));
     }

@@ -40,7 +40,7 @@ impl Worker {
         let overrides = &self.tenant.notifications.overrides;
         wanted.number = overrides.iter().map(|(_, other)| other.number).max().unwrap_or(0) + 1;
         wanted.created_at_ms = now_ms;
-        // Who was on call stays as it was.
+        // An override can't change who was on call in the past.
         wanted.starts_at_ms = match overrides.get(&id) {
             Some(known) => known.starts_at_ms,
             None => {
@@ -105,7 +105,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Somebody who has left must not see the shifts of a later person with the same name.
+    /// Deletes the calendar links of people who are no longer configured. Somebody who has left must not see the shifts
+    /// of a later person with the same name.
     pub(super) fn revoke_links_of_former_people(&mut self) {
         let (links, people) = (
             &mut self.tenant.calendar_links,

@@ -9,17 +9,17 @@ use quorate_notifier::Outcome;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-/// Most attempts that are under way to one integration.
+/// The most concurrent attempts to one integration.
 const MAX_OF_QUEUE: usize = 64;
-/// Most attempts of a tenant, but each integration can always have one.
+/// The most concurrent attempts of a tenant, except that each integration can always have one.
 const MAX_OF_TENANT: usize = 256;
-/// An integration whose last attempts have all failed gets one at a time, with a pause in between.
+/// After this many failed attempts in a row, an integration gets one attempt at a time, with a pause in between.
 const DOWN_AFTER: u32 = 64;
 const DOWN_PAUSE_MS: i64 = 100;
 /// First and longest wait between two attempts of one notification.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
-/// A receiver, and the place of an integration in it.
+/// A receiver, and the position of an integration in it.
 pub(super) type IntegrationId = (Arc<str>, u32);
 
 /// A notification that waits for an attempt.
@@ -27,7 +27,7 @@ pub(super) type IntegrationId = (Arc<str>, u32);
 pub(super) struct QueuedNotification {
     pub(super) id: String,
     pub(super) place: IntegrationId,
-    /// The name of its first alert.
+    /// The name of the notification's first alert.
     pub(super) topic: String,
     /// How many attempts have been made.
     pub(super) attempts: u32,
@@ -36,7 +36,7 @@ pub(super) struct QueuedNotification {
 /// The result of an attempt, for the tenant's worker.
 pub(super) struct AttemptResult {
     pub(super) ticket: QueuedNotification,
-    /// `None`: nothing was sent, since the lead wasn't confirmed or the attempt was cancelled.
+    /// The outcome, or `None` if nothing was sent because the leadership wasn't confirmed or the attempt was cancelled.
     pub(super) outcome: Option<Outcome>,
     /// Signalled when the outcome is committed.
     pub(super) noted: oneshot::Sender<()>,
@@ -53,7 +53,8 @@ impl<const COUNT: usize> Default for Threads<COUNT> {
 
 #[derive(Default)]
 struct Queue {
-    /// Topics take turns, so that an alert doesn't wait behind the storm of another.
+    /// The waiting notifications by topic. Topics take turns, so that an alert doesn't wait behind the storm of
+    /// another.
     by_topic: BTreeMap<String, VecDeque<QueuedNotification>>,
     last_topic: String,
     running: usize,
@@ -94,7 +95,7 @@ pub(super) struct Outbox {
     /// Cancelled when the worker ends.
     ended: CancellationToken,
     queues: HashMap<IntegrationId, Queue>,
-    /// By the time of their next attempt.
+    /// The notifications that wait for a retry, by the time of their next attempt.
     later: BTreeSet<(i64, QueuedNotification)>,
     running: usize,
     threads: Threads<2>,
@@ -138,8 +139,9 @@ impl Outbox {
         self.later.insert((now_ms + wait_ms, ticket));
     }
 
-    /// An escalation is cancelled when the worker ends, because no later acknowledgement could cancel it. Other attempts
-    /// go on: with `on_doubt: drop`, the next leader would not repeat them.
+    /// Registers a claimed attempt, and returns the token that cancels it. An escalation is cancelled when the worker
+    /// ends, because no later acknowledgement could cancel it. Other attempts continue, because with `on_doubt: drop`
+    /// the next leader would not repeat them.
     pub(super) fn token(&mut self, id: &str, is_escalation: bool) -> CancellationToken {
         let token = if is_escalation {
             self.ended.child_token()
@@ -150,14 +152,14 @@ impl Outbox {
         token
     }
 
-    /// Keeps claimed attempts from sending, unless they have begun to (ALR-7).
+    /// Cancels the claimed attempts that are needless, unless they have begun to send (ALR-7).
     pub(super) fn cancel(&self, is_needless: impl Fn(&String) -> bool) {
         for (_, attempt) in self.claimed.iter().filter(|(id, _)| is_needless(id)) {
             attempt.cancel();
         }
     }
 
-    /// Forgets all that waits, and all that is known of receivers: the configuration has changed.
+    /// Forgets all waiting notifications and all that is known of receivers, after the configuration has changed.
     pub(super) fn clear(&mut self) {
         self.later.clear();
         self.queues.retain(|_, queue| {
@@ -169,8 +171,8 @@ impl Outbox {
         });
     }
 
-    /// Offers each notification whose turn has come to `begin`, which says whether an attempt begins. It also gets the
-    /// permits to compute, of the integration and of the tenant.
+    /// Offers each notification whose turn has come to `begin`, which returns whether an attempt begins. `begin` also
+    /// gets the integration's and the tenant's permits to compute.
     pub(super) fn take_due(
         &mut self,
         now_ms: i64,
@@ -197,7 +199,8 @@ impl Outbox {
         }
     }
 
-    /// Notes the end of an attempt. `is_up` is whether the receiver works; it wants no attempt before `pause_until_ms`.
+    /// Records the end of an attempt. `is_up` says whether the receiver works, and `pause_until_ms` is the time before
+    /// which it wants no further attempt.
     pub(super) fn ended(&mut self, place: &IntegrationId, is_up: bool, pause_until_ms: i64, now_ms: i64) {
         self.running -= 1;
         let Some(queue) = self.queues.get_mut(place) else {
@@ -217,7 +220,7 @@ impl Outbox {
         queue.paused_until_ms = queue.paused_until_ms.max(pause_until_ms).max(now_ms + pause_ms);
     }
 
-    /// When the next attempt is due, unless one ends before, Unix milliseconds.
+    /// Returns when the next attempt is due unless a running one ends first, in Unix milliseconds.
     pub(super) fn next_ms(&self) -> Option<i64> {
         let queues = self.queues.values().filter(|queue| queue.has_room(self.running));
         let later = self.later.first().map(|(at_ms, _)| *at_ms);

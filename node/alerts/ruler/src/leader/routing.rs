@@ -106,7 +106,7 @@ impl Worker {
         };
         let behind = self.backlog.len;
         self.with_notifications(|notifications, context| {
-            // The events behind it would push this one out of the history.
+            // The event isn't recorded if the rest of the backlog would push it out of the history anyway.
             let is_noted = transition == Transition::Changed || behind <= context.max_events;
             let max_events = if is_noted { context.max_events } else { 0 };
             notifications.put(

@@ -34,7 +34,7 @@ const MANY_ALERTS: usize = 500;
 /// Groups that are evaluated together.
 pub(super) struct Bundle {
     jobs: Vec<Job>,
-    /// Held by a group that is close to its suspension.
+    /// The permit from `Leadership::suspects`, held by a group that is close to being suspended.
     suspect: Option<OwnedSemaphorePermit>,
 }
 
@@ -42,7 +42,7 @@ fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// A name for each rule that stays when the rule is edited or moves, as its alerts do.
+/// Returns a name for each rule. Like the rule's alerts, the name stays when the rule is edited or moved.
 fn identities(name: &GroupName, group: &RuleGroup) -> Vec<Arc<str>> {
     let mut seen = HashMap::new();
     let identities = group.rules.iter().map(|rule| {
@@ -117,7 +117,7 @@ impl Worker {
 
     /// Takes the groups that are due. The start of their evaluation is a change, which is committed first.
     pub(super) fn take_due(&mut self) -> Vec<Bundle> {
-        // A tick may not overtake the alerts of the one before.
+        // No tick begins until the alerts of the previous one are routed.
         if self.backlog.len() > 0 {
             return Vec::new();
         }
@@ -198,7 +198,7 @@ impl Worker {
         self.evaluations.are_metrics_old = true;
     }
 
-    /// Begins evaluations whose beginning is committed.
+    /// Starts evaluations, once the record of their start is committed.
     pub(super) fn evaluate(&mut self, bundles: Vec<Bundle>) {
         for Bundle { mut jobs, suspect } in bundles {
             let scope = Scope {
@@ -292,7 +292,8 @@ impl Worker {
         }
     }
 
-    /// As in Prometheus, the error of a template becomes its text and leaves the rule healthy.
+    /// Logs and counts the templates that failed. As in Prometheus, the error of a template becomes its text and leaves
+    /// the rule healthy.
     fn count_broken_templates(&self, rule: &Rule, changes: &[AlertChange]) {
         let alerts = changes
             .iter()
@@ -333,8 +334,8 @@ impl Worker {
         before
     }
 
-    /// A rule group was added, changed or removed; `old` is what it was. A rule that has the same name and labels keeps
-    /// its alerts, wherever it stands now. Alerts and series of the other old rules end.
+    /// Handles a rule group that was added, changed or removed. `old` is its previous version. A rule that has the same
+    /// name and labels keeps its alerts, whatever its new position. The alerts and series of the other old rules end.
     pub(super) fn replaced(&mut self, name: &GroupName, old: &RuleGroup) {
         self.tenant.unfinished.remove(name);
         self.evaluations.are_metrics_old = true;
@@ -358,7 +359,7 @@ impl Worker {
                 self.set_active((name.clone(), at), alerts.unwrap_or_default());
                 carried.written.push(written.flatten());
             }
-            // Errors are stored by the position of their rule, where another rule may stand now.
+            // Errors are stored by the position of their rule, which another rule may have now.
             self.tenant.progress.change(name, |progress| {
                 progress.rules.iter_mut().for_each(|rule| rule.0.clear())
             });
@@ -376,7 +377,7 @@ impl Worker {
                 .iter()
                 .flat_map(|written| written.iter())
                 .map(|labels| (end_ms, stale_marker(labels)));
-            // If this fails, the series end with the lookback of queries.
+            // If this fails, the series disappear only after the lookback period of queries.
             drop(self.evaluations.series.write(ends.collect(), Default::default()));
             self.deleted(identity, old, rule, &alerts);
         }

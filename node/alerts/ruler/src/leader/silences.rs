@@ -15,7 +15,8 @@ use super::worker::Worker;
 
 /// How long silences are kept after their end, unless their room is needed.
 const KEEP_MS: i64 = 5 * 24 * 3_600_000;
-/// The ended silences of a tenant may take this part of the pool. So expiring large silences frees their memory at once.
+/// The ended silences of a tenant may take the size of the pool divided by this. So expiring large silences frees their
+/// memory at once.
 const POOL_PER_ENDED_BYTE: usize = 64;
 /// How often old silences are looked for.
 const SWEEP_EVERY_MS: i64 = 60_000;
@@ -27,11 +28,11 @@ struct Ended {
     ends_at_ms: i64,
     id: String,
     bytes: usize,
-    /// Whether somebody has ended it, so that it has ended by any clock.
+    /// Whether somebody has expired the silence explicitly, so that it has ended by any clock.
     was_expired: bool,
 }
 
-/// The ids of the silences that are old, or don't fit into `room_bytes` after those before them.
+/// Returns the ids of the silences that are old, or don't fit into `room_bytes` after those before them.
 fn to_forget(ended: Vec<Ended>, removal_ms: i64, mut room_bytes: usize) -> Vec<String> {
     let mut ids = Vec::new();
     for silence in ended {
@@ -76,7 +77,7 @@ impl Worker {
         )
     }
 
-    /// The silences keep their ids, so that a second restore finds them.
+    /// Stores silences from a backup. They keep their ids, so that a second restore finds them.
     pub(super) fn restore_silences(
         &mut self,
         mut silences: Vec<RestoredSilence>,
@@ -166,7 +167,7 @@ impl Worker {
         Ok(RulerResponse::Done)
     }
 
-    /// The silences that have ended. The last to end is first.
+    /// Returns the silences that have ended, the most recently ended first.
     fn ended_silences(&self) -> Vec<Ended> {
         let now_ms = self.now_ms();
         let mut ended = Vec::new();
@@ -199,8 +200,8 @@ impl Worker {
         }
     }
 
-    /// Takes the room for `count` more silences and `bytes` more memory. At a limit it forgets the oldest ended silences, so that
-    /// only those in force can keep one out. If that is not enough, it forgets none.
+    /// Reserves room for `count` more silences and `bytes` more memory. At a limit it forgets the oldest ended
+    /// silences, so that only those in force can keep a new one out. If that is not enough, it forgets none.
     pub(super) fn make_room(&mut self, count: usize, bytes: usize) -> Result<(), ApiError> {
         let Err(refusal) = self.take_room(count, bytes) else {
             return Ok(());

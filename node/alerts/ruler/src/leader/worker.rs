@@ -51,7 +51,7 @@ pub(super) struct Worker {
     pub(super) uncommitted: Uncommitted,
     /// Responses to acknowledgements of alerts that the previous leader may be about to escalate (ALR-7).
     after_handover: Vec<(oneshot::Sender<Reply>, Reply)>,
-    /// The latest reading of the clock that the state may hold.
+    /// The latest clock reading that the state may contain.
     latest_ms: i64,
     pub(super) silences_swept_ms: i64,
     /// How many alerts the next slice has.
@@ -62,9 +62,9 @@ pub(super) struct Worker {
 #[derive(Default)]
 pub(super) struct Uncommitted {
     responses: Vec<(oneshot::Sender<Reply>, Reply)>,
-    /// Attempts that wait until their outcome is noted.
+    /// The attempts that wait for their outcome to be committed.
     pub(super) noted: Vec<oneshot::Sender<()>>,
-    /// For the tenant's own Alertmanagers.
+    /// The evaluations to pass on to the tenant's own Alertmanagers.
     pub(super) rule_alerts: Vec<RuleAlerts>,
     /// Whether many or large rows have changed.
     pub(super) is_large: bool,
@@ -149,7 +149,8 @@ impl Worker {
         Ok(worker)
     }
 
-    /// A node whose clock alone is behind must leave the stored times as they are for the next leader.
+    /// Whether the stored times may be set back to `now_ms`. A node whose clock alone is behind must leave them as they
+    /// are for the next leader.
     fn may_set_back(&self, now_ms: i64) -> bool {
         let view = self.leadership.ruler.view.get();
         self.leadership.ruler.clock.is_trusted()
@@ -270,8 +271,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Lets escalations go on once the rules that have alerts have evaluated the ticks that were missed before the
-    /// takeover, or while the cluster was quiet. An alert may have ended in these.
+    /// Resumes escalations once the rules that have alerts have evaluated the ticks that were missed before the
+    /// takeover, or while the cluster was quiet. An alert may have ended in those ticks.
     fn follow_catch_up(&mut self, is_quiet: bool) {
         let now_ms = self.now_ms();
         if is_quiet {
@@ -321,7 +322,7 @@ impl Worker {
         }
     }
 
-    /// The next input that has arrived already.
+    /// Returns the next input that has already arrived, without waiting.
     fn waiting(&mut self, calls: &mut mpsc::Receiver<Call>) -> Option<Input> {
         let attempted = self.outbox.results.try_recv().ok().map(Input::AttemptResult);
         attempted
@@ -366,8 +367,8 @@ impl Worker {
     }
 }
 
-/// How the alerts of rules are labelled for the tenant's routes. A leader of an earlier release would never resolve an
-/// alert whose labels aren't its rule's.
+/// Returns how the alerts of rules are labelled for the tenant's routes. Below format level 6 they keep their labels,
+/// because a leader of an earlier release would never resolve an alert whose labels aren't its rule's.
 fn labeling(leadership: &Leadership, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
     leadership
         .evaluator

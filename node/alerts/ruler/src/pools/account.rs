@@ -12,11 +12,11 @@ use super::{Kind, Pool, Sum};
 pub(crate) struct Account {
     pool: Arc<Pool>,
     tenant: Arc<str>,
-    /// A limit of the configuration, which holds however empty the pool is.
+    /// A configured limit, which applies however empty the pool is.
     max_bytes: usize,
-    /// Without reservations. It changes only while the pool is locked.
+    /// What the tenant holds, without reservations. It changes only while the pool is locked.
     used_bytes: AtomicUsize,
-    /// The part of that which was loaded, or was within the tenant's limit at some time.
+    /// The part of `used_bytes` that was loaded, or was within the tenant's limit at some time.
     allowed_bytes: AtomicUsize,
 }
 
@@ -31,13 +31,13 @@ impl Account {
         }
     }
 
-    /// The same account with a limit of the configuration.
+    /// Returns the account with a configured limit of `max_bytes`.
     pub(crate) fn at_most(mut self, max_bytes: usize) -> Account {
         self.max_bytes = max_bytes;
         self
     }
 
-    /// What all tenants may hold.
+    /// Returns what all tenants together may hold.
     pub(crate) fn pool_bytes(&self) -> usize {
         self.pool.total_bytes
     }
@@ -46,7 +46,7 @@ impl Account {
         self.used_bytes.load(Ordering::Relaxed)
     }
 
-    /// Records what the tenant holds, also if that is above its limit.
+    /// Records what the tenant holds, even if that is above its limit.
     pub(crate) fn set_used(&self, bytes: usize) {
         let mut held = self.pool.held.lock();
         let before_bytes = self.used_bytes.swap(bytes, Ordering::Relaxed);
@@ -63,7 +63,8 @@ impl Account {
         self.max_bytes.min(self.pool.limit_bytes(others))
     }
 
-    /// Adds `more_bytes` to what the tenant holds, unless that exceeds its limit. No other tenant can come in between.
+    /// Adds `more_bytes` to what the tenant holds, unless that exceeds its limit. No other tenant can grow between the
+    /// check and the addition.
     pub(crate) fn grow(&self, more_bytes: usize) -> Result<(), ApiError> {
         let mut held = self.pool.held.lock();
         let others = held.of_others(&self.tenant);
@@ -127,13 +128,15 @@ impl Reservation {
         self.grow_within(bytes, |pool, others| max_bytes.min(pool.limit_bytes(others)))
     }
 
-    /// The same for something small that must not wait for a tenant's large things. It may exceed the limit of the
-    /// configuration, and by what any tenant is assured of, it may exceed that of the pool or what the tenant was allowed before.
+    /// Like `grow_to`, but for something small that must not be blocked by the tenant's large things. The configured
+    /// limit doesn't apply. The tenant may exceed its share of the pool, or what it was allowed before, by the amount
+    /// that any tenant is assured of.
     pub(crate) fn grow_beyond_limit_to(&mut self, bytes: usize) -> bool {
         self.grow_beyond_share(bytes, usize::MAX)
     }
 
-    /// The same, but within the limit of the configuration. It is for what the tenant had before others took more of the pool.
+    /// Like `grow_beyond_limit_to`, but within the configured limit. It is for what the tenant had before others took
+    /// more of the pool.
     pub(crate) fn grow_beyond_share_to(&mut self, bytes: usize) -> bool {
         self.grow_beyond_share(bytes, self.account.max_bytes)
     }

@@ -20,11 +20,11 @@ use quorate_sorting::Order as _;
 
 pub(crate) use self::account::{Account, Reservation};
 
-/// The tenants of each pool that reports and metrics name.
+/// How many tenants of each pool are named in reports and metrics.
 const MAX_HOLDERS: usize = 20;
-/// This part of a pool is kept for tenants that hold little.
+/// A pool's size divided by this is kept for tenants that hold little.
 const TOTAL_PER_KEPT_BYTE: usize = 4;
-/// A tenant holds little up to this part of a pool. So 64 such tenants fit beside any others.
+/// A tenant holds little if it has at most a pool's size divided by this. So 64 such tenants fit beside any others.
 const TOTAL_PER_ASSURED_BYTE: usize = 256;
 
 /// What tenants store in the rules group.
@@ -65,7 +65,8 @@ impl Kind {
         }
     }
 
-    /// The size of its pool. Alerts and silences count with the size of one copy, and the leader has two or three.
+    /// Returns the size of this kind's pool. Alerts and silences count with the size of one copy, although the leader
+    /// has two or three.
     fn total_bytes(self, budget_bytes: usize) -> usize {
         match self {
             Kind::Rules => budget_bytes / 8,
@@ -79,7 +80,8 @@ impl Kind {
 #[derive(Debug)]
 pub struct Pools([Arc<Pool>; Kind::ALL.len()]);
 
-/// A tenant's part of a pool. It holds more than its limit if the budget was lowered, or other tenants have come.
+/// A tenant's part of a pool. The tenant can hold more than its limit if the budget was lowered, or other tenants have
+/// been added.
 pub(crate) struct Share {
     pub(crate) held_bytes: usize,
     pub(crate) limit_bytes: usize,
@@ -107,7 +109,7 @@ impl Pools {
         Account::new(self.0[kind as usize].clone(), tenant.clone())
     }
 
-    /// What a tenant holds and may hold. A node that doesn't lead counts the tenant as the only one.
+    /// Returns what a tenant holds and may hold. A node that doesn't lead counts the tenant as the only one.
     pub(crate) fn share(&self, kind: Kind, tenant: &str) -> Share {
         let pool = &self.0[kind as usize];
         let held = pool.held.lock();
@@ -117,7 +119,7 @@ impl Pools {
         }
     }
 
-    /// The pools of which tenants hold anything.
+    /// Reports on the pools in which tenants hold anything.
     pub fn report(&self) -> Vec<PoolReport> {
         let reports = self.0.iter().map(|pool| pool.report());
         reports.filter(|report| report.used_bytes > 0).collect()
@@ -184,8 +186,8 @@ impl Pool {
         self.total_bytes - self.total_bytes / TOTAL_PER_KEPT_BYTE
     }
 
-    /// What a tenant may hold however much the large tenants have. They count with the shared part at most, because they may
-    /// have stored more under an earlier release or a larger budget.
+    /// Returns what a tenant may hold however much the large tenants have. They count with at most the shared part,
+    /// because they may have stored more under an earlier release or a larger budget.
     fn assured_bytes(&self, others: Sum) -> usize {
         let large_bytes = (others.bytes - others.assured_bytes).min(self.shared_bytes());
         let free_bytes = self
@@ -194,7 +196,7 @@ impl Pool {
         free_bytes.min(self.total_bytes / TOTAL_PER_ASSURED_BYTE)
     }
 
-    /// What a tenant may hold beside these others.
+    /// Returns what a tenant may hold while the other tenants hold `others`.
     fn limit_bytes(&self, others: Sum) -> usize {
         if mutant!("tenants_share_no_total") {
             return usize::MAX / 2;

@@ -1,4 +1,4 @@
-//! Writes `ALERTS` and `ALERTS_FOR_STATE` behind the evaluation, since no alert may depend on storage having room (ALR-3).
+//! Writes `ALERTS` and `ALERTS_FOR_STATE` in the background, since no alert may depend on storage having room (ALR-3).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -14,7 +14,7 @@ use crate::backend::{Recorder, Sample};
 
 /// The most samples of a tenant that may wait. Two rules at `alerting.max_alerts` have this many.
 const MAX_WAITING: usize = 400_000;
-/// Writes that wait are joined up to this many samples. With more in the queue, no evaluation waits for it.
+/// Waiting writes are merged up to this many samples. While the queue has more, no evaluation waits for it.
 const JOINED: usize = 10_000;
 /// A write is repeated for this long while a shard has no leader.
 const RETRY_FOR: Duration = Duration::from_secs(30);
@@ -26,7 +26,7 @@ pub(crate) type Problem = Arc<Mutex<String>>;
 struct Write {
     samples: Vec<Sample>,
     problem: Problem,
-    /// It is dropped when the write has ended.
+    /// A sender that is dropped when the write has ended.
     _ended: oneshot::Sender<()>,
 }
 
@@ -55,7 +55,7 @@ impl AlertSeries {
         AlertSeries { writes, shared }
     }
 
-    /// Queues samples. The response is closed when they are written, or given up.
+    /// Queues samples. The returned channel is closed when they are written, or given up.
     pub(crate) fn write(&self, samples: Vec<Sample>, problem: Problem) -> oneshot::Receiver<()> {
         let (_ended, ended) = oneshot::channel();
         if samples.is_empty() {

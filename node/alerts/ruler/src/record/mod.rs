@@ -16,7 +16,7 @@ use crate::backend::{Recorder, Refusal, Sample};
 /// How many rules write concurrently when each has to write alone.
 const AT_A_TIME: usize = 32;
 
-/// Whether storage refuses for want of memory or disk, or for a limit: waiting a moment doesn't help.
+/// Whether storage refuses for lack of memory or disk, or because of a limit. Waiting a moment doesn't help then.
 pub(crate) fn is_out_of_capacity(error: &ApiError) -> bool {
     matches!(
         error.code,
@@ -24,7 +24,7 @@ pub(crate) fn is_out_of_capacity(error: &ApiError) -> bool {
     )
 }
 
-/// Writes the samples of several rules, and says for each what was refused.
+/// Writes the samples of several rules, and returns for each what was refused.
 pub(crate) async fn write_each(
     recorder: &dyn Recorder,
     tenant: &Arc<str>,
@@ -49,7 +49,8 @@ pub(crate) async fn write_each(
     if refusal.is_none() || rules.len() == 1 {
         return Ok(vec![refusal; rules.len()]);
     }
-    // A report doesn't say whose samples they were. Writing the others again changes nothing.
+    // A refusal doesn't say which rule's samples it concerns, so each rule writes again alone. Writing the accepted
+    // samples again changes nothing.
     let alone: Vec<_> = rules.chunks(1).map(&write).collect();
     stream::iter(alone).buffered(AT_A_TIME).try_collect().await
 }

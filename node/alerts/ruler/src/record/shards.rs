@@ -14,7 +14,7 @@ use crate::backend::{Recorder, Refusal, Sample};
 
 /// The protocol label of these writes in metrics.
 const PROTOCOL: &str = "rules";
-/// Most samples of one write.
+/// The most samples in one write.
 const MAX_SAMPLES: usize = 10_000;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -17,12 +17,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::tenant::{GroupName, Tenant, read_config};
 
-/// The version of a value.
+/// The first version of a value's encoding.
 const FIRST: u8 = 1;
-/// From format level 6 on: groups with their remarks, and intents without texts. From level 7 on: episodes whose
-/// acknowledgement expires.
+/// The second version of a value's encoding. From format level 6 on, it is used for groups with their delivery details
+/// and for intents without texts. From level 7 on, it is also used for episodes whose acknowledgement expires.
 const SECOND: u8 = 2;
-/// In place of the texts of a [`FirstIntent`]: the intent is open.
+/// Replaces the texts of a [`FirstIntent`] to mark the intent as open.
 const OPEN: &str = "open";
 
 /// Why the rows of a tenant can't be decoded, as when a newer version has written them.
@@ -44,11 +44,11 @@ pub(crate) type Stored = Vec<(Bytes, Bytes)>;
 /// Which formats may be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Formats {
-    /// Those of format level 3: a node of an earlier release may be the next leader.
+    /// The formats of level 3, because a node of an earlier release may be the next leader.
     Level3,
-    /// Those of format level 6.
+    /// The formats of level 6.
     Level6,
-    /// Those of format level 7.
+    /// The formats of level 7.
     Level7,
 }
 
@@ -97,8 +97,8 @@ pub(crate) enum Kind {
     Fragment = 14,
 }
 
-/// An intent as format level 3 has it. An earlier release would send its texts, which this one doesn't store. So an open
-/// one is written as [`IntentState::Unknown`], which that release decides anew at the next flush.
+/// An intent in the format of level 3. An earlier release would send its texts, which this release doesn't store. So an
+/// open intent is written as [`IntentState::Unknown`], which that release decides anew at the next flush.
 #[derive(Debug, Serialize, Deserialize)]
 struct FirstIntent {
     group: GroupId,
@@ -164,7 +164,7 @@ impl From<FirstIntent> for Intent {
     }
 }
 
-/// What the keys of a tenant begin with, and those of no other.
+/// Returns the prefix that all keys of a tenant have, and no key of another tenant.
 fn prefix(tenant: &str) -> Vec<u8> {
     postcard::to_allocvec(tenant).unwrap_or_default()
 }
@@ -187,19 +187,19 @@ pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Byt
     (tenants, staged)
 }
 
-/// Some kinds of a tenant's rows, all of one state.
+/// Returns some kinds of a tenant's rows, all from the same state of the table.
 pub(crate) fn of_kinds(table: &Table, tenant: &str, kinds: &[Kind]) -> Stored {
     table.rows_with(&prefixes(tenant, kinds))
 }
 
-/// What the keys of these kinds of a tenant's rows begin with.
+/// Returns the key prefixes of these kinds of a tenant's rows.
 pub(crate) fn prefixes(tenant: &str, kinds: &[Kind]) -> Vec<Vec<u8>> {
     let of_kind = |kind: &Kind| [prefix(tenant), vec![*kind as u8]].concat();
     kinds.iter().map(of_kind).collect()
 }
 
-/// A rule, its alert and that alert's group store the same texts. Their rows come in this order, and share them in memory
-/// as they did at the leader that wrote them.
+/// Deduplicates texts while rows are loaded. A rule, its alert and that alert's group store the same texts. Their rows
+/// are loaded in this order, and share the texts in memory as they did at the leader that wrote them.
 #[derive(Default)]
 struct Shared {
     of_rules: HashMap<Labels, Annotations>,
@@ -399,7 +399,7 @@ impl Changes<'_> {
         encode: impl Fn(&V) -> Bytes,
     ) {
         for (key, value) in changes {
-            // Neither key nor value can fail: both hold only what postcard knows.
+            // Encoding can't fail, because the key and the value hold only types that postcard supports.
             let key = postcard::to_allocvec(&(self.tenant, about(key))).unwrap_or_default();
             self.rows.push(Row::new(key, value.map(&encode)));
         }

@@ -126,7 +126,7 @@ fn tenant_with_rules(language: Language, query_offset_ms: Option<i64>) -> Tenant
 
 #[test]
 fn a_rule_group_has_the_same_bytes_for_ever() {
-    // Those in PromQL are as format level 3 has them.
+    // Groups in PromQL have the same bytes as at format level 3.
     for (language, offset_ms, querying) in [
         (Language::PromQl, None, &[0][..]),
         (Language::PromQl, Some(5), &[1, 10]),

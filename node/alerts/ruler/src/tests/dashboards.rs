@@ -49,7 +49,7 @@ async fn ask(world: &World, request: Request, dice: &mut StdRng) -> Option<Respo
 async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Vec<Response>> {
     let (mut revision, mut stored) = (0, Vec::new());
     for _ in 0..dice.random_range(1..=2) {
-        // Most take several entries.
+        // Most of these dashboards take several log entries.
         let draft = save(uid, dice.random_range(1..4_000), revision, dice);
         let commit = Request::Commit(TENANT.into(), Change::Supersede(draft.clone()));
         let (Response::Saved(summary) | Response::Unchanged(summary)) = ask(world, commit, dice).await?

@@ -17,7 +17,7 @@ fn fragment(receiver: &str, integration: &str) -> String {
     )
 }
 
-/// The errors of those that are refused.
+/// Changes fragments, and returns the errors of those that are refused.
 async fn change(
     world: &World,
     tenant: &str,

@@ -1,4 +1,5 @@
-//! A tenant at its limits, a storage without room and a rule that ends nodes, each beside a tenant that goes on.
+//! A tenant at its limits, a storage without room and a rule that crashes nodes, each beside a tenant that must keep
+//! working.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use super::world::{CONFIG, Setting, Storage, World};
 use crate::api::refuse_own_functions;
 use crate::rows::Formats;
 
-/// Lets every rule group have a tick, and the notifications of that arrive.
+/// Waits until every rule group has had a tick, and the resulting notifications have arrived.
 async fn tick() {
     sleep(Duration::from_secs(25)).await;
 }
@@ -35,7 +36,7 @@ fn notified(world: &World) -> (usize, usize) {
     (alerts.len() - resolved, resolved)
 }
 
-/// The alert of another tenant arrives.
+/// Checks that the alert of another tenant arrives.
 async fn another_tenant_goes_on(world: &World) {
     let (before, _) = notified(world);
     world
@@ -318,7 +319,7 @@ fn a_sender_at_the_limit_can_repeat_its_alerts_but_add_none() {
                 refusal
             );
         }
-        // Longer than `resolve_timeout`.
+        // This loop lasts longer than `resolve_timeout`.
         for _ in 0..20 {
             world.message("t", alerts(0..201)).await.unwrap_err();
             tick().await;

@@ -27,7 +27,7 @@ use crate::rows::Formats;
 
 /// How long a notification may be on its way.
 const LONGEST_ATTEMPT_MS: i64 = 10_000;
-/// Failures of leaders, unless `QUORATE_TEST_ROUNDS` says how many.
+/// The number of leader failures, unless `QUORATE_TEST_ROUNDS` sets another.
 const FAILURES: u64 = 150;
 
 /// A rule group from its YAML.
@@ -99,8 +99,8 @@ fn the_message_follows_its_tick_within_two_seconds_though_leaders_die() {
     println!("from a tick to its message: at most {longest_ms} ms");
 }
 
-/// Each new leader used to wait a whole lease for a node that it couldn't ask, so the balancing of leaders after a partition
-/// held a notification back for up to twice as long.
+/// If each new leader waited a whole lease for a node that it can't reach, the balancing of leaders after a partition
+/// would hold a notification back for up to twice as long.
 #[test]
 fn a_second_change_of_leader_does_not_prolong_the_wait_for_one_that_is_cut_off() {
     let setting = Setting {
@@ -176,8 +176,8 @@ fn a_node_that_never_becomes_quiet_holds_a_new_leader_back_for_one_lease() {
     });
 }
 
-/// Every outage has one message when it begins and one when it ends. Another may only follow if nobody could note that
-/// the receiver had the first, and has the same id.
+/// Checks that every outage has one message when it begins and one when it ends. A repeat is allowed only if nobody
+/// could record that the receiver had the first, and must have the same id.
 fn check_deliveries(world: &World, seed: u64) {
     let delivered = world.deliveries();
     let mut by_event: BTreeMap<(String, String, bool), Vec<&Delivery>> = BTreeMap::new();
@@ -210,7 +210,7 @@ failures: {:?}",
     for (event, deliveries) in by_event {
         for pair in deliveries.windows(2) {
             let [before, after] = pair else { continue };
-            // Who was cut off may still finish what it had begun.
+            // A node that was cut off may still finish what it had begun.
             let in_doubt = before.is_unanswered
                 || world.failed_between(before.node, before.at_ms - LONGEST_ATTEMPT_MS, after.at_ms);
             assert!(

@@ -15,7 +15,7 @@ use super::world::options;
 use crate::backend::{Recorder, Refusal, Sample};
 use crate::{RULES_TABLE, Ruler, RulerOptions, group_kind};
 
-/// These rulers evaluate nothing.
+/// A stand-in for the stored series, since the rulers of these tests evaluate nothing.
 struct NoSeries;
 
 impl RuleQueries for NoSeries {

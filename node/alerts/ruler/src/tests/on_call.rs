@@ -19,7 +19,7 @@ const HAND_OVERS: i64 = 9;
 /// A leader is killed at each of this many steps after a hand-over or an override, in turn.
 const STEPS: u32 = 8;
 
-/// Each is in the middle of the outages of a period.
+/// Returns the time of a hand-over. Each is in the middle of the outages of a period.
 fn hand_over_ms(number: i64) -> i64 {
     BEGIN_MS + number * PERIOD_MS - DOWN_MS / 2 + 1_000
 }

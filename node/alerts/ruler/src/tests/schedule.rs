@@ -181,8 +181,8 @@ async fn a_group_that_fits_series_is_evaluated_alone() {
     assert_eq!(Vec::from_iter(names), expected);
 }
 
-/// Evaluates a group with an interval of 1 s, whose rules take no time themselves. Returns the ticks that it has missed,
-/// and the most that an evaluation began late.
+/// Evaluates a group with an interval of 1 s, whose rules take no time themselves. Returns how many ticks it has
+/// missed, and the longest delay of an evaluation's start.
 async fn evaluate_for(durations_ms: impl IntoIterator<Item = u64>) -> (u64, i64) {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
     let (tenant, mut schedule) = (Tenant::default(), Schedule::default());

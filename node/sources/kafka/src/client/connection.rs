@@ -17,7 +17,8 @@ use super::wire::{Reader, check, put_text};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// A broker sends at least one whole batch, whatever was asked for. By default it accepts no batch above 1 MiB.
+/// The largest response. A broker sends at least one whole batch, whatever was asked for, and by default accepts no
+/// batch above 1 MiB.
 const MAX_RESPONSE_BYTES: u32 = 64 << 20;
 const HINT: &str =
     "if this stays, check kafka.tls and kafka.sasl_mechanism, and that it is Kafka 2.1 or newer";
@@ -93,7 +94,8 @@ impl Connection {
             .is_some_and(|versions| versions.contains(&version))
     }
 
-    /// Returns the body of the response, and the charge for its memory. [`io::ErrorKind::ConnectionAborted`] if the broker hangs up.
+    /// Sends a request, and returns the body of the response and the charge for its memory. Fails with
+    /// [`io::ErrorKind::ConnectionAborted`] if the broker hangs up.
     pub(super) async fn call(&mut self, Api(key, version): Api, body: &[u8]) -> io::Result<(Bytes, Charge)> {
         self.requests = self.requests.wrapping_add(1);
         let mut head = Vec::new();

@@ -20,7 +20,8 @@ const NONE: i32 = -1;
 const READ_COMMITTED: i8 = 1;
 const OFFSET_OUT_OF_RANGE: i16 = 1;
 
-/// A broker responds when it has `min_bytes` or has waited for `wait_ms`. It sends at least one whole batch.
+/// The size limits of a fetch. A broker responds when it has `min_bytes` or has waited for `wait_ms`. It sends at least
+/// one whole batch.
 struct FetchSize {
     wait_ms: i32,
     min_bytes: i32,
@@ -56,7 +57,7 @@ pub(crate) struct Log {
     pub connection: Connection,
     pub topic: String,
     pub partition: i32,
-    /// A broker that knows another leader epoch refuses the requests (KIP-320).
+    /// The leader epoch that is sent with requests. A broker that knows another one refuses them (KIP-320).
     pub leader_epoch: Option<i32>,
 }
 
@@ -83,7 +84,8 @@ impl Log {
         self.fetch_up_to(offset, MANY_BATCHES).await
     }
 
-    /// Whether the client may read the topic. Any broker reports that, because it checks that before all else.
+    /// Whether the client may read the topic. Any broker can tell, because brokers check the permission before anything
+    /// else.
     pub(crate) async fn may_read(&mut self) -> io::Result<bool> {
         match self.fetch_up_to(i64::MAX, ONE_BATCH).await {
             Ok(fetched) => Ok(!matches!(fetched, Fetched::Throttled)),
@@ -94,7 +96,8 @@ impl Log {
         }
     }
 
-    /// The leader epoch in which the message at `offset` was written. `None` if there is no such message, or it has no epoch.
+    /// Returns the leader epoch in which the message at `offset` was written, or `None` if there is no such message or
+    /// it has no epoch.
     pub(crate) async fn epoch_at(&mut self, offset: i64) -> io::Result<Option<i32>> {
         match self.fetch_up_to(offset, ONE_BATCH).await? {
             Fetched::Records { records, .. } => Ok(records.epoch_at(offset)),
@@ -103,7 +106,8 @@ impl Log {
         }
     }
 
-    /// The offset at which the first epoch after `epoch` begins, or the log's end. `None` if the broker can't tell.
+    /// Returns the offset at which the first epoch after `epoch` begins, or the log's end. Returns `None` if the broker
+    /// can't tell.
     pub(crate) async fn end_of_epoch(&mut self, epoch: i32) -> io::Result<Option<i64>> {
         if !self.connection.supports(OFFSET_FOR_LEADER_EPOCH) {
             return Ok(None);
@@ -162,7 +166,8 @@ impl Log {
         request.put_i32(self.partition);
     }
 
-    /// Reads such a list and the error code after it. Returns `None` if it has no topic.
+    /// Reads a list of one topic with one partition, and the error code after it. Returns `None` if the list has no
+    /// topic.
     fn error_of(&self, response: &mut Reader<'_>) -> io::Result<Option<i16>> {
         if response.i32()? == 0 {
             return Ok(None);

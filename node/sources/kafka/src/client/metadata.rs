@@ -16,7 +16,7 @@ const WITH_EPOCHS: Api = Api(3, 7);
 /// The first version that can ask for a topic without creating it.
 const WITHOUT_EPOCHS: Api = Api(3, 4);
 
-/// It changes when a topic is deleted and created again.
+/// The id of a topic, which changes when the topic is deleted and created again.
 pub(crate) type TopicId = [u8; 16];
 
 /// A topic as one broker knows it.
@@ -33,7 +33,7 @@ pub(crate) struct Layout {
 /// The leader of a partition.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Leader {
-    /// It grows with each election.
+    /// The leader epoch, which grows with each election.
     pub epoch: Option<i32>,
     /// `None` while there is no leader.
     pub address: Option<HostPort>,
@@ -98,7 +98,7 @@ impl<'a> Response<'a> {
     fn broker(&mut self) -> io::Result<(i32, HostPort)> {
         let (id, host, port, _rack) = (self.rest.i32()?, self.text()?, self.rest.i32()?, self.text()?);
         self.skip_tagged_fields()?;
-        // A host is copied for each partition.
+        // The length of a host is limited, because it is copied for each partition.
         let port = u16::try_from(port)
             .ok()
             .filter(|_| host.len() < 256)

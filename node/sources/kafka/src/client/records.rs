@@ -18,12 +18,14 @@ const CODEC: i16 = 7;
 const TIME_OF_BROKER: i16 = 1 << 3;
 const IN_TRANSACTION: i16 = 1 << 4;
 const ENDS_TRANSACTION: i16 = 1 << 5;
-/// Java's producers begin snappy with this and two versions, and cut it into blocks.
+/// The magic bytes with which Java's producers begin snappy data. Two version numbers follow, and then the data in
+/// blocks.
 const XERIAL: &[u8] = b"\x82SNAPPY\0";
 
 /// Takes messages in their order.
 pub(crate) trait RecordReader {
-    /// Returns `false` if there is no room for the message; reading then ends before it. A negative time means that it has none.
+    /// Takes one message. Returns `false` if there is no room for it, in which case reading ends before it. A negative
+    /// `time_ms` means that the message has no time.
     fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError>;
     /// Reports that this many messages, from `offset` on, can never be read.
     fn unreadable(&mut self, offset: i64, messages: u64, why: &str);
@@ -38,14 +40,14 @@ pub(crate) struct Records {
 #[derive(Default)]
 struct RecordBatch<'a> {
     first_offset: i64,
-    /// Compaction may have removed the messages before it.
+    /// The offset after the batch. Compaction may have removed the messages just before it.
     end_offset: i64,
     attributes: i16,
     first_ms: i64,
     newest_ms: i64,
     producer: i64,
     count: i32,
-    /// `None` in the formats before Kafka 0.11.
+    /// The batch's messages, which may be compressed. `None` in the formats before Kafka 0.11.
     packed: Option<&'a [u8]>,
 }
 
@@ -66,7 +68,7 @@ impl Records {
             && first_offset <= offset
             && let Ok(mut body) = rest.bytes(Reader::i32).map(Reader)
         {
-            // The formats before version 2 have a checksum in this place.
+            // The formats before version 2 have a checksum at this position.
             epoch = match (body.i32(), body.array()) {
                 (Ok(epoch), Ok([2])) => known_epoch(epoch),
                 _ => None,
@@ -75,8 +77,8 @@ impl Records {
         epoch
     }
 
-    /// Gives `reader` the messages from `next` on, and moves that past them, also before an error. Says whether some are
-    /// left. A batch may unpack to `max_bytes`.
+    /// Passes the messages from `next` on to `reader`, and advances `next` past them, even if an error follows. Returns
+    /// whether messages are left. A batch may unpack to at most `max_bytes`.
     pub(crate) fn read(
         &self,
         next: &mut i64,
@@ -134,7 +136,7 @@ impl<'a> RecordBatch<'a> {
                 ..RecordBatch::default()
             });
         }
-        // It may have been damaged on its way, or be whole on another broker. So it isn't passed over.
+        // The batch may have been damaged in transit, or be intact on another broker. So it isn't skipped.
         if body.i32()?.cast_unsigned() != crc32c::crc32c(body.0) || version > 2 {
             return Err(io::Error::other(format!(
                 "the batch at offset {first_offset} is damaged"
@@ -188,7 +190,7 @@ impl<'a> RecordBatch<'a> {
         Ok(false)
     }
 
-    /// Returns offset, time and value.
+    /// Reads one record, and returns its offset, time and value.
     fn record<'r>(&self, rest: &mut Reader<'r>) -> io::Result<(i64, i64, &'r [u8])> {
         let mut record = Reader(rest.bytes(Reader::varint)?);
         let (_attributes, later_ms, position) = (record.take(1)?, record.varint()?, record.varint()?);
@@ -248,7 +250,7 @@ mod tests {
         }
     }
 
-    /// `a`, and `b` a millisecond later.
+    /// Two encoded records: `a`, and `b` a millisecond later.
     const TWO: &[u8] = b"\x0e\0\0\0\x01\x02a\0\x0e\0\x02\x02\x01\x02b\0";
 
     fn batch(offset: i64, attributes: i16, producer: i64, packed: &[u8]) -> Vec<u8> {

@@ -15,7 +15,8 @@ use super::wire::{Reader, check, put_text};
 
 const HANDSHAKE: Api = Api(17, 1);
 const AUTHENTICATE: Api = Api(36, 0);
-/// Fewer iterations would make the password easy to guess from the proof. More would let a broker keep a core busy.
+/// The iteration counts that are accepted. Fewer would make the password easy to guess from the proof. More would let a
+/// broker keep a core busy.
 const ITERATIONS: RangeInclusive<u32> = 4_096..=100_000;
 
 type Hash = (hmac::Algorithm, pbkdf2::Algorithm);

@@ -85,7 +85,7 @@ pub(super) fn put_unsigned(out: &mut Vec<u8>, mut number: usize) {
     out.put_u8(number as u8);
 }
 
-/// The protocol has -1 for a leader epoch that is unknown.
+/// Returns `None` for the leader epoch -1, which the protocol uses for an unknown one.
 pub(super) fn known_epoch(epoch: i32) -> Option<i32> {
     (epoch >= 0).then_some(epoch)
 }
@@ -103,7 +103,7 @@ impl BrokerError {
     /// The broker knows a newer leader epoch than the request has.
     pub(crate) const FENCED_LEADER_EPOCH: BrokerError = BrokerError { code: 74 };
 
-    /// The code, if the broker has refused the request.
+    /// Returns the broker's error code, if `error` is a refusal by the broker.
     pub(crate) fn of(error: &io::Error) -> Option<BrokerError> {
         error.get_ref()?.downcast_ref().copied()
     }

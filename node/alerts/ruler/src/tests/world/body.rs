@@ -1,8 +1,8 @@
-//! Log, network, series and receiver, as one node meets them.
+//! The simulated log, network, series and receiver, as one node sees them.
 
 use super::*;
 
-/// What one life of a node stands on.
+/// The simulated environment of a node, from one start until it is killed.
 #[derive(Clone)]
 pub(super) struct Body {
     pub(super) world: World,
@@ -11,7 +11,7 @@ pub(super) struct Body {
 }
 
 impl Body {
-    /// Something takes a while, and the node may fail here.
+    /// Simulates an operation that takes a while. The node may fail here.
     pub(super) async fn step(&self) {
         let (pause, is_last) = {
             let mut state = self.world.state.lock();
@@ -29,7 +29,7 @@ impl Body {
         self.alive().await;
     }
 
-    /// The dead wait for ever, the paused until they go on.
+    /// Waits while the node is paused, and for ever if it was killed.
     async fn alive(&self) {
         let mut health = {
             let state = self.world.state.lock();
@@ -92,7 +92,7 @@ impl Log for Body {
                 sleep(timeout).await;
                 return Err(error(ErrorCode::NoQuorum));
             }
-            // Who asks the others learns whom they follow.
+            // By asking the other nodes, a node learns who their leader is.
             self.world.state.lock().learn(self.node);
             Ok(())
         }
@@ -309,7 +309,7 @@ impl Notifier for Body {
             let owner = place.and_then(|place| attempt.config.on_call.owner(place as u32));
             let is_unanswered = {
                 let mut state = self.world.state.lock();
-                // The receiver has its own troubles.
+                // The receiver sometimes fails too.
                 if has_troubles && state.dice.random_ratio(1, 10) {
                     return Verdict::Later("the receiver is down".to_owned());
                 }

@@ -1,4 +1,4 @@
-//! The stored lines, as one node meets them. Words in a query say what it finds.
+//! The simulated stored lines, as one node sees them. Words in a query decide what it finds.
 
 use quorate_api::{Caller, ReadOptions};
 use quorate_line::Entry;

@@ -38,7 +38,7 @@ use crate::{RULES_TABLE, Ruler, RulerOptions};
 const NODES: usize = 3;
 /// A leader fails within this many steps after the last one has recovered.
 const MAX_STEPS: u32 = 150;
-/// Divisible by every interval.
+/// The time at which a world begins. It is divisible by every interval.
 pub(super) const BEGIN_MS: i64 = 1_800_000_000_000;
 const INTERVAL_MS: i64 = 15_000;
 /// Each instance is down for a part of each period.
@@ -63,19 +63,19 @@ receivers: [{name: phone, webhook_configs: [{url: 'http://phone.test'}]}]
 pub(super) struct Delivery {
     pub(super) id: String,
     pub(super) receiver: String,
-    /// If the receiver has a schedule, the one that the integration belongs to.
+    /// If the receiver has a schedule, the receiver that owns the integration.
     pub(super) owner: Option<String>,
     pub(super) node: usize,
-    /// When the node began to send it.
+    /// When the node began to send the notification.
     pub(super) began_ms: i64,
     pub(super) at_ms: i64,
     /// The receiver's answer was lost.
     pub(super) is_unanswered: bool,
-    /// Instance, begin, and whether it is over.
+    /// For each alert, its instance, its start, and whether it is resolved.
     pub(super) alerts: Vec<(String, String, bool)>,
 }
 
-/// What a node can suffer.
+/// The health of a node.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Health {
     Well,
@@ -100,7 +100,7 @@ pub(super) enum Storage {
     Silent,
 }
 
-/// What a world is like.
+/// The settings of a world.
 #[derive(Clone, Copy)]
 pub(super) struct Setting {
     pub(super) trouble: Trouble,
@@ -128,10 +128,10 @@ impl Setting {
 
 struct Node {
     db: Arc<Db>,
-    /// Counts starts: what belongs to an earlier one is dead.
+    /// Counts the node's starts. Tasks from an earlier start are dead.
     life: u64,
     health: watch::Sender<Health>,
-    /// In which term it believes to lead.
+    /// The term in which the node believes that it leads.
     lead_term: watch::Sender<Option<u64>>,
     running: Option<(Arc<Ruler>, Table)>,
 }
@@ -157,7 +157,7 @@ struct State {
     searches: Vec<String>,
 }
 
-/// Everything, for one seed.
+/// The whole simulation for one seed.
 #[derive(Clone)]
 pub(super) struct World {
     state: Arc<Mutex<State>>,
@@ -278,7 +278,7 @@ impl World {
         CLOCK_ERROR_MS.set(error_ms);
     }
 
-    /// Plays a story in a world whose leaders fail only when it says so.
+    /// Runs `story` in a world whose leaders fail only when the story says so.
     pub(super) fn with(seed: u64, setting: Setting, story: impl AsyncFnOnce(&World)) -> World {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
@@ -316,7 +316,7 @@ impl World {
             story(&world).await;
             let mut state = world.state.lock();
             state.ended_at_ms = world.clock.now_ms();
-            // They hold the world, which holds them.
+            // This breaks a reference cycle: the nodes hold the world, which holds them.
             state.nodes.clear();
             drop(state);
             world
@@ -355,7 +355,7 @@ impl World {
         ruler.call(Message::Request { tenant, request }).await
     }
 
-    /// Sends a request of the default tenant to a node that runs now. It may fail before it answers.
+    /// Sends a request of the default tenant to a node that runs now. The node may fail before it responds.
     pub(super) async fn message_to_any_node(&self, request: RulerRequest) -> Result<RulerResponse, ApiError> {
         let (ruler, _) = {
             let mut state = self.state.lock();
@@ -385,7 +385,7 @@ impl World {
         sleep(Duration::from_secs(25)).await;
     }
 
-    /// Gives the lead to the next node, while all live.
+    /// Transfers the leadership to the next node, without any node failing.
     pub(super) fn transfer_lead(&self) {
         let mut state = self.state.lock();
         let next = (state.leader.unwrap() + 1) % NODES;
@@ -418,7 +418,7 @@ impl World {
         until("a call to the leader", Duration::from_millis(1), is_paused).await;
     }
 
-    /// No node leads for the given time.
+    /// Leaves the cluster without a leader for the given time.
     pub(super) async fn stay_without_leader(&self, duration: Duration) {
         self.state.lock().leader = None;
         (0..NODES).for_each(|node| self.state.lock().learn(node));
@@ -466,14 +466,14 @@ impl World {
         until("the nodes to recover", Duration::from_millis(100), is_well).await;
     }
 
-    /// Whether a node failed then.
+    /// Whether a node failed within a period.
     pub(super) fn failed_between(&self, node: usize, from_ms: i64, to_ms: i64) -> bool {
         self.failures(from_ms, to_ms)
             .iter()
             .any(|(failed, _)| *failed == node)
     }
 
-    /// Which nodes failed then, and when.
+    /// Returns which nodes failed within a period, and when.
     pub(super) fn failures(&self, from_ms: i64, to_ms: i64) -> Vec<(usize, i64)> {
         let state = self.state.lock();
         let failures = state.failures.iter();
@@ -483,12 +483,13 @@ impl World {
             .collect()
     }
 
-    /// Instance and begin of each alert that has to have begun and ended.
+    /// Returns the instance and the start of each alert that must have begun and ended.
     pub(super) fn outages(&self) -> Vec<(String, i64)> {
         // A minute is enough for a notification.
         let notified_until_ms = self.state.lock().ended_at_ms - 60_000;
         let mut outages = Vec::new();
-        // The phase of a group follows from its name: begins are what was notified, and counted by period.
+        // The phase of a group follows from its name. The expected start of an alert is the group's first tick in the
+        // outage of each period.
         let usual = (0..INSTANCES).map(|instance| ("default", instance, instance.to_string()));
         let storm = (0..STORM).map(|at| ("storm", 0, format!("s{at}")));
         for (tenant, instance, name) in usual.chain(storm.filter(|_| self.setting.has_storm)) {
@@ -542,7 +543,7 @@ impl World {
         ));
     }
 
-    /// Gives the lead to a node that is well.
+    /// Gives the leadership to a healthy node.
     fn elect(&self) {
         let mut state = self.state.lock();
         let well = |node: &usize| {
@@ -555,7 +556,7 @@ impl World {
         state.learn(leader);
     }
 
-    /// The leader fails, another is elected, and the first recovers.
+    /// Makes the leader fail, elects another, and lets the first recover.
     fn fail(&self, node: usize) {
         let world = self.clone();
         let (what, election, recovery) = {
@@ -597,7 +598,7 @@ impl World {
         tokio::spawn(async move {
             sleep(Duration::from_millis(election)).await;
             world.elect();
-            // A leader that hears of nobody steps down after a while; a paused one doesn't.
+            // A leader that reaches no other node steps down after a while, but a paused one doesn't.
             if what == Some(Health::CutOff) {
                 world.state.lock().learn(node);
             }
@@ -622,13 +623,13 @@ impl State {
         self.elected.send_replace(Election { term, node });
     }
 
-    /// A node hears whether it leads.
+    /// Tells a node whether it leads.
     fn learn(&self, node: usize) {
         let lead_term = (self.leader == Some(node)).then_some(self.term);
         self.nodes[node].lead_term.send_replace(lead_term);
     }
 
-    /// A node goes on. One that was paused may lead again before it hears that another did.
+    /// Lets a node continue. One that was paused may lead again before it learns that another did.
     fn recover(&mut self, node: usize, was_paused: bool) {
         if was_paused && self.dice.random() {
             let other = self.leader;
