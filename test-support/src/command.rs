@@ -16,7 +16,7 @@ pub fn run(program: impl AsRef<OsStr>, arguments: &[impl AsRef<OsStr>]) -> Resul
     feed(program, arguments, "")
 }
 
-/// As [`run`], with `input` as the program's standard input.
+/// Like [`run`], but with `input` as the program's standard input.
 pub fn feed(program: impl AsRef<OsStr>, arguments: &[impl AsRef<OsStr>], input: &str) -> Result<String> {
     let printed = output_for(Command::new(program).args(arguments), input)?;
     Ok(String::from_utf8_lossy(&printed).into_owned())

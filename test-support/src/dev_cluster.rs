@@ -18,7 +18,7 @@ const START: Duration = Duration::from_secs(120);
 /// A running cluster. All its processes are killed when it is dropped.
 #[derive(Debug)]
 pub struct DevCluster {
-    /// Its nodes, ordered by id.
+    /// The cluster's nodes, ordered by id.
     pub nodes: Vec<DevNode>,
     /// `quorate dev` itself, which shuts the nodes down when it is terminated.
     pub supervisor: Process,
@@ -32,13 +32,13 @@ pub struct DevCluster {
 pub struct DevNode {
     /// Node id.
     pub id: u64,
-    /// The process that serves it, dead or alive.
+    /// The id of the node's process, which may have ended.
     pub pid: u32,
-    /// `host:port` of its HTTP.
+    /// The node's HTTP address, as `host:port`.
     pub http: String,
-    /// `host:port` of its gRPC.
+    /// The node's gRPC address, as `host:port`.
     pub grpc: String,
-    /// Its data, configuration and log.
+    /// The directory with the node's data, configuration and log.
     pub dir: PathBuf,
 }
 

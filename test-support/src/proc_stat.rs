@@ -6,19 +6,19 @@ const KERNEL_THREAD: u64 = 0x0020_0000;
 /// The fields that tests and benchmarks read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ProcStat {
-    /// The letter of its state, such as `T` for stopped and `Z` for a zombie.
+    /// The letter of the process's state, such as `T` for stopped and `Z` for a zombie.
     pub state: char,
-    /// The process id of its parent.
+    /// The id of the parent process.
     pub parent: u32,
-    /// The process id of its session's leader.
+    /// The process id of the session's leader.
     pub session: u32,
-    /// Whether it is a thread of the kernel.
+    /// Whether this is a kernel thread.
     pub is_kernel: bool,
-    /// The processor time that it has used, in user and kernel mode.
+    /// The processor time that the process has used, in user and kernel mode.
     pub ticks: u64,
-    /// The number of its threads.
+    /// The number of threads.
     pub threads: u64,
-    /// The pages that it has in memory.
+    /// The number of pages in memory.
     pub resident_pages: u64,
 }
 
@@ -35,7 +35,7 @@ impl ProcStat {
         let (_, after_name) = text.rsplit_once(") ")?;
         let fields: Vec<&str> = after_name.split(' ').collect();
         let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
-        // The kernel gives a process that it is removing the session -1.
+        // The kernel reports the session -1 for a process that it is removing.
         let session = field(6).unwrap_or(0);
         Some(ProcStat {
             state: after_name.chars().next()?,
@@ -48,7 +48,7 @@ impl ProcStat {
         })
     }
 
-    /// Whether it has exited, and only waits for its parent to notice.
+    /// Whether the process has exited, and only waits for its parent to notice.
     pub fn has_ended(&self) -> bool {
         matches!(self.state, 'Z' | 'X')
     }

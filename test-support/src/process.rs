@@ -58,12 +58,12 @@ impl Process {
         self.child.0.id()
     }
 
-    /// How it has ended, or `None` if it runs.
+    /// Returns the exit status, or `None` if the process is still running.
     pub fn try_wait(&mut self) -> Result<Option<ExitStatus>> {
         Ok(self.child.0.try_wait()?)
     }
 
-    /// An error with the log's end if the process has ended.
+    /// Fails with the end of the log if the process has ended.
     pub fn check_running(&mut self) -> Result<()> {
         match self.try_wait()? {
             None => Ok(()),
@@ -85,7 +85,7 @@ impl Process {
         outcome.with_context(|| format!("the log of {}:\n{}", self.name, self.log_tail()))?
     }
 
-    /// Waits until it responds with 200 to GET of `path` at `address`.
+    /// Waits until the process responds with 200 to GET of `path` at `address`.
     pub fn await_ok(&mut self, address: &str, path: &str, limit: Duration) -> Result<()> {
         self.await_that(path, limit, || probe(address, path))
     }
@@ -95,7 +95,7 @@ impl Process {
         send(self.pid(), signal)
     }
 
-    /// Waits for the end.
+    /// Waits for the process to end.
     pub fn wait(&mut self, limit: Duration) -> Result<ExitStatus> {
         let status = wait::until(format_args!("the end of {}", self.name), limit, || {
             self.child.0.try_wait()?.context("it still runs")
@@ -139,8 +139,8 @@ impl Process {
     }
 }
 
-/// The same command, run so that the kernel kills it when the thread that started it ends: nothing is left
-/// behind even by a test that is killed itself.
+/// Wraps a command so that the kernel kills it when the thread that started it ends. Then nothing is left behind, even
+/// by a test that is killed itself.
 fn dying_with_this_process(command: &Command) -> Command {
     let mut wrapped = Command::new("setpriv");
     wrapped.args(["--pdeathsig", "KILL", "--"]);
@@ -159,7 +159,7 @@ fn dying_with_this_process(command: &Command) -> Command {
 
 impl Drop for KillOnDrop {
     fn drop(&mut self) {
-        // Errors mean that it has ended already.
+        // An error means that the process has ended already.
         let _ended = self.0.kill();
         let _reaped = self.0.wait();
     }
@@ -232,7 +232,7 @@ pub fn status_bytes(pid: u32, name: &str) -> Result<u64> {
     Ok(kib * 1_024)
 }
 
-/// Processes with `text` on their command line, this one left out.
+/// Returns the processes with `text` on their command line, except for this one.
 pub fn mentioning(text: &str) -> Vec<u32> {
     let own = std::process::id();
     let Ok(entries) = std::fs::read_dir("/proc") else {

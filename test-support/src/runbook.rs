@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 
-/// The lines in the `sh` blocks of the section of `page` that has this heading of the second level.
+/// Returns the lines in the `sh` blocks of the section of `page` that has this second-level heading.
 pub fn commands<'a>(page: &'a str, heading: &str) -> Result<Vec<&'a str>> {
     let (_, rest) = page
         .split_once(&format!("\n## {heading}\n"))

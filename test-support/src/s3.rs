@@ -12,7 +12,7 @@ use crate::process::Process;
 
 /// The access key that a server is to accept.
 pub const USER: &str = "tester";
-/// Its secret.
+/// The secret of the access key.
 pub const SECRET: &str = "only-for-tests";
 /// The bucket that a new server has.
 pub const BUCKET: &str = "backups";
@@ -21,7 +21,7 @@ const START: Duration = Duration::from_secs(120);
 /// A running server. It is killed when this is dropped.
 #[derive(Debug)]
 pub struct S3Server {
-    /// Its `host:port`.
+    /// The server's `host:port`.
     pub address: String,
     /// The file for `store.credentials_file`.
     pub credentials_file: PathBuf,
@@ -29,8 +29,8 @@ pub struct S3Server {
 }
 
 impl S3Server {
-    /// Runs `command` in `directory`, and waits until it listens at `address`. It has to serve the folder `served`, whose
-    /// subfolders are its buckets.
+    /// Runs `command` in `directory`, and waits until it listens at `address`. The command has to serve the folder
+    /// `served`, whose subfolders are its buckets.
     pub fn start(mut command: Command, directory: &Path, address: String) -> Result<S3Server> {
         std::fs::create_dir_all(directory.join("served").join(BUCKET))?;
         let credentials_file = directory.join("credentials");

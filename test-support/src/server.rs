@@ -13,13 +13,13 @@ use crate::process::Process;
 pub struct Server {
     /// The node's id. It is not among the flags, because a node that joins gets its id from the cluster.
     pub id: u64,
-    /// `host:port` of its HTTP.
+    /// The node's HTTP address, as `host:port`.
     pub http: String,
-    /// `host:port` of its gRPC.
+    /// The node's gRPC address, as `host:port`.
     pub grpc: String,
-    /// Its data.
+    /// The node's data directory.
     pub data_dir: PathBuf,
-    /// The output of its last start.
+    /// The file with the output of the node's last start.
     pub log: PathBuf,
 }
 
@@ -51,7 +51,7 @@ impl Server {
         program
     }
 
-    /// Starts it with these flags, and doesn't wait for it.
+    /// Starts the node with these flags, and doesn't wait for it.
     pub fn start(&self, program: Command, flags: &[String]) -> Result<Process> {
         let mut command = self.command(program);
         command.args(flags);

@@ -13,7 +13,8 @@ pub fn until<T>(what: impl Display, limit: Duration, check: impl FnMut() -> Resu
     until_every(POLL, what, limit, check)
 }
 
-/// As [`until`], with another polling interval: a shorter one for a state that passes, a longer one for a costly check.
+/// Like [`until`], but with another polling interval: a shorter one for a short-lived state, a longer one for a costly
+/// check.
 pub fn until_every<T>(
     interval: Duration,
     what: impl Display,
@@ -30,7 +31,7 @@ pub fn until_every<T>(
     }
 }
 
-/// As [`until`], for asynchronous checks. A check that hangs ends at the deadline too.
+/// Like [`until`], but for asynchronous checks. A check that hangs ends at the deadline too.
 pub async fn until_async<T>(
     what: impl Display,
     limit: Duration,
@@ -39,7 +40,7 @@ pub async fn until_async<T>(
     until_async_every(POLL, what, limit, check).await
 }
 
-/// As [`until_async`], with another polling interval.
+/// Like [`until_async`], but with another polling interval.
 pub async fn until_async_every<T>(
     interval: Duration,
     what: impl Display,

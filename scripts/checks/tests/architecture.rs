@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::crates::{IMPORTS, folder_of, items, members, metadata, text};
 use crate::repository::shown;
 
-/// Who may name certain crates of others (a trailing `*` stands for any ending).
+/// Third-party crates, each with the crates of ours that may depend on it. A trailing `*` stands for any ending.
 const ONLY: &[(&str, &[&str])] = &[
     ("openraft*", &["raft-log", "sim"]),
     ("openraft", &["raft-log"]),
@@ -301,7 +301,8 @@ fn consensus_disk_runtime_and_wire_stay_where_they_belong() {
     for (folder, package) in members(&metadata) {
         for dependency in items(package, "dependencies") {
             let name = text(dependency, "name");
-            // A build script may use what it likes: nothing of it is linked. Tests report as the edge does.
+            // A build script may use any crate, because none of it is linked. The tests of any crate may report errors
+            // with `anyhow`.
             let in_tests = dependency["kind"] == "dev";
             if dependency["kind"] == "build" || (in_tests && name == "anyhow") {
                 continue;

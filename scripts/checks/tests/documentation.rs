@@ -28,13 +28,13 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// What stands between backticks, outside of fenced blocks.
+/// Returns the texts between backticks, outside of fenced blocks.
 fn code_spans(text: &str) -> impl Iterator<Item = &str> {
     let prose = text.split("```").step_by(2);
     prose.flat_map(|part| part.split('`').skip(1).step_by(2))
 }
 
-/// Is this the path of something in the repository? It begins with a folder that is there.
+/// Whether a code span is a path in the repository, which means that it begins with one of the repository's folders.
 fn is_path(span: &str, folders: &BTreeSet<String>) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
     span.split_once('/')
@@ -45,7 +45,7 @@ fn is_path(span: &str, folders: &BTreeSet<String>) -> bool {
 fn folders() -> BTreeSet<String> {
     let entries = std::fs::read_dir(root()).unwrap().map(|entry| entry.unwrap());
     let folders = entries.filter(|entry| entry.path().is_dir());
-    // Data, and things built, are no part of the repository.
+    // Data and build output are no part of the repository.
     folders
         .map(|entry| entry.file_name().to_string_lossy().into_owned())
         .filter(|name| name != "target" && name != "data" && name != ".git")
@@ -131,7 +131,7 @@ fn links_lead_to_files_and_anchors_that_exist() {
     assert!(checked > 5, "only {checked} links were found");
 }
 
-/// `make test-senders` runs the files, so a reader has to get the same text.
+/// `make test-senders` runs the recipe files, so the documents have to show the same text.
 #[test]
 fn documents_show_each_recipe_for_a_log_shipper_as_it_is() {
     let documents = documents();

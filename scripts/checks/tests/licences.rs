@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::crates::{IMPORTS, items, members, metadata, text};
 use crate::repository::root;
 
-/// Licences that Apache-2.0 software may link, as SPDX ids. The same list stands in `deny.toml`.
+/// Licences that Apache-2.0 software may link, as SPDX ids. `deny.toml` has the same list.
 const LICENCES: &[&str] = &[
     "0BSD",
     "Apache-2.0",
@@ -19,11 +19,11 @@ const LICENCES: &[&str] = &[
     "Zlib",
 ];
 
-/// Is an SPDX expression satisfied by the list? `A/B` is an old way to write `A OR B`.
+/// Whether the list satisfies an SPDX expression. `A/B` is an old way to write `A OR B`.
 fn allowed_licence(expression: &str) -> bool {
     let expression = expression.replace('/', " OR ").replace(['(', ')'], " ");
     let known = |id: &str| LICENCES.contains(&id.split_whitespace().collect::<Vec<_>>().join(" ").as_str());
-    // Every expression in use is a conjunction of choices, so the brackets may go.
+    // Every expression in use is a conjunction of choices, so the brackets can be ignored.
     expression
         .split(" AND ")
         .all(|choice| choice.split(" OR ").any(known))

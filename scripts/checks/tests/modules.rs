@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::repository::read;
 use crate::tokens::{bracketed, is_name, tokens};
 
-/// Words that the name of a new item follows.
+/// The keywords that come before the name of a new item.
 const DEFINERS: &[&str] = &["struct", "enum", "trait", "type", "fn", "const", "static"];
 /// How many imports of imports are followed. It ends the search where two modules import `*` from each other.
 const MAX_HOPS: usize = 8;
@@ -17,10 +17,10 @@ type Segments = Vec<String>;
 #[derive(Default)]
 pub(crate) struct Module {
     pub(crate) file: PathBuf,
-    /// It is compiled only for tests.
+    /// Whether the module is compiled only for tests.
     pub(crate) is_for_tests: bool,
     pub(crate) has_tests: bool,
-    /// Every path in its imports and its code, except in items that are only for tests.
+    /// Every path in the module's imports and code, except in items that are only for tests.
     pub(crate) paths: Vec<Segments>,
     parent: Option<usize>,
     children: BTreeMap<String, usize>,

@@ -20,7 +20,7 @@ fn script(folder: &Path, target: &Path, arguments: &[&str]) -> Command {
     command
 }
 
-/// Runs that call, and returns what it prints.
+/// Runs `scripts/cargo.sh` in a folder, and returns what it prints.
 fn cargo_in(folder: &Path, target: &Path, arguments: &[&str]) -> String {
     let output = script(folder, target, arguments).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);

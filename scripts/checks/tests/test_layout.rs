@@ -78,7 +78,7 @@ fn no_test_program_is_empty() {
     assert!(empty.is_empty(), "set `test = false` for {empty:#?}");
 }
 
-/// Such a file would be an import that the manifest doesn't show.
+/// A file that is compiled from another crate would be an import that the manifest doesn't show.
 #[test]
 fn no_crate_compiles_a_file_of_another() {
     // Users get the example from the client's crate, and only the tests of `node` have a server to run it against.

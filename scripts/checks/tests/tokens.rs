@@ -53,7 +53,8 @@ fn first_length(source: &str) -> usize {
     }
 }
 
-/// How many tokens the brackets that `tokens` begins with span, themselves included.
+/// Returns how many tokens the first pair of brackets spans, including the brackets. `tokens` must begin with the
+/// opening one.
 pub(crate) fn bracketed(tokens: &[&str]) -> usize {
     let mut depth = 0;
     let last = tokens.iter().position(|token| {

@@ -3,7 +3,7 @@
 use crate::repository::{files, read, root, shown};
 
 const LIST: &str = include_str!("../retired-words.txt");
-/// These quote the words, or describe the past.
+/// The files that are exempt, because they quote the words or describe the past.
 const EXEMPT: &[&str] = &["CHANGELOG.md", "CONTRIBUTING.md", file!()];
 
 /// The words of a text in lower case, each between spaces. Names are split at underscores and before capitals.
@@ -43,7 +43,7 @@ fn retired_words_are_not_used() {
         }
         for (word, replacement) in retired(&text) {
             let line = (text.lines()).position(|line| retired(line).contains(&(word, replacement)));
-            // Without a line, the words stand on both sides of a line break.
+            // If no single line has the phrase, it spans a line break.
             let place = line.map_or(file.clone(), |line| format!("{file}:{}", line + 1));
             found.push(format!("{place}: instead of \"{word}\", write {replacement}"));
         }

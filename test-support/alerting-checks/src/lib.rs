@@ -29,11 +29,11 @@ const LABELS: [(&str, &str); 3] = [
     ("team", "é<&\"'+\n"),
 ];
 
-/// A way in for users' bytes.
+/// A fuzz target: one way in which users' bytes enter alerting.
 pub struct Target {
-    /// Its folder of seeds.
+    /// The name of the target's folder of seeds.
     pub name: &'static str,
-    /// Answers whether the input was accepted.
+    /// Runs the target, and returns whether the input was accepted.
     run: fn(&[u8]) -> bool,
     max_bytes: usize,
 }
@@ -69,7 +69,7 @@ pub static TARGETS: [Target; 5] = [
 ];
 
 impl Target {
-    /// Panics if the input breaks something. Answers whether it was accepted.
+    /// Panics if the input breaks something. Returns whether it was accepted.
     pub fn check(&self, input: &[u8]) -> bool {
         let (accepted, bytes) = peak_of(|| (self.run)(input));
         assert!(bytes <= self.max_bytes, "{} took {bytes} bytes", self.name);
@@ -111,7 +111,7 @@ fn run_template(input: &[u8]) -> bool {
     let alerts = Value::list(ListKind::Alerts, alerts.into());
     let data = Value::structure(&["Alerts", "CommonLabels"], [alerts, labels.clone()]);
     let variables = [(VARIABLES[0], labels), (VARIABLES[1], Value::Float(1_234.5))];
-    // Narrow bounds are reached sooner, and leave a value that escapes them no room to hide in.
+    // Narrow bounds are reached sooner, and make it easier to notice a value that escapes them.
     let bounds = Bounds {
         steps: 20_000,
         output_bytes: 64 << 10,
@@ -182,7 +182,7 @@ fn evaluate_rules(input: &[u8]) -> bool {
     groups.is_ok()
 }
 
-/// Takes every request and opens no connection.
+/// A transport that accepts every request and opens no connection.
 struct Nowhere;
 
 impl Transport for Nowhere {
@@ -217,7 +217,7 @@ impl Transport for Nowhere {
     }
 }
 
-/// What follows a zero byte is a template file.
+/// Reads a configuration, and routes and sends alerts with it. The input after a zero byte is a template file.
 fn route_and_send(input: &[u8]) -> bool {
     let text = String::from_utf8_lossy(input);
     let (text, file) = text.split_once('\0').unwrap_or((&text, ""));
@@ -226,7 +226,7 @@ fn route_and_send(input: &[u8]) -> bool {
         text: file.to_owned(),
     }];
     mask_secrets(text);
-    // This reading lets the most through.
+    // `read_stored` is the most lenient way to read a configuration.
     let Ok(config) = NotifyConfig::read_stored(text, &files) else {
         return false;
     };
@@ -309,7 +309,7 @@ fn post(body: &[u8]) -> bool {
 mod tests {
     use super::*;
 
-    /// The seeds hold every input that once ended or held up a node.
+    /// The seeds include every input that once crashed or stalled a node.
     #[test]
     fn the_seeds_of_the_fuzzer_pass_its_checks() {
         let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../alerting/fuzz/seeds");

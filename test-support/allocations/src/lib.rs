@@ -6,12 +6,12 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
 thread_local! {
-    /// Bytes now, and at most. Below 0 if older memory was freed.
+    /// The bytes in use now, and their peak. The count is below 0 if older memory was freed.
     static USED: Cell<(isize, isize)> = const { Cell::new((0, 0)) };
     static ALLOCATIONS: Cell<usize> = const { Cell::new(0) };
 }
 
-/// What `work` returns, and the most bytes that it held at once.
+/// Runs `work`, and returns its result and the most bytes that it held at once.
 pub fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
     USED.set((0, 0));
     (work(), USED.get().1.unsigned_abs())

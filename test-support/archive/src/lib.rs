@@ -21,11 +21,12 @@ pub struct MemoryArchive {
     frame_bytes: usize,
     items: Mutex<HashMap<ItemRef, Item>>,
     cached: Mutex<HashSet<(ItemRef, usize)>>,
-    /// While it is set, every read fails.
+    /// While this is set, every read fails.
     pub is_away: AtomicBool,
-    /// The calls that have read anything, also from the cache.
+    /// The number of calls that have read anything, including from the cache.
     pub reads: AtomicU64,
-    /// The frames that were read without a prefetch. Each would be a request that nothing runs beside.
+    /// The number of frames that were read without a prefetch. Each would be a request that runs in parallel with no
+    /// other.
     pub unannounced_frames: AtomicU64,
     /// The bytes of the frames that weren't cached.
     pub fetched_bytes: AtomicU64,
@@ -129,7 +130,7 @@ impl MemoryArchive {
         found.ok_or_else(|| ArchiveError::Lost("the item is missing".into()))
     }
 
-    /// The frame, and whether it wasn't cached.
+    /// Returns the frame, and whether it was missing from the cache.
     fn fetch(&self, item: &ItemRef, number: usize) -> Result<(Frame, bool), ArchiveError> {
         let frame = self.item(item)?.1[number].clone();
         let is_new = self.cached.lock().insert((*item, number));

@@ -29,7 +29,7 @@ use quorate_series::{Exemplar, Labels, Metadata, MetricType, SampleColumns, Seri
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-/// The time of its newest samples.
+/// The time of the fake's newest samples.
 pub const NOW_MS: i64 = 1_700_000_000_123;
 
 /// A write: the protocol, the tenant, and the samples of all series.
@@ -47,12 +47,12 @@ pub struct Fake {
     pub writes: Mutex<Vec<Written>>,
     pub paces: Mutex<Vec<Pace>>,
     pub write_outcome: Mutex<WriteOutcome>,
-    /// It takes the place of `write_outcome`.
+    /// If this is set, it is used instead of `write_outcome`.
     pub on_write: Option<OnWrite>,
     pub traces: Arc<traces::FakeTraces>,
     pub asked: Mutex<Vec<String>>,
     pub query_outcome: Mutex<Option<Result<Value, ApiError>>>,
-    /// Queries and writes wait for it when it is set.
+    /// While this is set, queries and writes wait until it is cancelled.
     pub hold: Mutex<Option<CancellationToken>>,
     /// Responses of the ruler, in place of empty ones.
     pub watch_answers: Mutex<Vec<RulerResponse>>,
@@ -345,7 +345,8 @@ impl QueryApi for Fake {
         present.samples.values.pop();
         self.answer(request, vec![series("a"), present])
     }
-    /// Two parts, or one after the other without end if somebody wants to know when they aren't taken any more.
+    /// Returns two parts. If `streaming` is set, returns an endless stream instead, so that a test can see when it is
+    /// dropped.
     fn raw_stream(&self, _: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>> {
         let request = format!("{:?} {} {}", params.matchers, params.start_ms, params.end_ms);
         let part = |job: &str, report| RawPart {
@@ -498,7 +499,7 @@ impl PushgatewayApi for Fake {
     }
 }
 
-/// Has one dashboard without panels, whatever it is asked.
+/// A fake that responds with one dashboard without panels, whatever it is asked.
 struct EmptyDashboard;
 
 impl DashboardApi for EmptyDashboard {

@@ -17,7 +17,7 @@ pub const SCANNED: Scanned = Scanned { lines: 7, bytes: 70 };
 
 #[derive(Default)]
 pub struct FakeLines {
-    /// In the order of their arrival.
+    /// The stored lines, in the order of their arrival.
     pub entries: Mutex<Vec<Entry>>,
     /// A page, and what `follow` returns, ends after this many lines, as if they were large.
     pub page_lines: Option<usize>,

@@ -26,13 +26,13 @@ pub const START_NS: u64 = 1_700_000_000_000_000_000;
 
 #[derive(Debug, PartialEq)]
 pub enum Asked {
-    /// With the tenant and the read level.
+    /// A read of a trace, with the tenant and the read level.
     Trace(String, Option<ReadLevel>),
     Search(Search),
     Metrics(MetricsQuery),
-    /// With the query.
+    /// A request for values, with the query.
     Values(Vec<Field>, Option<String>),
-    /// With the audit record.
+    /// A deletion, with the audit record.
     Delete(String),
 }
 
@@ -46,7 +46,7 @@ pub struct FakeTraces {
     /// The read level of the last search.
     pub search_level: Mutex<Option<ReadLevel>>,
     pub asked: Mutex<Vec<Asked>>,
-    /// Whether all answers say that they lack something.
+    /// Whether all responses say that they are incomplete.
     pub is_incomplete: bool,
 }
 
@@ -195,7 +195,7 @@ impl TraceApi for FakeTraces {
         })
     }
 
-    /// It finds one trace, or none if the limit is 1.
+    /// Finds one trace, or none if the limit is 1.
     fn search(&self, _: &Caller, search: Search, read: ReadOptions) -> Reply<'_, SearchResult> {
         *self.search_level.lock() = read.level;
         match &search.query {
@@ -261,7 +261,7 @@ impl TraceApi for FakeTraces {
         Box::pin(async { Ok(result) })
     }
 
-    /// It returns one series, with each type of label.
+    /// Returns one series, with each type of label.
     fn metrics(&self, _: &Caller, query: MetricsQuery, _: ReadOptions) -> Reply<'_, MetricsResult> {
         self.asked.lock().push(Asked::Metrics(query));
         let labels = [

@@ -18,7 +18,7 @@ use quorate_ingest::{
 
 use self::Decoder::*;
 
-/// So low that small inputs reach them.
+/// Limits that are so low that small inputs reach them.
 const LIMITS: DecodeLimits = DecodeLimits {
     max_decompressed_bytes: 16 << 10,
     max_series_per_request: 40,
@@ -27,7 +27,8 @@ const LIMITS: DecodeLimits = DecodeLimits {
 };
 /// A decoder may take this much for what is within [`LIMITS`], and [`MAX_GROWTH`] bytes for each byte of its body.
 const BASE_BYTES: usize = 256 << 10;
-/// A bucket of one byte becomes several numbers of eight, in lists that double.
+/// The memory that a decoder may take for each byte of its body. A bucket of one byte becomes several numbers of eight
+/// bytes, in lists that double their capacity.
 const MAX_GROWTH: usize = 64;
 const NOW_MS: i64 = 1_700_000_000_000;
 
@@ -46,7 +47,7 @@ pub enum Decoder {
     Exposition(ExpositionFormat),
 }
 
-/// By the folder of their seeds.
+/// The decoders, each with the folder of its seeds.
 pub const DECODERS: &[(&str, Decoder)] = &[
     ("otlp", Push(Format::Otlp)),
     ("otlp_json", Push(Format::OtlpJson)),
@@ -195,7 +196,7 @@ impl Decoder {
     }
 }
 
-/// What is decoded within limits is valid, and can be written and read again without a loss.
+/// Checks that spans which are decoded within the limits are valid, and can be written and read again without a loss.
 fn spans(format: SpanFormat, body: &[u8]) -> usize {
     let limits = SpanLimits {
         attribute_bytes: body.len() % 64,
@@ -211,7 +212,8 @@ fn spans(format: SpanFormat, body: &[u8]) -> usize {
     decoded.spans.len()
 }
 
-/// Every line is within the limits and has a service and valid names, and the same bytes give the same lines.
+/// Checks that every line is within the limits and has a service and valid names, and that the same bytes give the same
+/// lines.
 fn lines(format: LineFormat, body: &[u8], parameters: &[(String, String)]) -> usize {
     let limits = LineLimits {
         line_bytes: body.len() % 300,
@@ -262,7 +264,8 @@ fn lines(format: LineFormat, body: &[u8], parameters: &[(String, String)]) -> us
     decoded.lines.len()
 }
 
-/// A connection gives the same messages however it is divided among reads, and each that isn't blank gives a line.
+/// Checks that a connection gives the same messages however it is divided among reads, and that each message that isn't
+/// blank gives a line.
 fn syslog_frames(body: &[u8]) -> usize {
     let split = |piece_bytes| {
         let (mut framer, mut messages) = (Framer::default(), Vec::new());
@@ -280,14 +283,14 @@ fn syslog_frames(body: &[u8]) -> usize {
     assert_eq!(messages, split(1 + body.len() % 7));
     for (message, _) in &messages {
         assert!(message.len() <= MAX_FRAME_BYTES);
-        // A longer one may exceed the memory of this check.
+        // A longer message may exceed the memory of this check.
         let needs_a_line = message.len() < 256 && message.iter().any(u8::is_ascii_graphic);
         assert!(lines(LineFormat::Syslog, message, &[]) == 1 || !needs_a_line);
     }
     messages.len()
 }
 
-/// No line changes how another one is read, also in a batch that was used before.
+/// Checks that no line changes how another one is read, even in a batch that was used before.
 fn lines_stand_alone(format: Format, body: &[u8], context: &Context<'_>) {
     let mut batch = Batch::new();
     let mut read = |part: &[u8]| {
@@ -309,7 +312,8 @@ fn lines_stand_alone(format: Format, body: &[u8], context: &Context<'_>) {
     }
 }
 
-/// A scraper finds the end of a series by a shortcut. An import takes none.
+/// Checks that a scrape and an import read the same samples. A scraper finds the end of a series by a shortcut, and an
+/// import doesn't.
 fn a_scrape_reads_as_a_file(body: &[u8]) {
     if let Ok(scraped) = exposition(body, ExpositionFormat::Text) {
         let text = std::str::from_utf8(body).unwrap().trim_start_matches('\u{feff}');
@@ -322,7 +326,7 @@ fn a_scrape_reads_as_a_file(body: &[u8]) {
     }
 }
 
-/// Of each sample: the number of labels, the time, and the bits of the value.
+/// For each sample: the number of labels, the time, and the bits of the value.
 type Samples = Vec<(usize, i64, u64)>;
 
 fn exposition(body: &[u8], format: ExpositionFormat) -> Result<Samples, ExpositionError> {

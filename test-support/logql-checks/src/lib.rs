@@ -68,7 +68,7 @@ pub fn entries(query: &LineQuery, lines: &[Line]) -> Vec<Entry> {
     entries
 }
 
-/// What a plan makes of the lines of some groups, which it gets in batches of `batch_lines`.
+/// Runs a plan over the lines of some groups, which it gets in batches of `batch_lines`.
 pub fn samples(
     plan: &MetricPlan,
     groups: &[&[Line]],
@@ -94,7 +94,8 @@ pub fn samples(
     )
 }
 
-/// The first line of `input` is a query, and the others are lines of `{app="a"}`. Returns whether the query is valid.
+/// Checks a query, and returns whether it is valid. The first line of `input` is the query, and the others are lines of
+/// `{app="a"}`.
 ///
 /// Nothing may panic, the formatted query must mean the same, and a deletion must match what the query returns.
 pub fn check(input: &[u8]) -> bool {

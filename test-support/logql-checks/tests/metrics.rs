@@ -16,7 +16,7 @@ const STEPS: Times = Times::Range {
     step_ms: 2_000,
 };
 
-/// `S` stands for a selector, and `C` for the count of its lines.
+/// Plans a query in which `S` stands for a selector, and `C` for the count of its lines.
 fn plan(query: &str, times: Times) -> MetricPlan {
     let query = query
         .replace('C', "count_over_time(S[10s])")

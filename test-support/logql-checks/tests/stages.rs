@@ -14,7 +14,8 @@ fn shown(labels: &[Label]) -> String {
     pairs.join(",")
 }
 
-/// The line comes twice, so that what the first leaves behind would show in the second.
+/// Runs the stages on a line. The line is passed twice, so that state left behind by the first would show in the
+/// second.
 fn entry(stages: &str, text: &str) -> Option<Entry> {
     let query = parse_lines(&format!("{{app=`a`}} {stages}"), false).unwrap();
     let line = line("app=a", "pod=p", 1_700_000_000_123, text);

@@ -3,7 +3,7 @@
 use quorate_logql::{MetricPlan, Partial, Query, QueryError, parse, parse_lines};
 use quorate_logql_checks::check;
 
-/// `S` stands for a selector.
+/// Replaces `S` in a query by a selector.
 fn expanded(query: &str) -> String {
     query.replace('S', r#"{app="a"}"#)
 }

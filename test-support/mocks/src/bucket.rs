@@ -16,11 +16,11 @@ use crate::response::Response;
 pub struct BucketRequest<'a> {
     /// The method, such as `GET`.
     pub method: &'a str,
-    /// The name of the object. It is empty for a listing.
+    /// The name of the object, or empty for a listing.
     pub key: &'a str,
     /// Whether the bucket has that object.
     pub exists: bool,
-    /// Whether it is a write that must not replace an object.
+    /// Whether the request is a write that must not replace an object.
     pub is_conditional: bool,
 }
 
@@ -129,7 +129,7 @@ fn read(object: Bytes, header: &str) -> Response {
     Response::new(206, object.slice(range)).header("content-range", &extent)
 }
 
-/// The bytes of an object that the header `Range` asks for. `None` if there are none.
+/// Returns the range of an object's bytes that the header `Range` asks for, or `None` if there are no such bytes.
 fn range_of(header: &str, bytes: usize) -> Option<Range<usize>> {
     let range = match header.strip_prefix("bytes=")?.split_once('-')? {
         ("", count) => bytes.saturating_sub(count.parse().ok()?)..bytes,
@@ -139,7 +139,7 @@ fn range_of(header: &str, bytes: usize) -> Option<Range<usize>> {
     (!range.is_empty()).then_some(range)
 }
 
-/// The names in a store have no other characters that a client would encode.
+/// Decodes `/`, `.` and `-`. The names in a store have no other characters that a client would encode.
 fn decoded(target: &str) -> String {
     target.replace("%2F", "/").replace("%2E", ".").replace("%2D", "-")
 }

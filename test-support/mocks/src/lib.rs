@@ -27,7 +27,7 @@ static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
     runtime.expect("the mock servers can't start their runtime")
 });
 
-/// A server on a free port. It listens until the process ends, also if this value is dropped.
+/// A server on a free port. It listens until the process ends, even if this value is dropped.
 #[derive(Debug, Clone)]
 pub struct MockServer {
     address: SocketAddr,
@@ -35,7 +35,8 @@ pub struct MockServer {
 }
 
 impl MockServer {
-    /// Records each request, and then calls `respond` on a thread of its own. It may block to delay the response.
+    /// Starts a server that records each request, and then calls `respond` on a thread of its own. `respond` may block
+    /// to delay the response.
     pub fn start(respond: impl Fn(&Request) -> Response + Send + Sync + 'static) -> MockServer {
         let requests = Arc::<Mutex<Vec<Request>>>::default();
         let recorded = requests.clone();
@@ -49,7 +50,7 @@ impl MockServer {
         MockServer { address, requests }
     }
 
-    /// Its `host:port`.
+    /// Returns the server's `host:port`.
     pub fn address(&self) -> String {
         self.address.to_string()
     }

@@ -67,7 +67,7 @@ impl Incoming {
         Some(Request { body, ..self.head })
     }
 
-    /// The same for the handler of [`listen`](crate::listen).
+    /// Like `read`, but blocking, for the handler of [`listen`](crate::listen).
     pub fn blocking_read(self) -> Option<Request> {
         tokio::runtime::Handle::current().block_on(self.read())
     }

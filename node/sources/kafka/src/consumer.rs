@@ -69,7 +69,7 @@ async fn read_owned(shared: &Arc<Shared>, ownership: &Ownership) {
     let (mut running, mut owners) = (BTreeMap::new(), ownership.subscribe());
     let mut known = shared.topics.subscribe();
     loop {
-        // A partition is the position of its topic in the configuration, and its number.
+        // A partition is identified by the position of its topic in the configuration, and by its number.
         let mut owned = BTreeSet::new();
         for (position, topic) in known.borrow_and_update().iter().enumerate() {
             owned.extend(topic.layout.leaders.keys().map(|number| (position, *number)));

@@ -1,8 +1,8 @@
 //! Decodes and stores messages with log lines.
 //!
-//! A message often has only one line, so a request has many. Which ones it has differs after a retry or a takeover, so the
-//! store can't recognize the request. Instead, a message always gives the same lines, which no other message gives, and where
-//! it may be stored already, only the missing ones are added (KFK-4).
+//! A message often has only one line, so a request holds many messages. Which ones it holds differs after a retry or a
+//! takeover, so the store can't recognize a repeated request. Instead, a message always gives the same lines, which no
+//! other message gives. If a message may be stored already, only its missing lines are added (KFK-4).
 
 use std::collections::HashSet;
 
@@ -21,7 +21,7 @@ pub(crate) struct Lines<'a> {
     pub api: &'a dyn LineApi,
     pub format: LineFormat,
     pub parameters: &'a [(String, String)],
-    /// From [`labels`].
+    /// The labels of all lines, from [`labels`].
     pub labels: Vec<(String, String)>,
     pub partition: String,
     pub limits: LineLimits,
@@ -42,7 +42,8 @@ impl Signal for Lines<'_> {
     const MAX_MESSAGES: usize = 8_192;
 
     fn decode(&self, offset: i64, time_ms: i64, value: &[u8]) -> Result<(DecodedLines, usize), ApiError> {
-        // By the node's clock, a message that is read again would give new lines. The last valid time is in 2262.
+        // The node's clock is no substitute for the message's time, because a message that is read again would then
+        // give new lines. The last valid time is in 2262.
         let is_valid = (1..9_000_000_000_000).contains(&time_ms);
         let now_ms = if is_valid { time_ms } else { self.now_ms };
         let offset = offset.to_string();
@@ -105,7 +106,7 @@ mod tests {
     use crate::client::RecordReader as _;
     use crate::pending::{Pending, Stored};
 
-    /// Reads the messages from an offset on, and stores them. The node's clock shows that offset.
+    /// Reads the messages from an offset on, and stores them. The node's clock is set to that offset.
     fn store(format: LineFormat, all: &[&str], from: usize, fake: &StoredLines) -> Stored {
         let lines = Lines {
             api: fake,

@@ -28,7 +28,7 @@ impl Tally {
     }
 }
 
-/// How a single message is compressed. No uncompressed format begins with these magic numbers.
+/// Detects how a single message is compressed. No uncompressed format begins with these magic numbers.
 pub(crate) fn encoding_of(value: &[u8]) -> Option<Encoding> {
     match value {
         [0x1f, 0x8b, ..] => Some(Encoding::Gzip),
@@ -38,7 +38,7 @@ pub(crate) fn encoding_of(value: &[u8]) -> Option<Encoding> {
 }
 
 pub(crate) struct Batcher<'a> {
-    /// `None` is remote write.
+    /// The format of the messages. `None` is remote write.
     pub format: Option<Format>,
     pub context: Context<'a>,
     pub budget: &'a BytesInFlight,
@@ -48,7 +48,7 @@ pub(crate) struct Batcher<'a> {
 }
 
 impl Batcher<'_> {
-    /// Returns how many values were skipped because they are not numbers.
+    /// Decodes one message. Returns how many values were skipped because they are not numbers.
     fn decode(&mut self, time_ms: i64, value: &[u8]) -> Result<u64, ApiError> {
         let limits = self.context.limits;
         let unpacked = encoding_of(value)
@@ -60,7 +60,8 @@ impl Batcher<'_> {
             (None, None) => decode_snappy_write_request(value, limits, &mut self.one)?,
             (None, Some(plain)) => decode_write_request(plain, limits, &mut self.one)?,
             (Some(format), plain) => {
-                // By the node's clock, a message that is read again would give new samples.
+                // The message's time is preferred, because with the node's clock a message that is read again would
+                // give new samples.
                 let now_ms = if time_ms < 0 { self.context.now_ms } else { time_ms };
                 let context = Context {
                     now_ms,

@@ -29,11 +29,13 @@ const REFRESH: Duration = Duration::from_secs(2);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(4));
 /// A broker that hasn't responded for this long is unreachable. The handover that follows takes four seconds more.
 const UNREACHABLE_AFTER: Duration = Duration::from_millis(3_500);
-/// Metadata has a budget of its own, so that a node which is busy with writes doesn't take the brokers for unreachable.
+/// The memory budget for metadata. It is separate, so that a node which is busy with writes doesn't mistake the brokers
+/// for unreachable.
 const MAX_METADATA_BYTES: u64 = 64 << 20;
 
-/// The positions of the topics that a broker has refused this node. A topic stays here until a broker allows a fetch, also
-/// while the node owns none of its partitions. Other topics get no such fetches, because a quota would delay the metadata.
+/// The positions of the topics that a broker has refused this node. A topic stays here until a broker allows a fetch,
+/// even while the node owns none of its partitions. Other topics get no such probing fetches, because a quota would
+/// delay the metadata.
 pub(crate) type DeniedTopics = Arc<Mutex<BTreeSet<usize>>>;
 
 /// What the task of a broker reports.
@@ -128,7 +130,7 @@ impl Monitor<'_> {
         self.choose_brokers();
     }
 
-    /// The reports of the configured brokers come first.
+    /// Returns the brokers' reports on a topic, those of the configured brokers first.
     fn reports(&self, position: usize) -> Vec<Report<'_>> {
         let reports = self.brokers.iter().filter_map(|(address, broker)| {
             Some(Report {
@@ -149,7 +151,8 @@ impl Monitor<'_> {
         addresses.into_iter().cloned().collect()
     }
 
-    /// Follows the configured brokers, and some of those that they name. The configured ones alone might all be stale.
+    /// Chooses the brokers to poll: the configured ones, and some of those that they name. The configured ones alone
+    /// might all be stale.
     fn choose_brokers(&mut self) {
         let (bootstrap, leaders) = (&self.config.kafka.brokers.0, self.leaders());
         let named: BTreeSet<HostPort> = (self.topics.borrow().iter())
@@ -179,8 +182,9 @@ impl Monitor<'_> {
         }
     }
 
-    /// 3 if no broker is reachable. Otherwise 1 if some leader isn't, and 1 more if some topic is denied (KFK-3). The leaders are
-    /// not counted, because a node that starts during an outage knows none, and would seem better than the others.
+    /// Returns this node's failure score (KFK-3): 3 if no broker is reachable, and otherwise 1 if some leader is
+    /// unreachable, plus 1 if some topic is denied. The number of unreachable leaders isn't used, because a node that
+    /// starts during an outage knows none, and would seem better than the others.
     fn failures(&self) -> u32 {
         let is_recent = |time: Instant| time.elapsed() < UNREACHABLE_AFTER;
         if !self

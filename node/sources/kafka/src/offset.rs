@@ -17,11 +17,12 @@ pub(crate) struct Offset {
     pub generation: u32,
     /// All messages before this offset are stored, or were refused permanently.
     pub next: i64,
-    /// The leader epoch of the message before `next`. Any message there with a higher one has replaced what was read.
+    /// The leader epoch of the message before `next`. If the message at that offset has a higher epoch, it has replaced
+    /// the one that was read.
     pub epoch: Option<i32>,
     pub topic_id: Option<TopicId>,
-    /// In a topic with lines, a random number of the reader that has taken the partition last. It makes each takeover change
-    /// the document, so that the former reader notices it (KFK-4).
+    /// In a topic with lines, a random number that identifies the reader that last took the partition. It makes each
+    /// takeover change the document, so that the former reader notices it (KFK-4).
     pub reader: Option<u64>,
 }
 
@@ -46,7 +47,8 @@ impl Offset {
         })
     }
 
-    /// The epoch, the topic id and the reader come last, where releases that don't know them ignore them.
+    /// Encodes the offset. The epoch, the topic id and the reader come last, so that releases that don't know them
+    /// ignore them.
     pub(crate) fn encode(&self) -> io::Result<DocumentBody> {
         let fields = (&self.cluster_id, self.generation, self.next);
         let bytes = match ((self.epoch, self.topic_id), self.reader) {
@@ -57,7 +59,8 @@ impl Offset {
         Ok(DocumentBody(bytes.map_err(io::Error::other)?.into()))
     }
 
-    /// Whether the offset applies. One of a higher generation does too, because nodes get a new configuration one by one.
+    /// Whether the offset applies to this cluster and generation. An offset of a higher generation applies too, because
+    /// nodes get a new configuration one by one.
     pub(crate) fn counts_for(&self, cluster_id: &str, generation: u32) -> bool {
         self.cluster_id == cluster_id && self.generation >= generation
     }

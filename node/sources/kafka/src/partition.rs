@@ -55,16 +55,16 @@ pub(crate) struct Shared {
     pub metrics: KafkaMetrics,
     /// A partition holds a permit while it decodes or stores.
     pub write_permits: Semaphore,
-    /// The same for spans and lines, so that samples never wait for them.
+    /// Like `write_permits`, but for spans and lines, so that samples never wait for them.
     pub record_permits: Semaphore,
 }
 
 /// The next messages of a fetch, with spans or lines.
 struct Decoded<'a, S: Signal> {
     messages: Pending<'a, S>,
-    /// The offset after them.
+    /// The offset after these messages.
     next: i64,
-    /// Whether the fetch has more, or why these can't be read.
+    /// Whether the fetch has more messages, or why they can't be read.
     are_left: io::Result<bool>,
 }
 
@@ -108,7 +108,7 @@ impl Partition {
             let route = topics.borrow()[index].route(number);
             let has_moved = |topics: &Vec<Topic>| topics[index].route(number) != route;
             let mut has_fetched = false;
-            // A former leader may go on responding without an error, so only the metadata shows when to leave it.
+            // A former leader may keep responding without an error, so only the metadata shows when to leave it.
             let error = tokio::select! {
                 Err(error) = self.read(route.as_ref(), &mut has_fetched) => error,
                 _ = topics.wait_for(has_moved), if !mutant!("former_kafka_leader_kept") => continue,
@@ -186,7 +186,7 @@ impl Partition {
         }
     }
 
-    /// Fetches and stores. After the inner error, the connection can still be used.
+    /// Fetches and stores once. After the inner error, the connection can still be used.
     async fn read_once(&mut self, log: &mut Log) -> io::Result<io::Result<()>> {
         let pause = self.repeats.pause(Instant::now());
         if !pause.is_zero() {
@@ -218,7 +218,8 @@ impl Partition {
         Ok(Ok(()))
     }
 
-    /// Moves the offset, if there is a reason. It is committed at once, because the next reader may not see that reason.
+    /// Moves the offset, if `reset` asks for that. The new offset is committed at once, because the next reader may not
+    /// see the reason for it.
     async fn reset(&mut self, reset: Option<Reset>) -> io::Result<()> {
         let Some(Reset { cause, next }) = reset else {
             return Ok(());
@@ -272,8 +273,8 @@ impl Partition {
                 reader,
             },
         };
-        // Commit at once: for the next reader, `start: latest` would give a later offset and skip messages. And a former reader
-        // of lines begins no write after this.
+        // Commit at once, because for the next reader `start: latest` would give a later offset and skip messages. The
+        // commit also keeps a former reader of lines from beginning another write.
         self.revision = None;
         self.commit(revision).await?;
         if has_lines && was_read {
@@ -298,7 +299,7 @@ impl Partition {
             .map_err(io::Error::other)?
         {
             DocumentOutcome::Stored(revision) => Some(revision),
-            // Another node has read it too, during a takeover.
+            // Another node has read the partition too, during a takeover.
             DocumentOutcome::Conflict(_) => None,
             DocumentOutcome::Full(why) => return Err(io::Error::other(why)),
         };

@@ -15,17 +15,17 @@ pub(crate) trait Signal: Sync {
     /// At most this many messages are stored together.
     const MAX_MESSAGES: usize;
 
-    /// Decodes a message that is not compressed. Returns the memory that the result takes too.
+    /// Decodes a message that is not compressed. Also returns the memory that the result takes.
     fn decode(&self, offset: i64, time_ms: i64, value: &[u8]) -> Result<(Self::Decoded, usize), ApiError>;
 
-    /// Stores messages. A failure has the position of the first one that may not be stored.
+    /// Stores messages. A failure includes the position of the first message that may not have been stored.
     fn store(
         &self,
         messages: Vec<Self::Decoded>,
         caller: &Caller,
     ) -> impl Future<Output = Result<(), (usize, ApiError)>> + Send;
 
-    /// Says what a message has lost for good.
+    /// Describes what was permanently rejected from a message, if anything.
     fn rejection(_: &Self::Decoded) -> Option<String> {
         None
     }
@@ -54,7 +54,7 @@ pub(crate) struct Stored {
     /// Counts the messages before `failure`.
     pub tally: Tally,
     pub first_rejection: Option<String>,
-    /// The first message that is not stored, by its offset. Reading must go on there.
+    /// The offset of the first message that is not stored, with the error. Reading must resume there.
     pub failure: Option<(i64, ApiError)>,
 }
 
@@ -80,7 +80,7 @@ impl<'a, S: Signal> Pending<'a, S> {
             .decode(offset, time_ms, unpacked.as_deref().unwrap_or(value))
     }
 
-    /// Fails, with nothing stored, if the node has no memory for the messages.
+    /// Stores the messages. Fails, with nothing stored, if the node has no memory for them.
     pub(crate) async fn store(mut self, caller: &Caller) -> Result<Stored, ApiError> {
         let mut charge = self.budget.charge(0)?;
         charge.grow_by_held(self.memory_bytes)?;

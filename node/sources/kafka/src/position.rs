@@ -36,7 +36,7 @@ pub(crate) struct Reset {
     pub next: i64,
 }
 
-/// Checks an offset against the log of a new leader. `is_confirmed` says that no broker knows a newer one.
+/// Checks an offset against the log of a new leader. `is_confirmed` says that no broker knows a newer leader.
 pub(crate) async fn validate(
     log: &mut Log,
     offset: &Offset,
@@ -61,7 +61,7 @@ pub(crate) async fn validate(
              or increase kafka.generation if the topic was recreated or restored"
         )));
     }
-    // One leader never truncates its log.
+    // A log is never truncated within one leader epoch.
     if offset.epoch == log.leader_epoch {
         return Ok(None);
     }
@@ -69,7 +69,7 @@ pub(crate) async fn validate(
 }
 
 async fn recreated(log: &mut Log) -> io::Result<Option<Reset>> {
-    // All its messages are newer than those that were read, so `kafka.start` doesn't apply.
+    // All messages of the new topic are newer than those that were read, so `kafka.start` doesn't apply.
     Ok(Some(Reset {
         cause: Cause::Recreated,
         next: log.offset(KafkaStart::Earliest).await?,
@@ -86,7 +86,8 @@ pub(crate) async fn find_truncation(log: &mut Log, offset: &Offset) -> io::Resul
 /// Finds the offset to use after the leader has refused this one as out of range.
 pub(crate) async fn bring_into_range(log: &mut Log, offset: &Offset) -> io::Result<Option<Reset>> {
     let earliest = log.offset(KafkaStart::Earliest).await?;
-    // Releases before 0.7 store no epoch. Without one, the end would skip what the log has got since it was truncated.
+    // Releases before 0.7 store no epoch. Without one, resuming at the end would skip what was appended since the log
+    // was truncated.
     let lacks_epoch = offset.epoch.is_none() && log.leader_epoch.is_some();
     if offset.next < earliest || lacks_epoch || mutant!("truncated_log_read_from_start") {
         return Ok(Some(Reset {
@@ -99,7 +100,7 @@ pub(crate) async fn bring_into_range(log: &mut Log, offset: &Offset) -> io::Resu
     Ok((next < offset.next).then_some(Reset { cause, next }))
 }
 
-/// The first offset that was written after `epoch`, or `end` if that is less or there are no epochs.
+/// Returns the first offset that was written after `epoch`, or `end` if that is less or there are no epochs.
 async fn common_end(log: &mut Log, epoch: Option<i32>, end: i64) -> io::Result<i64> {
     if epoch.is_none() || end <= 0 || mutant!("kafka_divergence_ignored") {
         return Ok(end);

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-/// A write that doesn't look for stored lines gets only this much time, counted from the check that its reader still has the
-/// partition. It is no setting, because the next reader relies on it.
+/// The timeout of a write that doesn't look for stored lines, counted from the check that its reader still owns the
+/// partition. It isn't configurable, because the next reader relies on it.
 pub(crate) const UNCHECKED_WRITE: Duration = Duration::from_secs(4);
-/// The time for such a write to be committed or lost after its deadline.
+/// How long after its deadline an unchecked write may still be committed or lost.
 const SETTLING: Duration = Duration::from_secs(1);
 
 /// Where earlier writes, of this reader or of another, may have stored messages that are read now.
@@ -15,18 +15,18 @@ pub(crate) struct Repeats {
     end: i64,
     /// Whether `end` has to be taken from the next fetch.
     is_end_unknown: bool,
-    /// Until then an earlier write may still add lines, which a search for stored ones would miss.
+    /// Until this time an earlier write may still add lines, which a search for stored ones would miss.
     unsettled_until: Option<Instant>,
 }
 
 impl Repeats {
-    /// Any message that the partition has by now may be stored, or be on its way there.
+    /// Records a takeover. Any message that the partition has by now may be stored, or be about to be stored.
     pub(crate) fn taken_over(&mut self, now: Instant) {
         self.moved();
         self.unsettled_until = Some(now + UNCHECKED_WRITE + SETTLING);
     }
 
-    /// The offset has moved, possibly back to stored messages.
+    /// Records that the offset has moved, possibly back to stored messages.
     pub(crate) fn moved(&mut self) {
         self.is_end_unknown = true;
     }
@@ -37,7 +37,7 @@ impl Repeats {
             .map_or(Duration::ZERO, |until| until.saturating_duration_since(now))
     }
 
-    /// A fetch has shown where the partition ends.
+    /// Records where a fetch has shown the partition to end.
     pub(crate) fn fetched(&mut self, end: i64) {
         if std::mem::take(&mut self.is_end_unknown) {
             self.end = end;
@@ -48,13 +48,14 @@ impl Repeats {
         offset < self.end
     }
 
-    /// A write of the messages before `end` begins. This is noted first, because the write may be dropped at any point.
+    /// Records that a write of the messages before `end` begins. Call it before the write, because the write may be
+    /// dropped at any point.
     pub(crate) fn writing(&mut self, end: i64, now: Instant) {
         self.end = self.end.max(end);
         self.unsettled_until = Some(now + UNCHECKED_WRITE + SETTLING);
     }
 
-    /// That write has succeeded.
+    /// Records that the last write has succeeded.
     pub(crate) fn written(&mut self) {
         self.unsettled_until = None;
     }

@@ -22,7 +22,7 @@ pub(crate) struct Spans<'a> {
 
 impl Signal for Spans<'_> {
     type Decoded = DecodedSpans;
-    /// They are stored concurrently, so that small ones share a sync of the log.
+    /// The messages of a batch are stored concurrently, so that small ones share a sync of the log.
     const MAX_MESSAGES: usize = 256;
 
     fn decode(&self, _: i64, _: i64, value: &[u8]) -> Result<(DecodedSpans, usize), ApiError> {

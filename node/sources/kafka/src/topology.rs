@@ -41,7 +41,7 @@ impl Topic {
         })
     }
 
-    /// The topic after these reports. Where they are equally good, the first one counts.
+    /// Returns the topic as updated by these reports. Where reports are equally good, the first one wins.
     pub(crate) fn merged(&self, mut reports: Vec<Report<'_>>) -> Topic {
         let known = &self.layout;
         // Only the configuration says which cluster is meant. The brokers of a former one may still be running.
@@ -94,7 +94,7 @@ impl Topic {
     }
 }
 
-/// For each partition, the leader with the highest epoch. Without epochs, it is the one that most brokers name.
+/// Returns for each partition the leader with the highest epoch, or without epochs the one that most brokers name.
 fn newest_leaders(reports: &[Report<'_>]) -> BTreeMap<i32, Leader> {
     let mut named = BTreeMap::<i32, Vec<&Leader>>::new();
     for (partition, leader) in reports.iter().flat_map(|report| &report.layout.leaders) {
@@ -109,7 +109,7 @@ fn newest_leaders(reports: &[Report<'_>]) -> BTreeMap<i32, Leader> {
     newest.collect()
 }
 
-/// The most frequent value. In a tie it is `preferred`, or else the first.
+/// Returns the most frequent value. A tie goes to `preferred`, or else to the first value.
 fn most_common<T: Copy + PartialEq>(values: impl Iterator<Item = T>, preferred: Option<T>) -> Option<T> {
     let values: Vec<T> = values.collect();
     let rank = |value: &T| {

@@ -70,7 +70,7 @@ impl Connection {
         AbortOnDropHandle::new(tokio::spawn(reflector.run(connect, convert)))
     }
 
-    /// The server and login as the kubeconfig has them now. It is the same `Arc` as long as they are the same.
+    /// Returns the server and login as the kubeconfig has them now. The same `Arc` is returned until they change.
     pub(crate) async fn api(&self) -> Result<Arc<Api>, RequestError> {
         let mut api = self.api.lock().await;
         match self.server.renew(&mut api).await {

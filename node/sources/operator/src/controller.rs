@@ -38,13 +38,13 @@ const MAX_UPDATES: usize = 256;
 pub struct NodeServices {
     /// The node's configuration, already validated.
     pub config: Arc<Config>,
-    /// It gets the jobs, and shows the problems.
+    /// The scraper, which gets the jobs and shows the problems.
     pub scraper: Arc<Scraper>,
-    /// It gets the rules and the routes.
+    /// The ruler, which gets the rules and the routes.
     pub ruler: Arc<dyn RulerApi>,
-    /// It gets the dashboards.
+    /// The service that stores the dashboards.
     pub dashboards: Arc<dyn DashboardApi>,
-    /// It gets the events.
+    /// The service that stores the events as log lines.
     pub lines: Arc<dyn LineApi>,
     /// Whether this node leads the rules group.
     pub leadership: Leadership,
@@ -53,7 +53,7 @@ pub struct NodeServices {
 /// Follows the objects of Kubernetes on one node.
 pub struct Operator {
     controller: Controller,
-    /// What is done only while the node leads.
+    /// The work that is done only while the node leads.
     of_leader: BoxFuture<'static, ()>,
 }
 
@@ -127,13 +127,14 @@ impl Operator {
         }
     }
 
-    /// Adds its metrics to those of the process.
+    /// Registers the operator's metrics with those of the process.
     pub fn register(&self, registry: &mut Registry) {
         self.controller.reporter.register(registry);
         self.controller.states.register(registry);
     }
 
-    /// Never returns. The jobs stay when it is dropped, so a shutdown marks no target as stale.
+    /// Follows the objects, and never returns. The jobs stay when the future is dropped, so a shutdown marks no target
+    /// as stale.
     pub async fn run(self) {
         tokio::join!(self.controller.run(), self.of_leader);
     }
@@ -145,14 +146,16 @@ struct Controller {
     store: Store,
     secrets: Secrets,
     monitors: Monitors,
-    /// The file was right at the start of the process, and may have changed while the node joined its cluster.
+    /// Why `operator.objects_file` can't be used. The file was valid at the start of the process, but may have changed
+    /// while the node joined its cluster.
     file_error: Option<ObjectsFileError>,
     targets: Targets,
     rules: Copies<Rules>,
     fragments: Copies<Fragments>,
     dashboards: Copies<Dashboards>,
     states: States,
-    /// Whoever stores events or scrapes kubelets monitors the cluster, and not only applications in it.
+    /// Whether the states of Nodes and pods are shown. Whoever stores events or scrapes kubelets monitors the cluster,
+    /// and not only applications in it.
     shows_states: bool,
     reporter: Reporter,
     updates: mpsc::Receiver<(Scope, Update)>,
@@ -205,7 +208,7 @@ impl Controller {
             rotated: &rotated,
         };
         let (rules, dashboards) = (self.rules.update(&inputs), self.dashboards.update(&inputs));
-        // These two share a tenant's limit of Secrets.
+        // Monitors and fragments share a tenant's limit of Secrets.
         let with_sources = self.monitors.update(&inputs) | self.fragments.update(&inputs);
         if with_sources {
             follow_sources(

@@ -1,4 +1,4 @@
-//! What has come of the objects of tenants.
+//! The results of reading the objects of tenants.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,17 +14,17 @@ use crate::store::{Changes, Store};
 /// The most Secrets and ConfigMaps of one tenant. Every node reads each of them again and again, also for refused objects.
 const MAX_SOURCES_PER_TENANT: usize = 1024;
 
-/// What has come of one object.
+/// The result of reading one object.
 pub(crate) struct Parsed<T> {
-    /// `None` if its errors leave nothing to use, or if it waits for one of its sources to be read.
+    /// The result, or `None` if errors leave nothing to use, or if the object waits for one of its sources to be read.
     pub value: Option<T>,
     pub findings: Findings,
-    /// The Secrets and ConfigMaps that it names.
+    /// The Secrets and ConfigMaps that the object names.
     pub sources: BTreeSet<Source>,
 }
 
 impl<T> Parsed<T> {
-    /// That of an object that names no sources.
+    /// Creates the result for an object that names no sources.
     pub(crate) fn new(value: T, findings: Findings) -> Parsed<T> {
         Parsed {
             value: findings.errors.is_empty().then_some(value),
@@ -40,7 +40,7 @@ pub(crate) struct Entry<T> {
     pub created: String,
     pub digest: u64,
     pub parsed: Parsed<T>,
-    /// Whether its tenant has no room for its sources.
+    /// Whether the object's sources exceed its tenant's limit.
     exceeds_sources: bool,
 }
 
@@ -49,7 +49,7 @@ impl<T> Entry<T> {
         self.parsed.value.as_ref().filter(|_| !self.exceeds_sources)
     }
 
-    /// Whether it is still unknown whether it can be used.
+    /// Whether it is still unknown if the object can be used.
     pub(crate) fn is_waiting(&self) -> bool {
         self.parsed.value.is_none() && self.parsed.findings.errors.is_empty() && !self.exceeds_sources
     }
@@ -64,7 +64,7 @@ impl<T> Entry<T> {
     }
 }
 
-/// What entries are made of, and what of that has changed.
+/// The inputs from which entries are made, and which of them have changed.
 pub(crate) struct Inputs<'a> {
     pub config: &'a Config,
     pub store: &'a Store,
@@ -82,7 +82,7 @@ impl<T> Default for Entries<T> {
 }
 
 impl<T> Entries<T> {
-    /// Reads the objects of these kinds again that have changed, or whose sources have. Returns whether there were any.
+    /// Rereads the objects of these kinds that have changed, or whose sources have. Returns whether there were any.
     pub(crate) fn update(
         &mut self,
         kinds: &[Kind],

@@ -33,20 +33,20 @@ const BACKOFF: Backoff = Backoff::new(PAUSE, RETRY);
 /// The most updates that wait. Beyond that, the watches wait.
 const MAX_UPDATES: usize = 1_024;
 const LINES_PER_WRITE: usize = 500;
-/// Anybody who may create events chooses these texts.
+/// The size limits for an event's texts, which anybody who may create events chooses.
 const MAX_MESSAGE_BYTES: usize = 8 << 10;
 const MAX_VALUE_BYTES: usize = 253;
 /// How far an event's own time may lie in the future, or before its creation.
 const MAX_AHEAD: SignedDuration = SignedDuration::from_mins(10);
 const MAX_BEFORE: SignedDuration = SignedDuration::from_hours(24);
-/// A version adds fewer nanoseconds than this to a time. The order is wrong only in the second in which the versions pass a
-/// multiple of it.
+/// The modulus for the resource version that is added to an event's time as nanoseconds. The order is wrong only in the
+/// second in which the versions pass a multiple of it.
 const ORDERED_VERSIONS: u64 = 100_000_000;
 
-/// What goes wrong now.
+/// The current problems with watching and storing events.
 #[derive(Default, PartialEq)]
 pub(crate) struct Problems {
-    /// By the path of the watch.
+    /// The errors of watches, by path.
     watches: BTreeMap<String, String>,
     write: Option<(ErrorCode, String)>,
 }
@@ -57,7 +57,7 @@ impl Problems {
             report.failure_of_tenant(DEFAULT_TENANT, &format!("can't watch {path}: {why}"));
         }
         match &self.write {
-            // It ends with the upgrade, so it is no failure.
+            // This error ends when the upgrade does, so it doesn't count as a failure.
             Some((ErrorCode::Disabled, why)) => report.problem_of_tenant(
                 DEFAULT_TENANT,
                 format!("the events of Kubernetes are not stored: {why}"),
@@ -131,7 +131,8 @@ impl Events {
         }
     }
 
-    /// Waits for the end of an outage, because its events are those that people look for afterwards.
+    /// Stores lines, retrying until an outage ends, because the events of an outage are those that people look for
+    /// afterwards.
     async fn store(&self, lines: &[Line]) {
         let request = DecodedLines {
             lines: lines.to_vec(),
@@ -196,7 +197,7 @@ fn line_of(event: &Value) -> Line {
         ("type", severity),
     ];
     let count = event["series"]["count"].as_u64().or(event["count"].as_u64());
-    // It is like `spec.containers{NAME}`.
+    // The field path looks like `spec.containers{NAME}`.
     let container = first(&["/involvedObject/fieldPath"]).split(['{', '}']).nth(1);
     let metadata = [
         ("name", name),
@@ -218,7 +219,7 @@ fn line_of(event: &Value) -> Line {
     }
 }
 
-/// When it has last occurred.
+/// Returns when an event last occurred, in Unix nanoseconds.
 fn time_ns(event: &Value) -> u64 {
     let time = |pointer: &str| event.pointer(pointer)?.as_str()?.parse::<Timestamp>().ok();
     let now = Timestamp::now();
@@ -236,8 +237,8 @@ fn time_ns(event: &Value) -> u64 {
     second * 1_000_000_000 + order_in_second(event)
 }
 
-/// Most times are whole seconds, so the API server's version of an event gives its place among those of its second. It also
-/// keeps two equal events from passing for a repeat.
+/// Returns the nanoseconds that order an event within its second. Most times are whole seconds, so the order comes from
+/// the API server's version of the event. That also keeps two equal events from being mistaken for a repeat.
 fn order_in_second(event: &Value) -> u64 {
     let metadata = &event["metadata"];
     let version = text(&metadata["resourceVersion"]).parse::<u64>();

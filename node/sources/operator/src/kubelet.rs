@@ -1,5 +1,5 @@
-//! The Service of the kubelets. They are no pods, so the operator writes a Service with the addresses of all nodes. Here
-//! it exists only in memory.
+//! The Service of the kubelets. They aren't pods, so the operator writes a Service with the addresses of all nodes.
+//! Here it exists only in memory.
 
 use std::collections::BTreeMap;
 
@@ -17,8 +17,9 @@ const PORTS: [(&str, u16); 3] = [
     ("cadvisor", 4194),
 ];
 
-/// Whether an object of the API server gives way to `service`: it has the same name, or the operator has written it.
-/// The operator leaves its Service behind when it is removed, and each kubelet would be scraped twice.
+/// Whether an object of the API server is replaced by `service`, because it has the same name or the operator has
+/// written it. The operator leaves its Service behind when it is removed, and each kubelet would otherwise be scraped
+/// twice.
 pub(crate) fn is_replaced(service: &Name, kind: Kind, name: &Name, object: &Object) -> bool {
     let has = |(key, value): (&str, &str)| object.labels.get(key).is_some_and(|own| own == value);
     matches!(

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-/// This node's lead of the rules group.
+/// Tells whether this node leads the rules group.
 #[derive(Clone)]
 pub struct Leadership {
     /// Whether this node leads.
     pub leads: Arc<dyn Fn() -> bool + Send + Sync>,
-    /// Changes when the result of `leads` may have.
+    /// Signals when the result of `leads` may have changed.
     pub changes: watch::Receiver<()>,
 }
 
@@ -26,7 +26,7 @@ impl Leadership {
         }
     }
 
-    /// Waits for the lead, and runs `work` until that is lost.
+    /// Waits until this node leads, and runs `work` until it no longer does.
     pub(crate) async fn during_next_term(&mut self, work: impl Future<Output = ()>) {
         self.until(true).await;
         tokio::select! {

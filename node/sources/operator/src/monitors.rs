@@ -21,7 +21,7 @@ pub(crate) struct Monitors {
     file: BTreeMap<Key, Object>,
     of_file: Entries<Jobs>,
     of_server: Entries<Jobs>,
-    /// Those for whose jobs their tenant has no room.
+    /// The monitors whose jobs exceed their tenant's limit.
     too_many: BTreeSet<Key>,
 }
 
@@ -33,7 +33,7 @@ impl Monitors {
         }
     }
 
-    /// Reads the monitors again that have changed, or whose sources have. Returns whether there were any.
+    /// Rereads the monitors that have changed, or whose sources have. Returns whether there were any.
     pub(crate) fn update(&mut self, inputs: &Inputs<'_>) -> bool {
         let (config, secrets) = (inputs.config, Some(inputs.secrets));
         let (rotated, mut has_changed) = (self.of_file.naming(inputs.rotated), false);

@@ -21,7 +21,7 @@ pub(crate) enum Kind {
     ScrapeConfig,
     PrometheusRule,
     AlertmanagerConfig,
-    /// One that has dashboards.
+    /// A ConfigMap that has dashboards.
     ConfigMap,
     PersistentVolumeClaim,
     /// A kind that targets are made of.
@@ -56,12 +56,13 @@ impl Kind {
         Kind::CUSTOM.into_iter().chain([Kind::ConfigMap])
     }
 
-    /// Whether many clusters lack its definition, and many roles the right to list it. That is no failure then.
+    /// Whether many clusters lack this kind's definition, and many roles the right to list it. Neither counts as a
+    /// failure for such a kind.
     pub(crate) fn is_optional(self) -> bool {
         matches!(self, Kind::Probe | Kind::ScrapeConfig | Kind::AlertmanagerConfig)
     }
 
-    /// The label selector that its objects have to match.
+    /// Returns the label selector that objects of this kind have to match.
     pub(crate) fn selector(self, config: &OperatorConfig) -> &str {
         match self {
             Kind::Core(_) | Kind::PersistentVolumeClaim => "",
@@ -114,7 +115,7 @@ impl fmt::Display for Kind {
 /// Identifies an object among those of its kind.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Name {
-    /// It is empty for a node.
+    /// The namespace, which is empty for a Node.
     pub namespace: String,
     pub name: String,
 }
@@ -133,7 +134,7 @@ impl Name {
             .map(|(namespace, name)| Name::new(namespace, name))
     }
 
-    /// A collision only causes needless work.
+    /// Hashes the name together with its kind. A collision only causes needless work.
     pub(crate) fn hash(&self, resource: Resource) -> u64 {
         xxh3_64(format!("{resource:?}/{self}").as_bytes())
     }
@@ -148,27 +149,27 @@ impl fmt::Display for Name {
 /// The labels of an object. Unlike those of a series, they may be empty.
 pub(crate) type ObjectLabels = BTreeMap<String, String>;
 
-/// An object without what changes neither targets nor rules, so an equal one is no change.
+/// An object, reduced to what affects targets or rules. So an equal one is no change.
 #[derive(PartialEq)]
 pub(crate) struct Object {
     pub labels: ObjectLabels,
     /// The Service that Endpoints or an EndpointSlice belong to.
     pub service: Option<Name>,
-    /// The [hashes](Name::hash) of the objects whose labels its targets take.
+    /// The [hashes](Name::hash) of the objects from which this object's targets take labels.
     pub related: Box<[u64]>,
-    /// What its status is written by, if it belongs to a tenant.
+    /// What is needed to write the object's status, if it belongs to a tenant.
     pub identity: Option<Box<Identity>>,
     pub condition: Condition,
-    /// As text, it takes a tenth of the memory of a tree.
+    /// The object as JSON text, which takes a tenth of the memory of a parsed tree.
     json: Box<str>,
 }
 
-/// Which version of which object it is, and what its status says.
+/// Identifies one version of an object, and records what its status says.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Identity {
     pub uid: String,
     pub generation: u64,
-    /// Whether its `status.bindings` has [`BINDING`].
+    /// Whether the object's `status.bindings` has [`BINDING`].
     pub has_binding: bool,
 }
 
@@ -222,18 +223,18 @@ impl Object {
         (name, object)
     }
 
-    /// Distinguishes the versions of an object, leaving out its labels.
+    /// Returns a hash that distinguishes the versions of an object, leaving out its labels.
     pub(crate) fn digest(&self) -> u64 {
         xxh3_64(self.json.as_bytes())
     }
 
-    /// Its tree. That of an object of a tenant has only `created` and `spec`.
+    /// Parses the object's JSON. For an object of a tenant, the result has only `created` and `spec`.
     pub(crate) fn value(&self) -> Value {
         serde_json::from_str(&self.json).unwrap_or_default()
     }
 }
 
-/// The value as YAML. That is its JSON, but for some characters that YAML allows only as escapes.
+/// Returns the value as YAML, which is its JSON with escapes for some characters that YAML allows only in that form.
 pub(crate) fn to_yaml(value: &Value) -> String {
     let mut yaml = String::new();
     for character in format!("{value:#}").chars() {

@@ -23,7 +23,7 @@ const STATES: [&str; 3] = ["used", "refused", "unmapped"];
 /// What is wrong with one object.
 #[derive(Default, Clone, PartialEq)]
 pub(crate) struct Findings {
-    /// With any of these, the object is refused.
+    /// The errors. An object that has any is refused.
     pub errors: Vec<String>,
     pub warnings: Vec<String>,
 }
@@ -38,9 +38,9 @@ impl Findings {
 /// The problems of one moment.
 pub(crate) struct Report<'a> {
     config: &'a Config,
-    /// By tenant, in the order in which they were found.
+    /// The problems by tenant, in the order in which they were found.
     problems: BTreeMap<&'a str, Vec<String>>,
-    /// The refusals of objects, each after its tenant and its namespace.
+    /// The refusals of objects, as tenant, namespace and message.
     refused: Vec<(String, String, String)>,
     /// The warnings of objects, by tenant. They come last, so that many of them hide no refusal.
     warnings: Vec<(String, String)>,
@@ -68,7 +68,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// An object of a tenant. `consequence` says what its errors lead to. Returns the problem if it is refused.
+    /// Reports the findings for an object of a tenant. `consequence` says what its errors lead to. Returns the problem
+    /// if the object is refused.
     pub(crate) fn object(
         &mut self,
         ((kind, name), tenant): (&Key, &str),
@@ -94,8 +95,9 @@ impl<'a> Report<'a> {
         self.unmapped_namespaces.insert(name.namespace.clone());
     }
 
-    /// A cluster need not have all of the operator's kinds, so this counts as no failure. Kubernetes refuses objects of a
-    /// missing kind itself, so it is named only if the definitions were expected: the jobs don't come from a file.
+    /// Reports a kind that Kubernetes doesn't know. A cluster need not have all of the operator's kinds, so this
+    /// doesn't count as a failure. Kubernetes itself refuses objects of a missing kind, so the kind is reported only if
+    /// the definitions were expected, that is, if the jobs don't come from a file.
     pub(crate) fn missing_kind(&mut self, kind: Kind) {
         let is_expected = !kind.is_optional() && self.config.operator.objects_file.is_none();
         if is_expected && self.missing_kinds.insert(kind) {
@@ -108,14 +110,15 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// A role that was written for fewer kinds must not make an upgraded node fail.
+    /// Reports a kind that the account may not list. This doesn't count as a failure, because a role that was written
+    /// for fewer kinds must not make an upgraded node fail.
     pub(crate) fn forbidden_kind(&mut self, kind: Kind, namespace: &str) {
         let path = kind.path(namespace);
         let problem = format!("no {kind} is used, because the account lacks `list` and `watch` for {path}");
         self.add_problem(namespace, problem);
     }
 
-    /// The same for a kind that is watched only for the states of its objects.
+    /// Like `forbidden_kind`, but for a kind that is watched only for the states of its objects.
     pub(crate) fn forbidden_states(&mut self, kind: Kind, namespace: &str) {
         let path = kind.path(namespace);
         let problem = format!(
@@ -124,7 +127,7 @@ impl<'a> Report<'a> {
         self.problem_of_tenant(DEFAULT_TENANT, problem);
     }
 
-    /// Kubernetes has responded, with no object of the operator's kinds.
+    /// Reports that Kubernetes has responded, but with no object of the operator's kinds.
     pub(crate) fn nothing_selected(&mut self) {
         let config = &self.config.operator;
         if config.selector.is_empty() {
@@ -142,7 +145,7 @@ impl<'a> Report<'a> {
         self.add_problem("", problem);
     }
 
-    /// A namespace that is mapped by its name, but isn't watched.
+    /// Reports a namespace that is mapped by its name, but isn't watched.
     pub(crate) fn unwatched(&mut self, namespace: &str) {
         let problem = format!(
             "the objects of namespace {namespace} are not used: it is in operator.namespaces, but not in operator.watched_namespaces"
@@ -160,13 +163,13 @@ impl<'a> Report<'a> {
         );
     }
 
-    /// Something that this node fails to do for a namespace, or for all if that is empty.
+    /// Reports something that this node fails to do for a namespace, or for all if `namespace` is empty.
     pub(crate) fn failure(&mut self, namespace: &str, what: &str) {
         self.failures += 1;
         self.add_problem(namespace, format!("node {} {what}", self.config.node_id));
     }
 
-    /// Something that this node fails to do for a tenant.
+    /// Reports something that this node fails to do for a tenant.
     pub(crate) fn failure_of_tenant(&mut self, tenant: &str, what: &str) {
         self.failures += 1;
         self.problem_of_tenant(tenant, format!("node {} {what}", self.config.node_id));
@@ -214,7 +217,7 @@ pub(crate) struct Reporter {
 }
 
 impl Reporter {
-    /// Has all its series, for the reference of metrics.
+    /// Returns a reporter that has all its series, for the reference of metrics.
     pub(crate) fn example() -> Reporter {
         let reporter = Reporter::default();
         reporter.count(&BTreeMap::new());
@@ -265,7 +268,7 @@ impl Reporter {
         self.logged = all;
         for (tenant, mut problems) in report.problems {
             if problems.len() > MAX_PROBLEMS {
-                // It has no number, so that it is the same on all nodes and is shown once.
+                // The last message gives no count, so that it is the same on all nodes and is shown once.
                 problems.truncate(MAX_PROBLEMS);
                 problems.push("more problems with the operator's objects are in the log".into());
             }

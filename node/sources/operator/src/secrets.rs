@@ -37,7 +37,8 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// `None` if no object can have this name. The name becomes part of a URL, where `../` would leave the namespace.
+    /// Returns `None` if no object can have this name. The name becomes part of a URL, where `../` would leave the
+    /// namespace.
     pub(crate) fn new(kind: SourceKind, namespace: &str, name: &str) -> Option<Source> {
         let is_name = name.len() <= MAX_NAME_BYTES
             && name.starts_with(|first: char| first.is_ascii_alphanumeric())
@@ -76,14 +77,15 @@ impl fmt::Display for Source {
     }
 }
 
-/// The keys that hold text. It has no `Debug`, so that it can't be logged.
+/// The entries of a source that hold text. The type has no `Debug`, so that it can't be logged.
 #[derive(PartialEq)]
 pub(crate) struct Data(BTreeMap<String, String>);
 
 /// The outcome of one read.
 pub(crate) type Fetched = (Source, Result<Data, RequestError>);
 
-/// Whether the API server has said what it has, or that it won't. Then other nodes, and a retry, get the same response.
+/// Whether the API server has returned the source or definitely refused to. Other nodes, and a retry, then get the same
+/// response.
 fn is_definite(read: &Result<Data, RequestError>) -> bool {
     matches!(
         read,
@@ -93,11 +95,11 @@ fn is_definite(read: &Result<Data, RequestError>) -> bool {
 
 struct Entry {
     data: Option<Data>,
-    /// Why the last read failed. It follows the name of the source.
+    /// Why the last read failed, worded to follow the name of the source.
     error: Option<String>,
     /// Whether the last read had a [definite](is_definite) outcome.
     is_definite: bool,
-    /// It counts as unread until the first definite outcome, because the monitors have no jobs until then.
+    /// Makes the source count as unread until the first definite outcome, because the monitors have no jobs until then.
     unread: Option<ProviderHealth>,
     _task: AbortOnDropHandle<()>,
 }
@@ -105,7 +107,7 @@ struct Entry {
 pub(crate) struct Secrets {
     connection: Arc<Connection>,
     interval: Duration,
-    /// By tenant, so that none waits for the reads of another.
+    /// The permits for reads, by tenant, so that no tenant waits for the reads of another.
     reads: BTreeMap<String, Arc<Semaphore>>,
     fetched: mpsc::Sender<Fetched>,
     entries: BTreeMap<Source, Entry>,
@@ -211,8 +213,8 @@ impl Secrets {
         self.entries.get(source).is_some_and(|entry| entry.data.is_some())
     }
 
-    /// The value of a key, or why there is none. `None`: the source hasn't been read yet, which a passing failure
-    /// doesn't change.
+    /// Returns the value of a key, or why there is none. Returns `None` if the source hasn't been read yet, including
+    /// after a temporary failure.
     pub(crate) fn get(&self, source: &Source, key: &str) -> Option<Result<&str, String>> {
         let entry = self.entries.get(source)?;
         Some(match &entry.data {

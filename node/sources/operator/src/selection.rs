@@ -7,7 +7,7 @@ use quorate_scrape_discovery::kubernetes::Resource;
 
 use crate::object::ObjectLabels;
 
-/// Monitors with equal selections have the same targets before relabelling.
+/// What a monitor selects. Monitors with equal selections have the same targets before relabelling.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Selection {
     /// Pods, Endpoints, EndpointSlices or Ingresses.
@@ -31,7 +31,7 @@ pub(crate) enum Namespaces {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Requirement {
     pub key: String,
-    /// `None`: any value will do.
+    /// The values that match. With `None`, any value does.
     pub values: Option<BTreeSet<String>>,
     /// Whether an object is selected if it does not have such a label.
     pub is_negated: bool,

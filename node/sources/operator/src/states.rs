@@ -28,7 +28,7 @@ pub(crate) const KINDS: [Kind; 3] = [NODE, POD, Kind::PersistentVolumeClaim];
 const CLAIM_LABEL: &str = "persistentvolumeclaim";
 /// The most series of each metric.
 const MAX_SERIES: usize = 5_000;
-/// The standard alerts look back for a minute, which has to span two samples.
+/// The longest interval between samples. The standard alerts look back for a minute, which has to span two samples.
 const MAX_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The labels of one series. Their values are names of objects, which need no escapes.
@@ -89,7 +89,7 @@ struct Series {
 }
 
 impl States {
-    /// Has one series of each metric, for the reference of metrics.
+    /// Returns states with one series of each metric, for the reference of metrics.
     pub(crate) fn example() -> States {
         let name = Name::new("shop", "cart");
         let series = BTreeMap::from([

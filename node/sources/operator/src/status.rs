@@ -16,13 +16,14 @@ use crate::leadership::Leadership;
 use crate::object::{BINDING, GROUP, Identity, Key, Kind, collection_path, in_turns, items};
 use crate::store::Store;
 
-/// The operator's word.
+/// The reason that the Prometheus operator gives too.
 const REASON: &str = "InvalidConfiguration";
-/// Kubernetes deletes an Event after an hour, so it is created again. Until then, that is a conflict and changes nothing.
+/// How often an Event is created again, because Kubernetes deletes it after an hour. While it still exists, creating it
+/// is a conflict and changes nothing.
 const REPEAT: Duration = Duration::from_secs(600);
 /// The pause after each object, which keeps a storm of refusals from loading the API server.
 const PAUSE: Duration = Duration::from_millis(200);
-/// What an Event's message may have.
+/// The size limit for an Event's message.
 const MAX_MESSAGE_BYTES: usize = 1_024;
 
 /// What Kubernetes should know of an object.
@@ -52,7 +53,7 @@ pub(crate) struct StatusWriter {
 }
 
 impl StatusWriter {
-    /// Never returns.
+    /// Writes the verdicts to Kubernetes while this node leads. Never returns.
     pub(crate) async fn run(mut self, mut leadership: Leadership) {
         loop {
             leadership.during_next_term(self.keep_writing()).await;
@@ -154,7 +155,8 @@ impl StatusWriter {
     }
 }
 
-/// Its name follows from its content, so that no leader repeats the Event of another.
+/// Builds the Event for a refusal. Its name is derived from its content, so that no leader repeats the Event of
+/// another.
 fn event((kind, name): &Key, identity: &Identity, refusal: &str, now: &str) -> Value {
     let Identity { uid, generation, .. } = identity;
     let hash = xxh3_64(format!("{uid} {generation} {refusal}").as_bytes());

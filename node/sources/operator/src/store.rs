@@ -21,7 +21,7 @@ const CORE_KINDS: usize = 6;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Scope {
     pub kind: Kind,
-    /// It is empty for the whole cluster.
+    /// The namespace, or empty for the whole cluster.
     pub namespace: String,
 }
 
@@ -38,8 +38,9 @@ pub(crate) struct Store {
     objects: BTreeMap<Kind, BTreeMap<Name, Object>>,
     changes: Changes,
     health: DiscoveryHealth,
-    /// Until the monitors are listed, it is unknown which watches they need. These count as unread in their place, so that this
-    /// node doesn't seem better than one that knows the monitors and fails at some of those watches.
+    /// Placeholders that count as unread until the monitors are listed, because until then it is unknown which watches
+    /// they need. Otherwise this node would seem better than one that knows the monitors and fails at some of those
+    /// watches.
     unknown_watches: Vec<ProviderHealth>,
     /// The name of the kubelets' Service, if there is one.
     pub kubelets: Option<Name>,
@@ -47,14 +48,16 @@ pub(crate) struct Store {
 
 /// The state of a reflector.
 pub(crate) struct Watch {
-    /// Whether the objects were listed or are forbidden. What is forbidden is so for every node, and counts as empty.
+    /// Whether the objects were listed or are forbidden. What is forbidden is forbidden for every node, and counts as
+    /// empty.
     pub has_responded: bool,
     /// Whether the objects were listed, and are still kept.
     pub is_listed: bool,
     /// Whether the objects are those that the API server has now. Otherwise they are the last that were known.
     pub is_current: bool,
     error: Option<RequestError>,
-    /// `None` if no target and no copy depends on it, so that its failure moves no targets to other nodes.
+    /// The watch's entry in the discovery health. `None` if no target and no copy depends on the watch, so that its
+    /// failure moves no targets to other nodes.
     health: Option<ProviderHealth>,
     _task: AbortOnDropHandle<()>,
 }
@@ -205,7 +208,7 @@ impl Store {
                 let is_forbidden = matches!(error, RequestError::Api(ApiError::Forbidden));
                 watch.has_responded |= is_forbidden;
                 (watch.is_current, watch.error) = (false, Some(error));
-                // No alert reports such a watch, so its states must not stay as they were.
+                // No alert reports the failure of such a watch, so its stale states must not be kept.
                 if is_forbidden && watch.health.is_none() {
                     watch.is_listed = false;
                     self.replace(scope, Vec::new());
@@ -214,7 +217,8 @@ impl Store {
         }
     }
 
-    /// Kubernetes deletes the objects before their definition. While some are known, a 404 has another cause.
+    /// Whether a 404 may mean that the kind's definition is missing. Kubernetes deletes the objects before their
+    /// definition, so while some are known, a 404 has another cause.
     fn may_be_undefined(&self, kind: Kind) -> bool {
         Kind::CUSTOM.contains(&kind) && self.all(kind).next().is_none()
     }
@@ -290,7 +294,7 @@ impl Store {
         self.objects.get(&kind).into_iter().flatten()
     }
 
-    /// The watches of a kind, each with its namespace. That is empty for the whole cluster.
+    /// Returns the watches of a kind, each with its namespace, which is empty for the whole cluster.
     pub(crate) fn watches(&self, kind: Kind) -> impl Iterator<Item = (&str, &Watch)> {
         let own = self.watches.iter().filter(move |(scope, _)| scope.kind == kind);
         own.map(|(scope, watch)| (scope.namespace.as_str(), watch))

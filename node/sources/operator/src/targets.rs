@@ -18,15 +18,15 @@ pub(crate) struct Targets(BTreeMap<Selection, TargetSet>);
 #[derive(Default)]
 struct TargetSet {
     feed: TargetFeed,
-    /// The targets of each selected object. It is `None` until all that they are made of has been listed: otherwise
-    /// they would have other labels here than on other nodes.
+    /// The targets of each selected object. This is `None` until all objects that the targets are made of have been
+    /// listed, because otherwise the targets would have other labels here than on other nodes.
     by_object: Option<BTreeMap<Name, Vec<Labels>>>,
 }
 
 /// An object that selections are tried on.
 struct Candidate<'a> {
     name: &'a Name,
-    /// `None` if it was deleted.
+    /// The object, or `None` if it was deleted.
     object: Option<&'a Object>,
     service_labels: Option<&'a ObjectLabels>,
 }
@@ -49,7 +49,7 @@ impl<'a> Candidate<'a> {
     }
 }
 
-/// By namespace, so that a selection passes over those that it doesn't cover.
+/// Candidates by namespace, so that a selection skips the namespaces that it doesn't cover.
 type Candidates<'a> = BTreeMap<&'a str, Vec<Candidate<'a>>>;
 
 fn candidates<'a>(
@@ -66,7 +66,7 @@ fn candidates<'a>(
 }
 
 impl Targets {
-    /// The feed of a selection, which is followed from now on.
+    /// Starts to follow a selection, and returns its feed.
     pub(crate) fn feed(&mut self, selection: &Selection) -> TargetFeed {
         self.0.entry(selection.clone()).or_default().feed.clone()
     }

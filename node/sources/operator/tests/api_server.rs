@@ -15,7 +15,7 @@ type Key = (String, String, String);
 #[derive(Default)]
 struct State {
     objects: BTreeMap<Key, Arc<str>>,
-    /// A version is the number of events. A deletion has `true`.
+    /// All events, with `true` for a deletion. A resource version is a count of these events.
     events: Vec<(Key, bool, Arc<str>)>,
     /// The status of all requests for a plural, in place of 200.
     failures: BTreeMap<String, u16>,
@@ -91,7 +91,7 @@ impl ApiServer {
         self.shared.0.lock().retry_after_s = Some(seconds);
     }
 
-    /// New watches of a plural get this body, and end.
+    /// Makes new watches of a plural get this body, and then end.
     pub(crate) fn shorten_watches(&self, plural: &str, body: &str) {
         self.shared
             .0

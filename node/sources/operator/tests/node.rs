@@ -84,8 +84,8 @@ impl Backend for OwnsNothing {
     }
 }
 
-/// The groups by tenant and namespace. It refuses a group named `refused`, as if that exceeded a limit. The
-/// fragments of all tenants are kept together.
+/// A ruler that stores the groups by tenant and namespace. It refuses a group named `refused`, as if that exceeded a
+/// limit. The fragments of all tenants are kept together.
 #[derive(Default)]
 pub(crate) struct StoredRules(
     pub Mutex<BTreeMap<(String, String), Vec<RuleGroup>>>,
@@ -178,7 +178,7 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// `monitoring` is trusted. It doesn't lead at first.
+    /// Starts a node that trusts the namespace `monitoring`, and doesn't lead at first.
     pub(crate) fn start(
         server: &ApiServer,
         tenants: &[(&str, &str)],

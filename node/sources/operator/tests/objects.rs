@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// `name` is `NAMESPACE/NAME`.
+/// Builds an object. `name` is `NAMESPACE/NAME`.
 pub(crate) fn object(kind: &str, name: &str, labels: &Value, mut rest: Value) -> Value {
     let (namespace, name) = name.split_once('/').unwrap();
     rest["kind"] = kind.into();

@@ -126,7 +126,7 @@ fn a_new_leader_with_a_silent_watch_undoes_nothing() {
     former.lead();
     await_eq(|| stored(&former).len(), 2);
 
-    // The former leader has copied an edit and a new object, which the next one hasn't heard of.
+    // The former leader has copied an edit and a new object, which the next one hasn't seen yet.
     let mut groups = former.rules.0.lock().values().next().unwrap().clone();
     drop(former);
     groups[0].rules[0].expr = "2".into();

@@ -10,7 +10,8 @@ use crate::objects::{custom, pod, pod_monitor, service};
 
 const MONITORS: usize = 500;
 const NAMESPACES: usize = 20;
-/// It covers the objects, the targets and their scrape loops, and holds for any number of pods.
+/// The memory limit for each pod. It covers the objects, the targets and their scrape loops, and holds for any number
+/// of pods.
 const MAX_BYTES_PER_POD: usize = 24 << 10;
 const MAX_BYTES_PER_MONITOR: usize = 256 << 10;
 

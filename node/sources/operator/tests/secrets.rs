@@ -45,7 +45,7 @@ fn a_tenant_has_a_limit_of_secrets_and_holds_up_no_other() {
 fn jobs_go_on_while_a_new_secret_fails_to_be_read() {
     let server = ApiServer::start();
     server.put(&pod("shop/s", &json!({}), "192.0.2.1"));
-    // Tokens without a name are none.
+    // A token without a name counts as absent.
     let nameless = json!({"name": "", "key": "token"});
     server.put(&monitor("shop/m", ""));
     server.put(&pod_monitor(

@@ -35,7 +35,7 @@ type ByUid = BTreeMap<String, (Summary, String)>;
 pub(crate) struct StoredDashboards(Mutex<(ByUid, u64)>);
 
 impl StoredDashboards {
-    /// The uid, the title and the editor of each.
+    /// Returns the uid, the title and the editor of each dashboard.
     pub(crate) fn shown(&self) -> Vec<String> {
         let all = &self.0.lock().0;
         let show = |(one, _): &(Summary, String)| format!("{} {} by {}", one.uid, one.title, one.updated_by);

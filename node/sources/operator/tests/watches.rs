@@ -93,7 +93,7 @@ fn watches_that_end_at_once_are_repeated_ever_more_slowly_and_then_replaced_by_a
     assert_eq!(lists_of_pods(&server), 2);
 }
 
-/// SCR-3.
+/// Checks SCR-3.
 #[test]
 fn a_node_that_has_never_listed_the_monitors_counts_as_worse_than_one_that_has() {
     let failing = |node: &Node| node.scraper.discovery_health().failing();

@@ -15,7 +15,7 @@ use crate::histogram::Histogram;
 
 /// Parsing stops at this size, which bounds its memory. A group can hold far less.
 const MAX_BYTES: usize = 4 << 20;
-/// About the memory of a sample or description without its texts.
+/// The approximate memory of a sample or description without its texts.
 const ITEM_BYTES: usize = 64;
 
 #[derive(Default)]
@@ -32,7 +32,7 @@ struct Description {
 }
 
 impl Exposition {
-    /// Fails with [`ErrorCode::Rejected`] if the body is well-formed, but not allowed in a group.
+    /// Parses the body of a push. Fails with [`ErrorCode::Rejected`] if it is well-formed, but not allowed in a group.
     pub(crate) fn read(push: &GroupPush<'_>, key: &GroupingKey) -> Result<Exposition, ApiError> {
         // The whole body would be one comment, and a PUT would empty the group.
         if push.format == ExpositionFormat::Text && push.body.contains(&b'\r') && !push.body.contains(&b'\n')

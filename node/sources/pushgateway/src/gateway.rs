@@ -25,7 +25,7 @@ use crate::schedule::Schedule;
 pub(crate) const KIND: DocumentKind = DocumentKind::PushGroup;
 /// The label under which writes are counted.
 const PROTOCOL: &str = "pushgateway";
-/// Parsing more bytes takes milliseconds, so it leaves the async worker.
+/// A larger body takes milliseconds to parse, so it is parsed off the async worker.
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
 /// The most changes that a node works on at once.
 const LOCKS: usize = 32;
@@ -37,7 +37,8 @@ pub struct Pushgateway {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) schedule: Schedule,
     ttl_ms: i64,
-    /// A hash of the group chooses the lock. Only one of several concurrent changes wins, and the others would fill the log.
+    /// The locks that serialise changes, chosen by a hash of the group. Without them only one of several concurrent
+    /// changes would win, and the others would fill the log.
     locks: [Mutex<()>; LOCKS],
     hasher: RandomState,
 }
@@ -164,7 +165,8 @@ impl Pushgateway {
                 ..Group::default()
             },
         };
-        // Rewrites leave a group alone that has just changed, so frequent refused pushes would keep it from expiring.
+        // Rewrites skip a group that has just changed, so frequent refused pushes would otherwise keep it from
+        // expiring.
         if matches!(change, Change::Failure) && self.has_expired(&old) {
             old = Group {
                 ttl_ms: old.ttl_ms,

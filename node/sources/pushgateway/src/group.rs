@@ -51,7 +51,7 @@ pub(crate) struct Group {
     /// The time of the last change. It grows with each change, whatever the clocks of nodes say.
     pub time_ms: i64,
     pub ttl_ms: Option<i64>,
-    /// A deleted group has none.
+    /// The group's metrics. A deleted group has none.
     pub families: Families,
     /// Series whose stale markers may not be stored yet.
     pub ended: BTreeSet<Series>,
@@ -139,7 +139,7 @@ impl Group {
         PUSH_TIMES.map(|name| self.families.get(name).map_or(0, |family| family.pushed_ms))
     }
 
-    /// The time to live runs from the last successful push, or from the last failure if no push succeeded.
+    /// Returns the start of the time to live: the last successful push, or the last failure if no push succeeded.
     pub(crate) fn since_ms(&self) -> i64 {
         let [pushed_ms, failed_ms] = self.push_times_ms();
         if pushed_ms > 0 { pushed_ms } else { failed_ms }
@@ -179,8 +179,8 @@ impl Group {
         self.families.values().flat_map(|family| &family.samples)
     }
 
-    /// Replaces what `batch` holds by the group's samples at `time_ms`, and then its stale markers at its own time.
-    /// `limits` bound only the samples.
+    /// Replaces the content of `batch` by the group's samples at `time_ms`, followed by its stale markers at the
+    /// group's own time. `limits` bound only the samples.
     pub(crate) fn fill(
         &self,
         batch: &mut Batch,

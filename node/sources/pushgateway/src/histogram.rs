@@ -13,7 +13,7 @@ pub(crate) struct Histogram {
     zero_threshold: f64,
     schema: i32,
     reset_hint: i32,
-    /// These three have the negative side first.
+    /// `spans`, `deltas` and `counts` each have the negative side first.
     spans: [Vec<(i32, u32)>; 2],
     deltas: [Vec<i64>; 2],
     counts: [Vec<f64>; 2],
@@ -42,7 +42,7 @@ impl Histogram {
         }
     }
 
-    /// How many spans and buckets it has.
+    /// Returns how many spans and buckets the histogram has.
     pub(crate) fn numbers(&self) -> usize {
         (0..2)
             .map(|side| self.spans[side].len() + self.deltas[side].len() + self.counts[side].len())

@@ -99,7 +99,7 @@ impl Rewriter {
             .await;
     }
 
-    /// Only the last write has the `pace`, so that delays don't add up.
+    /// Rewrites the groups of one tenant. Only the last write uses `pace`, so that delays don't add up.
     async fn rewrite(
         &self,
         caller: &Caller,
@@ -117,7 +117,7 @@ impl Rewriter {
                 continue;
             }
             if let Err(error) = group.fill(&mut one, time_ms, &limits) {
-                // A limit was lowered. The tenant's other groups go on.
+                // A limit was lowered. The tenant's other groups are still rewritten.
                 self.metrics.failed(Some(&caller.tenant), &error.into());
                 if self.gateway.has_expired(&group) {
                     unfinished.push(document);
@@ -152,7 +152,7 @@ impl Rewriter {
     async fn finish(&self, caller: &Caller, document: &Document, batch: &mut Batch) -> Result<(), ApiError> {
         let mut group = Group::decode(&document.body)?;
         if group.families.is_empty() {
-            // It stayed until now so that a push right after the deletion got a later time.
+            // The deleted group was kept until now, so that a push right after the deletion got a later time.
             self.gateway
                 .documents
                 .compare_and_set(removal(caller, &group, document.revision), None)

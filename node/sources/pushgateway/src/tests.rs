@@ -151,7 +151,8 @@ fn a_group_follows_a_clock_that_is_set_back() {
 }
 
 proptest! {
-    /// Even if no stale marker was stored in between. And a deletion needs no room, so a full table takes it.
+    /// A deletion ends all series even if no stale marker was stored in between. It also needs no room, so a full table
+    /// accepts it.
     #[test]
     fn a_deletion_ends_all_that_was_ever_pushed(pushes in prop::collection::vec(("[a-d]", any::<bool>()), 1..8)) {
         let mut group = empty();

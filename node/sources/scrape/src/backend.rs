@@ -41,7 +41,7 @@ pub struct Stored {
 /// Why a [`Backend`] failed, with the backend's own error.
 #[derive(Debug, thiserror::Error)]
 pub enum BackendError {
-    /// It has no memory for more samples.
+    /// The backend has no memory for more samples.
     #[error("{0}")]
     Overloaded(Cause),
     /// Samples weren't stored, or it is unknown whether they were.
@@ -59,14 +59,14 @@ pub trait Backend: Send + Sync + 'static {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
 
-    /// The term in which this scraper owns a target, if it does. Between two terms, others may have owned it. Two
-    /// scrapers may believe that they own it.
+    /// Returns the term in which this scraper owns a target, or `None` if it doesn't. Between two terms, others may
+    /// have owned the target. Two scrapers may both believe that they own it.
     fn term(&self, key: &TargetKey) -> Option<u64>;
 
-    /// Changes when any [`Backend::term`] may have.
+    /// Returns a channel that signals when any [`Backend::term`] may have changed.
     fn changes(&self) -> watch::Receiver<()>;
 
-    /// Whether series with the same `job` and `instance` in one request are stored all or none.
+    /// Whether series with the same `job` and `instance` in one request are stored atomically.
     fn stores_targets_whole(&self) -> bool;
 
     /// Fails while there is no memory for another scrape.
@@ -84,9 +84,9 @@ pub trait Backend: Send + Sync + 'static {
         false
     }
 
-    /// Like [`Backend::store`], but fails unless this scraper still owns the target in `term` when the samples are stored.
-    /// With the target's `interval`, the write shares the next round of replication with others. Nothing happens until the
-    /// future is polled. `None`: the backend has no such writes.
+    /// Like [`Backend::store`], but fails unless this scraper still owns the target in `term` when the samples are
+    /// stored. With the target's `interval`, the write shares the next round of replication with others. Nothing
+    /// happens until the future is polled. Returns `None` if the backend has no such writes.
     fn store_in_term<'a>(
         &'a self,
         _key: &'a TargetKey,

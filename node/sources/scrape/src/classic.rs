@@ -21,13 +21,13 @@ type Pairs = Vec<(String, String)>;
 /// The series of one histogram.
 #[derive(Default)]
 pub(crate) struct Classic {
-    /// Without `le`, and with the name of the family.
+    /// The labels without `le`, and with the name of the family.
     pub labels: Pairs,
     pub timestamp_ms: Option<i64>,
     pub reset_hint: i32,
     /// All exemplars end up on one series, so only those with their own timestamp are kept.
     pub exemplars: Vec<TextExemplar<'static>>,
-    /// Upper bounds, with the observations up to each.
+    /// The upper bounds, each with the cumulative count of observations.
     buckets: Vec<(f64, f64)>,
     count: Option<f64>,
     sum: Option<f64>,
@@ -46,7 +46,8 @@ pub(crate) struct Collector {
     /// The name of the current family, if it has histograms.
     family: Option<String>,
     is_gauge: bool,
-    /// The last native histogram. Classic series that follow with its labels are the same histogram again.
+    /// The labels of the last native histogram. Classic series that follow with these labels are the same histogram
+    /// again.
     native: Pairs,
     collected: Vec<Classic>,
     positions: HashMap<Pairs, usize>,
@@ -64,7 +65,7 @@ impl Collector {
         }
     }
 
-    /// A family begins. `kind` is a position in [`METRIC_TYPES`].
+    /// Begins a family. `kind` is a position in [`METRIC_TYPES`].
     pub(crate) fn begin(&mut self, family: &str, kind: i32) {
         let kind = usize::try_from(kind).ok().and_then(|kind| METRIC_TYPES.get(kind));
         // In text, the series of a gauge histogram have other names, and Prometheus leaves them alone.
@@ -73,7 +74,7 @@ impl Collector {
         self.family = (self.is_gauge || kind == Some(&"histogram")).then(|| family.to_owned());
     }
 
-    /// Whether the sample is part of a classic histogram, and was collected.
+    /// Collects a sample if it is part of a classic histogram, and returns whether it did.
     pub(crate) fn collect(&mut self, sample: &ExpositionSample<'_>) -> Result<bool, ExpositionError> {
         let Some(family) = &self.family else {
             return Ok(false);
@@ -141,7 +142,7 @@ impl Classic {
     /// Adds a sample. If a series is repeated, its first value wins.
     fn add(&mut self, part: &Component, value: f64, exemplars: &[TextExemplar<'_>]) {
         match *part {
-            // The sum turns -0 into 0, which is the same bound.
+            // Adding 0 turns -0 into 0, which is the same bound.
             Component::Bucket(bound) => self.buckets.push((bound + 0.0, value)),
             Component::Count => self.count = self.count.or(Some(value)),
             Component::Sum => self.sum = self.sum.or(Some(value)),
@@ -162,13 +163,13 @@ impl Classic {
         has_last && self.count.is_some() && self.sum.is_some()
     }
 
-    /// The name of its family.
+    /// Returns the name of the histogram's family.
     pub(crate) fn name(&self) -> &str {
         let name = self.labels.iter().find(|(name, _)| name == NAME);
         name.map_or("", |(_, value)| value)
     }
 
-    /// The native histogram, or why its series make none. It puts the exemplars in the order of their times.
+    /// Converts the series to a native histogram, or says why they don't form one. Also sorts the exemplars by time.
     pub(crate) fn convert(&mut self) -> Result<Histogram, ConversionError> {
         self.exemplars.sort_by_key(|exemplar| exemplar.timestamp_ms);
         self.buckets.sort_by(|one, other| one.0.total_cmp(&other.0));

@@ -43,7 +43,7 @@ pub(crate) async fn fetch(
         ("x-prometheus-scrape-timeout-seconds", &seconds),
     ];
     let response = match job.http.get(&target.url, &headers, timeout, max_bytes).await {
-        // A server of tokens has a limit of its own.
+        // The limit is compared, because a request to the token server has a limit of its own.
         Err(HttpError::Client(Error::TooLong { max_bytes: limit, .. })) if limit == max_bytes => {
             return Err(ScrapeError::BodyTooLarge { max_bytes });
         }
@@ -90,7 +90,7 @@ fn format_of(job: &Job, content_type: &str) -> Option<ExpositionFormat> {
 }
 
 impl Exposition {
-    /// The plain body, which probably has about `expected_bytes`.
+    /// Returns the decompressed body. `expected_bytes` is an estimate of its size.
     pub(crate) fn decompressed(&self, expected_bytes: usize) -> Result<Cow<'_, [u8]>, ScrapeError> {
         if !self.is_gzip {
             return Ok(Cow::Borrowed(&self.body));

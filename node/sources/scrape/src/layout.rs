@@ -11,16 +11,17 @@ use quorate_series::Labels;
 
 use crate::values::Values;
 
-/// An exposition without its values. It has only numbers, and neither timestamps nor exemplars.
+/// An exposition without its values. Only an exposition of plain numbers, with neither timestamps nor exemplars, has a
+/// layout.
 pub(crate) struct Layout {
     format: ExpositionFormat,
     /// The series as they are written, one after another.
     pub texts: String,
     /// For each sample, its length in `texts`, and whether it is stored.
     samples: Vec<(usize, bool)>,
-    /// The labels of those that are stored. They are shared once the layout is finished.
+    /// The labels of the samples that are stored. They are shared once the layout is finished.
     stored: Arc<SeriesList>,
-    /// What the scrape found, and each with this layout would find again.
+    /// The live series that the scrape found, and that each scrape with this layout would find again.
     pub live: Arc<HashSet<Labels>>,
     pub kept: usize,
     pub has_foreign_series: bool,
@@ -39,7 +40,7 @@ impl Layout {
         }
     }
 
-    /// The value of a sample, if a layout can have that sample.
+    /// Returns the value of a sample, or `None` if a layout can't have that sample.
     pub(crate) fn value_of(sample: &ExpositionSample<'_>) -> Option<f64> {
         match (sample.value, sample.timestamp_ms, sample.exemplars) {
             (ExpositionValue::Float(value), None, []) => Some(value),
@@ -56,7 +57,7 @@ impl Layout {
         self.samples.push((series.len(), stored.is_some()));
     }
 
-    /// Ends the adding of samples.
+    /// Finishes the layout, after the last sample was added.
     pub(crate) fn finish(&mut self) {
         self.texts.shrink_to_fit();
         self.samples.shrink_to_fit();
@@ -68,7 +69,7 @@ impl Layout {
         self.samples.len()
     }
 
-    /// The values of a body. `None`: it has another layout, or an error.
+    /// Reads the values of a body. Returns `None` if the body has another layout, or an error.
     pub(crate) fn read(&self, body: &[u8], format: ExpositionFormat, time_ms: i64) -> Option<Values> {
         let mut reader = ValueReader {
             texts: &self.texts,

@@ -5,7 +5,8 @@ use std::collections::HashMap;
 /// The characters that end a token, besides spaces and control characters (RFC 2045).
 const SPECIALS: &str = "()<>@,;:\\\"/[]?=";
 
-/// The media type in lower case, without its parameters. `None` if a parameter is malformed, or has two values.
+/// Returns the media type in lower case, without its parameters. Returns `None` if a parameter is malformed, or has two
+/// values.
 pub(crate) fn media_type(header: &str) -> Option<String> {
     let (name, mut rest) = header.split_at(header.find(';').unwrap_or(header.len()));
     let mut parameters = HashMap::new();

@@ -1,4 +1,4 @@
-//! Samples as requests of remote write 1.0, which a node decodes quickest and an agent sends as they are.
+//! Encodes samples as requests of remote write 1.0, which a node decodes fastest and an agent sends as they are.
 
 use std::ops::Range;
 
@@ -59,7 +59,7 @@ impl Requests {
         }
         match value {
             ExpositionValue::Float(value) => {
-                // The generated message would leave -0 out.
+                // The sample is encoded by hand, because the generated message would leave -0 out.
                 self.sample.clear();
                 double::encode(1, &value, &mut self.sample);
                 int64::encode(2, &time_ms, &mut self.sample);
@@ -142,7 +142,8 @@ impl From<&Values> for Requests {
 struct FloatSample(Vec<u8>);
 
 impl FloatSample {
-    /// The value follows the sample's key, the sample's length and its own key, of one byte each.
+    /// The bytes of the value. They follow the sample's key, the sample's length and the value's own key, of one byte
+    /// each.
     const VALUE: Range<usize> = 3..11;
 
     fn at(time_ms: i64) -> FloatSample {

@@ -17,7 +17,7 @@ pub struct ScrapeMetrics {
 }
 
 impl ScrapeMetrics {
-    /// Adds them to the metrics of the process.
+    /// Registers these counters with the metrics of the process.
     pub fn register(&self, registry: &mut Registry) {
         registry.register(
             "quorate_scrape_targets",

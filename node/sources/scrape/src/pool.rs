@@ -17,10 +17,10 @@ use crate::error::TargetLimitExceeded;
 use crate::scrape_loop::{LoopConfig, ScrapeLoop, Shared};
 use crate::target::{Target, before_relabelling, show_labels};
 
-/// Dropped targets that are shown unless `keep_dropped_targets` says otherwise.
+/// How many dropped targets are shown unless `keep_dropped_targets` says otherwise.
 const DROPPED_SHOWN: usize = 100;
 
-/// A job, and what finds its targets.
+/// A job, and the discoveries that find its targets.
 #[derive(Clone)]
 pub(crate) struct Plan {
     pub job: Arc<Job>,
@@ -28,7 +28,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Whether both have an equal job, and the same discoveries.
+    /// Whether both plans have an equal job, and the same discoveries.
     pub(crate) fn is_like(&self, other: &Plan) -> bool {
         self.job == other.job
             && self
@@ -58,12 +58,13 @@ struct Members {
 #[derive(Default)]
 struct Relabelled {
     job: Option<Arc<Job>>,
-    /// `None`: it is dropped.
+    /// The target for each set of discovered labels, or `None` if it is dropped.
     targets: hashbrown::HashMap<Labels, Option<Arc<Target>>>,
 }
 
 impl Relabelled {
-    /// Notes and returns what becomes of a target. It is relabelled only if `old` doesn't know that for this job.
+    /// Records and returns what becomes of a target. It is relabelled only if `old` has no result for it under this
+    /// job.
     fn add(
         &mut self,
         job: &Arc<Job>,
@@ -109,7 +110,7 @@ impl Pool {
         members.active.keys().cloned().collect()
     }
 
-    /// The targets, and why some may be missing. Without `details`, targets have only id and last scrape.
+    /// Returns the targets, and why some may be missing. Without `details`, targets have only their id and last scrape.
     pub(crate) fn show(&self, details: bool) -> (ScrapeJob, Vec<String>) {
         let (job, members) = (self.plan.borrow().job.clone(), self.members.lock().clone());
         let discovered = |found| ScrapeTarget {
@@ -155,7 +156,8 @@ async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members
             .iter_mut()
             .filter_map(|source| source.borrow_and_update().clone())
             .collect();
-        // They also stay for a while if a new source fails, because other nodes may be able to read it (SCR-2).
+        // The old targets also stay for a while if a new source fails, because other nodes may be able to read it
+        // (SCR-2).
         let has_targets = awaits_all && !members.lock().active.is_empty();
         let kept_until = updates.iter().filter_map(|update| update.incomplete_until).max();
         let kept_until = kept_until.filter(|until| has_targets && *until > Instant::now());

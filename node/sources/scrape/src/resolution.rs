@@ -13,7 +13,7 @@ pub(crate) enum TooManyBuckets {
     Exponential { limit: usize },
 }
 
-/// Calls `store` with the value, or with a coarser one. It fails if even the coarsest has too many buckets.
+/// Calls `store` with the value, or with a coarser one. Fails if even the coarsest has too many buckets.
 pub(crate) fn fit(
     resolution: Resolution,
     value: ExpositionValue<'_>,
@@ -33,7 +33,7 @@ pub(crate) fn fit(
         }
         _ => None,
     };
-    // An invalid histogram goes on too: the write refuses it, and says why.
+    // An invalid histogram is passed on too, so that the write refuses it and says why.
     let Some((sent, mut histogram)) = limited else {
         store(value);
         return Ok(());
@@ -79,7 +79,7 @@ pub(crate) fn with_value<T>(
     }))
 }
 
-/// `None` unless it is valid and has exponential buckets.
+/// Converts a histogram, or returns `None` unless it is valid and has exponential buckets.
 fn checked(sent: &HistogramRef<'_>) -> Option<Histogram> {
     let is_float = matches!(sent.count, WireCount::Float(_));
     let number = |count: WireCount| match count {

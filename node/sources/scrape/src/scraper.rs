@@ -17,7 +17,7 @@ use crate::pool::{LoopStarter, Plan, Pool};
 use crate::scrape_loop::Shared;
 use crate::target::Target;
 
-/// The most targets with equal labels whose cycles are compared. Any more are likely to share some.
+/// The most targets with equal labels whose cycles are compared. Any more are likely to share some cycles.
 const MAX_COMPARED: usize = 100;
 
 /// The pools of a tenant, by job name.
@@ -25,7 +25,7 @@ type Pools = BTreeMap<String, Arc<Pool>>;
 
 #[derive(Clone, Default)]
 struct Tenant {
-    /// The jobs of its `prometheus.yml`.
+    /// The jobs of the tenant's `prometheus.yml`.
     configured: Pools,
     fed: Pools,
     /// What the source of the fed jobs reports.
@@ -58,7 +58,7 @@ impl Scraper {
         self.replace(tenant, pools, config.jobs.iter().map(|job| (job, None)));
     }
 
-    /// Replaces the jobs of a tenant that stand in no `prometheus.yml`. Targets that stay miss no cycle.
+    /// Replaces the jobs of a tenant that don't come from its `prometheus.yml`. Targets that stay miss no cycle.
     pub fn feed(&self, tenant: &str, jobs: &[(FedJob, Option<TargetFeed>)]) {
         let mut tenants = self.tenants.lock();
         let jobs = jobs.iter().map(|(job, feed)| (&job.0, feed.as_ref()));
@@ -126,8 +126,8 @@ impl Scraper {
         names.cloned().collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// The targets of a tenant, with their last scrapes by this node. Without `details`, it has only the fields that
-    /// [`add_scrapes`] uses.
+    /// Lists the targets of a tenant, with their last scrapes by this node. Without `details`, the response has only
+    /// the fields that [`add_scrapes`] uses.
     pub fn targets(&self, tenant: &str, details: bool) -> ListTargetsResponse {
         let own = self.tenants.lock().get(tenant).cloned().unwrap_or_default();
         let (mut all, node) = (ListTargetsResponse::default(), self.shared.options.node);
@@ -153,7 +153,8 @@ impl Scraper {
         all
     }
 
-    /// The state of its service discovery. Callers that find targets themselves add their providers to it.
+    /// Returns the state of the scraper's service discovery. Callers that find targets themselves add their providers
+    /// to it.
     pub fn discovery_health(&self) -> &DiscoveryHealth {
         &self.health
     }
@@ -163,7 +164,8 @@ impl Scraper {
         &self.shared.metrics
     }
 
-    /// Stores the scrapes that wait for others, and lets no later one wait. It takes at most a second.
+    /// Stores the scrapes whose writes wait to be aligned with others, and lets no later one wait. This takes at most a
+    /// second.
     pub async fn end_waits(&self) {
         self.shared.aligner.end().await;
     }
@@ -181,7 +183,8 @@ impl Drop for Scraper {
     }
 }
 
-/// Names the jobs with a target that has the labels of another, and cycles at the same times. Only one can claim those.
+/// Names the jobs with a target that has the same labels and cycle times as another. Only one of these targets can
+/// claim the shared cycles.
 fn shared_cycles<'a>(pools: impl Iterator<Item = (&'a String, &'a Arc<Pool>)>) -> Vec<String> {
     let jobs: Vec<_> = pools
         .map(|(name, pool)| (name.as_str(), pool.targets()))

@@ -1,4 +1,4 @@
-//! From the labels that discovery found to what is scraped, and when.
+//! Turns the labels that discovery found into what is scraped, and when.
 
 use std::sync::Arc;
 
@@ -20,20 +20,21 @@ pub(crate) struct Target {
     pub url: String,
     /// The URL with masked values for parameters that look like secrets.
     pub shown_url: String,
-    /// The target labels, which are added to its series.
+    /// The target labels, which are added to the target's series.
     pub labels: Labels,
     /// The external labels, which are added last to series that lack them.
     external_labels: Labels,
     pub interval_ms: i64,
     pub timeout_ms: i64,
     pub histograms: HistogramLabels,
-    /// A hash of the job's name, or 0 if that is the label `job`. Of the targets with one [id](Target::id), that with the
-    /// lowest rank keeps the cycles, and the others are [moved](Target::moved).
+    /// A hash of the job's name, or 0 if the name equals the label `job`. Among targets with the same [id](Target::id),
+    /// the one with the lowest rank keeps the usual cycles, and the others are [moved](Target::moved).
     pub rank: u64,
     pub is_moved: bool,
 }
 
-/// What labels of a target say in place of its job's keys. Each label is the key between `__`.
+/// The histogram settings by which a target's labels override its job's keys. Each label is named like the key, with
+/// `__` on both sides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct HistogramLabels {
     pub native: Option<bool>,
@@ -93,7 +94,7 @@ pub(crate) fn show_labels(labels: &Labels) -> std::collections::HashMap<String, 
 }
 
 impl Target {
-    /// `None`: relabelling drops it.
+    /// Creates a target from discovered labels. Returns `None` if relabelling drops it.
     pub(crate) fn new(job: &Job, found: &Labels) -> Result<Option<Target>, TargetError> {
         let mut labels = before_relabelling(job, found);
         if !job.relabelling.apply(&mut labels) {
@@ -158,7 +159,7 @@ impl Target {
         time_ms - (time_ms - offset_ms).rem_euclid(self.interval_ms)
     }
 
-    /// The target with cycles that depend on its job too, or with the usual ones.
+    /// Returns the target with cycles that also depend on its job if `is_moved`, and otherwise with the usual cycles.
     pub(crate) fn moved(self: &Arc<Self>, is_moved: bool) -> Arc<Target> {
         if is_moved == self.is_moved {
             return self.clone();
@@ -169,12 +170,12 @@ impl Target {
         })
     }
 
-    /// Whether one of its cycles begins at this time.
+    /// Whether one of the target's cycles begins at this time.
     pub(crate) fn is_cycle_start(&self, time_ms: i64) -> bool {
         self.cycle_ms(time_ms) == time_ms
     }
 
-    /// Whether cycles of both ever begin at the same time.
+    /// Whether cycles of the two targets ever begin at the same time.
     pub(crate) fn shares_cycles_with(&self, other: &Target) -> bool {
         // The distances between their cycles differ by multiples of the intervals' greatest common divisor.
         let (mut divisor, mut rest) = (self.interval_ms, other.interval_ms);

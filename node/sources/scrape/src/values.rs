@@ -13,9 +13,9 @@ const ENCODED_SAMPLE_BYTES: usize = 22;
 pub struct Values {
     /// The series.
     pub series: Arc<SeriesList>,
-    /// Milliseconds since the Unix epoch.
+    /// The time of all values, in Unix milliseconds.
     pub time_ms: i64,
-    /// In the order of the series.
+    /// The values, in the order of the series.
     pub values: Vec<f64>,
 }
 
@@ -33,7 +33,7 @@ impl Values {
         }
     }
 
-    /// About what they would take in a request.
+    /// Returns the approximate size of the values in a request.
     pub(crate) fn encoded_bytes(&self) -> usize {
         self.series.bytes() + self.values.len() * ENCODED_SAMPLE_BYTES
     }

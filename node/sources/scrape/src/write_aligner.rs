@@ -10,14 +10,16 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// Each period divides a second. Rules are evaluated on whole seconds, and would miss the scrapes that wait across one.
+/// The periods that writes are aligned to. Each divides a second, because rules are evaluated on whole seconds, and
+/// would miss the scrapes that wait across one.
 const PERIODS_MS: [i64; 2] = [1_000, 500];
-/// An interval is at least this many periods long.
+/// A period is used only if the scrape interval is at least this many periods long.
 const PERIODS_PER_INTERVAL: i64 = 7;
-/// The wait ends this long before the multiple. By default, the write path then releases the decoded requests 52 ms
-/// before it, which leaves time to commit them.
+/// The wait ends this long before a multiple of the period. By default, the write path then releases the decoded
+/// requests 52 ms before the multiple, which leaves time to commit them.
 const LEAD_MS: i64 = 80;
-/// How much may wait. With more, a round is cheap for its size, and decoding it all at once would delay other work.
+/// How many bytes may wait. With more, a round is cheap for its size, and decoding it all at once would delay other
+/// work.
 const WAITING_BYTES: u32 = 8 << 20;
 /// How long a shutdown waits for the writes, which may have no majority.
 const END_TIMEOUT: Duration = Duration::from_secs(1);
@@ -36,7 +38,8 @@ impl WriteAligner {
         }
     }
 
-    /// How long a request of this size waits, and the permit to hold until it is stored. `None`: it doesn't wait.
+    /// Returns how long a request of this size waits, and the permit to hold until it is stored. Returns `None` if the
+    /// request doesn't wait.
     pub(crate) fn join(
         &self,
         bytes: usize,
@@ -51,7 +54,7 @@ impl WriteAligner {
             .into_iter()
             .find(|period_ms| period_ms * PERIODS_PER_INTERVAL <= interval_ms)?;
         let wait_ms = (-now_ms - LEAD_MS).rem_euclid(period_ms);
-        // It has just missed a round, and the next one is after the rules' evaluation.
+        // The request has just missed a round, and the next one is after the rules' evaluation.
         if wait_ms > period_ms - LEAD_MS {
             return None;
         }
@@ -68,7 +71,7 @@ impl WriteAligner {
         self.ended.run_until_cancelled(sleep(time)).await;
     }
 
-    /// Ends all waits, also future ones, and gives the requests that waited some time to be stored.
+    /// Ends all waits, including future ones, and gives the requests that waited some time to be stored.
     pub(crate) async fn end(&self) {
         self.ended.cancel();
         drop(timeout(END_TIMEOUT, self.bytes.acquire_many(WAITING_BYTES)).await);

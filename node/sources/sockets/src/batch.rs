@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_ingest::lines::syslog::Frame;
 use quorate_runtime::LARGE_BODY_BYTES;
 
-/// Messages are stored when they take this many bytes, or the first has waited this long.
+/// A batch is stored when its messages take `BATCH_BYTES`, or when its first message has waited for `LINGER`.
 pub(crate) const BATCH_BYTES: usize = LARGE_BODY_BYTES;
 pub(crate) const LINGER: Duration = Duration::from_millis(100);
 
@@ -43,7 +43,7 @@ impl Messages {
         self.places.is_empty()
     }
 
-    /// Since each message counts with its place, tiny ones fill a batch too.
+    /// Returns the memory of the messages. Each also counts with its entry in `places`, so tiny ones fill a batch too.
     pub(crate) fn memory_bytes(&self) -> usize {
         self.bytes.len() + size_of_val(&self.places[..])
     }

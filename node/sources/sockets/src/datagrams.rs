@@ -15,7 +15,7 @@ use crate::batch::{BATCH_BYTES, LINGER, Messages};
 use crate::intake::{Intake, LastWrite};
 use crate::syslog;
 
-/// The memory of the datagrams that may wait for the cluster, of each port.
+/// The memory limit for the datagrams of one port that wait for the cluster.
 pub(crate) const QUEUE_BYTES: usize = 100 * BATCH_BYTES;
 /// What a batch takes besides its messages.
 const BATCH_OVERHEAD_BYTES: usize = 256;
@@ -35,7 +35,7 @@ pub(crate) async fn serve(intake: Arc<Intake>, protocol: SocketProtocol, socket:
     if let Err(error) = socket2::SockRef::from(&socket).set_recv_buffer_size(KERNEL_BUFFER_BYTES) {
         intake.socket_metrics.log(protocol, "socket", error);
     }
-    // The permits bound it.
+    // The channel is unbounded, but the permits limit what is in it.
     let (queue, mut waiting) = mpsc::unbounded_channel();
     // In a task of its own, the socket is read while a batch is decoded or waits for the cluster.
     let _receiving = AbortOnDropHandle::new(tokio::spawn(receive(intake.clone(), protocol, socket, queue)));
@@ -65,7 +65,7 @@ async fn receive(
                 None => socket.readable().await.is_ok(),
             }
         };
-        // A node that stops still takes one batch of what the kernel has.
+        // A node that is stopping still reads one batch of what the kernel has buffered.
         is_last = intake.stop.run_until_cancelled(readable).await.is_none();
         let (mut messages, due) = (Messages::default(), Instant::now() + LINGER);
         while !messages.is_full()
@@ -114,7 +114,7 @@ async fn receive(
     }
 }
 
-/// How many datagrams have found the socket's buffer full. Only Linux says so.
+/// Returns how many datagrams the kernel has dropped because the socket's buffer was full. Only Linux reports that.
 fn dropped_by_kernel(socket: &UdpSocket) -> Option<u64> {
     let file = std::fs::metadata(format!("/proc/self/fd/{}", socket.as_raw_fd()));
     let inode = file.ok()?.ino().to_string();

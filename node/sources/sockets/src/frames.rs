@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use crate::intake::{Intake, LastWrite};
 
-/// As in Graphite.
+/// The largest pickle, as in Graphite.
 const MAX_PICKLE_BYTES: u64 = 1 << 20;
 const MAX_ZABBIX_BYTES: u64 = 64 << 20;
 /// Flags of Zabbix's header.
@@ -46,7 +46,7 @@ pub(crate) async fn pickles(intake: &Intake, mut stream: TcpStream) -> io::Resul
     Ok(())
 }
 
-/// A connection has one request.
+/// Serves a connection of Zabbix, which has one request.
 pub(crate) async fn zabbix(intake: &Intake, mut stream: TcpStream) -> io::Result<()> {
     if !begins(intake, &stream).await? {
         return Ok(());
@@ -96,7 +96,7 @@ pub(crate) async fn zabbix(intake: &Intake, mut stream: TcpStream) -> io::Result
     timeout(max_wait, stream.write_all(&framed)).await?
 }
 
-/// The length of the message, and if it is compressed, that of its content.
+/// Reads a header. Returns the length of the message, and if it is compressed, the length of its content.
 async fn zabbix_header(stream: &mut TcpStream) -> io::Result<(u64, Option<u64>)> {
     let mut start = [0; 5];
     stream.read_exact(&mut start).await?;

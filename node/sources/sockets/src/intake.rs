@@ -26,10 +26,12 @@ use crate::metrics::{SocketMetrics, name};
 /// The pause after a socket has failed, for example because there are too many open files.
 const FAILURE_PAUSE: Duration = Duration::from_millis(100);
 
-/// After an outage all senders come at once. Their batches wait in turn, so that Raft and other tenants get the CPU too.
+/// The most bytes of syslog that are decoded and stored at once. After an outage all senders come at the same time, and
+/// their batches wait in turn, so that Raft and other tenants get the CPU too.
 pub(crate) const SYSLOG_BYTES_AT_ONCE: usize = 2 << 20;
 
-/// Any page can make a browser send lines to a port, as the body of a request. So such a connection is refused.
+/// The error for a connection that speaks HTTP. Any web page can make a browser send lines to a port as the body of a
+/// request, so such a connection is refused.
 pub(crate) const NO_HTTP: &str = "this port speaks no HTTP; send that to http_listen";
 
 /// The result of storing what a client has sent.
@@ -121,7 +123,7 @@ impl Intake {
         None
     }
 
-    /// Waits for something from a sender. `None` if that is idle for too long, or the node stops.
+    /// Waits for something from a sender. Returns `None` if the sender is idle for too long, or the node stops.
     pub(crate) async fn unless_idle<T>(&self, wait: impl Future<Output = T>) -> Option<T> {
         let wait = tokio::time::timeout(self.config.sockets.idle_timeout, wait);
         self.stop.run_until_cancelled(wait).await?.ok()
@@ -180,7 +182,8 @@ impl Intake {
         pace: Pace,
         decode: impl Fn(&Context<'_>, &mut Batch) -> Result<Decoded, ApiError>,
     ) -> Outcome {
-        // Each attempt decodes again, so that only the bytes wait. They give the same samples at the same times.
+        // Each attempt decodes again, so that only the encoded bytes are held between attempts. They give the same
+        // samples at the same times.
         let attempt = || async {
             let caller = Caller {
                 tenant: self.config.sockets.tenant.as_str().into(),

@@ -1,7 +1,7 @@
 //! The frontend for protocols with ports of their own: Graphite, Influx, OpenTSDB, StatsD, Zabbix and syslog.
 //!
-//! They have no credentials, so addresses decide who may send. All but Zabbix have no acknowledgement either: while
-//! the cluster can't store, what they have sent is held and their connections aren't read.
+//! They have no credentials, so addresses decide who may send. All but Zabbix have no acknowledgement either. So while
+//! the cluster can't store, the data that was received is held, and the connections aren't read.
 
 mod batch;
 mod datagrams;
@@ -47,7 +47,7 @@ struct Port {
     address: SocketAddr,
     tcp: TcpListener,
     udp: Option<UdpSocket>,
-    /// Where its connections go that speak HTTP.
+    /// Where the port passes the connections that speak HTTP.
     http: Option<mpsc::Sender<TcpStream>>,
 }
 
@@ -172,7 +172,7 @@ async fn accept(
                 if intake.unless_idle(stream.peek(&mut first)).await.is_none() {
                     return;
                 }
-                // A method, or a handshake of TLS. OpenTSDB's commands are in lower case.
+                // This is an HTTP method or a TLS handshake, since OpenTSDB's commands are in lower case.
                 if matches!(first, [b'A'..=b'Z' | 0x16]) {
                     let _stopped = http.send(stream).await;
                     return;

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use crate::batch::{BATCH_BYTES, LINGER};
 use crate::intake::{Intake, LastWrite, NO_HTTP, Outcome};
 
-/// No line can be longer than a batch.
+/// Serves a connection. No line can be longer than a batch.
 pub(crate) async fn connection(
     intake: &Intake,
     protocol: SocketProtocol,
@@ -45,7 +45,7 @@ pub(crate) async fn connection(
             buffer.clear();
         }
         if !goes_on? {
-            // Its number may be cut short.
+            // A last line without a newline is left out, because its number may be truncated.
             return match buffer.trim_ascii() {
                 [] => Ok(()),
                 _ => Err(io::Error::other("the last line has no newline and is left out")),
@@ -58,7 +58,7 @@ pub(crate) async fn connection(
     }
 }
 
-/// Reads a batch. Says whether more may come.
+/// Reads a batch. Returns whether more may come.
 async fn fill(intake: &Intake, stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Result<bool> {
     let mut stream = stream.take((BATCH_BYTES - buffer.len()) as u64);
     if matches!(
@@ -73,7 +73,7 @@ async fn fill(intake: &Intake, stream: &mut TcpStream, buffer: &mut Vec<u8>) -> 
     }
 }
 
-/// OpenTSDB is silent while all is well.
+/// Responds to OpenTSDB's commands. The protocol sends no response to a `put` that succeeds.
 fn respond_opentsdb(stream: &TcpStream, lines: &[u8], outcome: Outcome) {
     let trouble = outcome.map_or_else(|error| Some(error.to_string()), |(report, _)| report.refusals());
     let mut response = trouble.map(|why| format!("put: {why}\n")).unwrap_or_default();

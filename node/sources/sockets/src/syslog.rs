@@ -18,11 +18,12 @@ use crate::intake::{Intake, NO_HTTP, SYSLOG_BYTES_AT_ONCE};
 
 const READ_BYTES: usize = 16 << 10;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// After a stopping node has closed its side of a connection, it reads on for at most this long.
+/// After a stopping node has closed its side of a connection, it keeps reading for at most this long.
 const LAST_READS: Duration = Duration::from_millis(1_500);
-/// It ends sooner if nothing comes for this long.
+/// A stopping node ends its last reads sooner if nothing arrives for this long.
 const LAST_SILENCE: Duration = Duration::from_millis(250);
-/// Messages are held until they are stored: dropping them would only make room for others that are dropped too.
+/// How long messages are held, which in effect is until they are stored. Dropping them would only make room for others
+/// that are dropped too.
 const HOLD: Duration = Duration::from_secs(10 * 365 * 86_400);
 
 /// Serves a connection of the port for TLS.
@@ -53,7 +54,8 @@ pub(crate) async fn encrypted(intake: &Intake, stream: TcpStream, sender: IpAddr
     Ok(())
 }
 
-/// Stores all that it has read, however the connection ends. It reads nothing while a batch waits for the cluster.
+/// Serves a connection, and stores all that was read, however the connection ends. Nothing is read while a batch waits
+/// for the cluster.
 pub(crate) async fn connection(
     intake: &Intake,
     protocol: SocketProtocol,
@@ -98,7 +100,7 @@ struct Connection<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
-    /// Reads a batch. Says whether more may come.
+    /// Reads a batch. Returns whether more may come.
     async fn fill(&mut self, intake: &Intake) -> io::Result<bool> {
         let mut due = None;
         while !self.messages.is_full() {
@@ -118,8 +120,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 (None, None) => match intake.unless_idle(read).await {
                     Some(read) => read,
                     None => {
-                        // Senders take what they have written for delivered. This makes them stop, and what is on its way is
-                        // still read.
+                        // Senders consider everything that they have written as delivered. Closing this side makes them
+                        // stop, and data in transit is still read.
                         let _closed = timeout(LAST_SILENCE, self.stream.shutdown()).await;
                         self.closing_until = Some(Instant::now() + LAST_READS);
                         continue;
@@ -161,13 +163,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 /// Stores messages that arrived at `now_ms`, however long it takes. Logs and counts those that are refused for good.
 pub(crate) async fn store(intake: &Intake, protocol: SocketProtocol, messages: &Messages, now_ms: i64) {
     let config = &intake.config;
-    // Each attempt decodes again, so that only the bytes wait. With the same limits, time and fingerprint, it is the same
-    // request, and the parts that an earlier attempt has stored are recognized.
+    // Each attempt decodes again, so that only the encoded bytes are held between attempts. With the same limits, time
+    // and fingerprint, it is the same request, and the parts that an earlier attempt has stored are recognized.
     let (limits, fingerprint) = (intake.lines.limits(&config.sockets.tenant), rand::random::<u64>());
     let decoder = |_: &[u8], _| {
         let context = LineContext {
             limits,
-            // The size of a batch bounds it.
+            // The size of a batch already bounds the memory.
             max_memory_bytes: usize::MAX,
             now_ns: u64::try_from(now_ms).unwrap_or(0).saturating_mul(1_000_000),
             parameters: &[],

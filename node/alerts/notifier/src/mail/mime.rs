@@ -10,7 +10,7 @@ use quorate_alerting::notify::{Mail, Mailbox};
 const LINE_CHARS: usize = 78;
 /// A line may have 998 bytes, and the name of a header needs some of them.
 const MAX_WORD_BYTES: usize = 900;
-/// This many bytes make an encoded word of 64 characters; RFC 2047 allows 75.
+/// The bytes of text in one encoded word. They make a word of 64 characters, and RFC 2047 allows 75.
 const ENCODED_WORD_BYTES: usize = 39;
 
 pub(super) fn write(mail: &Mail) -> Vec<u8> {

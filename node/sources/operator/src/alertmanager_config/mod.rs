@@ -1,4 +1,4 @@
-//! Makes a fragment of the notification configuration of an AlertmanagerConfig.
+//! Converts an AlertmanagerConfig into a fragment of the notification configuration.
 
 mod receivers;
 
@@ -23,11 +23,11 @@ const OF_ROUTE: [(&str, &str); 4] = [
 
 struct Reader<'a> {
     name: &'a Name,
-    /// The matcher that confines its route and its inhibition rules to its namespace.
+    /// The matcher that confines the object's route and inhibition rules to its namespace.
     confinement: Option<String>,
 }
 
-/// The text of the fragment. The ruler checks it, because it may need `global` of the tenant's configuration.
+/// Returns the text of the fragment. The ruler checks it, because it may need `global` of the tenant's configuration.
 pub(crate) fn read(name: &Name, spec: Value, config: &OperatorConfig, secrets: &Secrets) -> Parsed<String> {
     let findings = RefCell::new(Findings::default());
     let mut spec = Fields::new("spec".into(), spec, &findings);
@@ -68,7 +68,8 @@ pub(crate) fn read(name: &Name, spec: Value, config: &OperatorConfig, secrets: &
     })
 }
 
-/// `show_matcher` would escape tabs and the like too, which `parse_matchers` doesn't read back.
+/// Formats a matcher. `show_matcher` isn't used, because it would also escape tabs and the like, which `parse_matchers`
+/// doesn't read back.
 fn matcher(name: &str, operator: &str, value: &str) -> String {
     let value = value
         .replace('\\', r"\\")
@@ -78,7 +79,8 @@ fn matcher(name: &str, operator: &str, value: &str) -> String {
 }
 
 impl Reader<'_> {
-    /// Receivers and time intervals of different objects may have equal names.
+    /// Prefixes a name with that of the object, because receivers and time intervals of different objects may have
+    /// equal names.
     fn qualified(&self, name: String) -> String {
         format!("{}/{name}", self.name)
     }
@@ -119,7 +121,7 @@ impl Reader<'_> {
             // No object may keep alerts from the other objects and from the configuration.
             route.insert("continue".into(), true.into());
         }
-        // A child route inherits the receiver also if its own is empty.
+        // A child route also inherits the receiver if its own is empty.
         let receiver = if is_top {
             Some(self.required_name(&mut fields, "receiver"))
         } else {

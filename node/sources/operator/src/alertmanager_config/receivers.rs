@@ -1,4 +1,4 @@
-//! The receivers of an AlertmanagerConfig. Most fields have Alertmanager's names, in another case.
+//! The receivers of an AlertmanagerConfig. Most fields have Alertmanager's names, in camel case.
 
 use serde_json::Value;
 
@@ -26,7 +26,7 @@ const SECRETS: [(&str, &str, &str); 17] = [
 ];
 /// The fields that list pairs of `key` and `value`, for which Alertmanager has a mapping.
 const PAIRS: [&str; 3] = ["details", "headers", "customFields"];
-/// The fields whose values stay as they are, and their keys.
+/// The fields that are only renamed, each with its key in Alertmanager. Their values stay as they are.
 const RENAMED: [(&str, &str); 3] = [
     ("attributes", "attributes"),
     ("pagerDutyImageConfigs", "images"),

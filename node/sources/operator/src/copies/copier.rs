@@ -1,5 +1,5 @@
-//! Compares the copies with the objects and writes the difference, so a new leader simply goes on. A watch may have died in
-//! silence while another node led, so the API server has to confirm each difference first.
+//! Compares the copies with the objects and writes the difference, so a new leader can simply continue. A watch may
+//! have died silently while another node led, so the API server has to confirm each difference first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub(crate) struct Copier<D: Destination> {
 }
 
 impl<D: Destination> Copier<D> {
-    /// It copies what is published through the second value.
+    /// Returns a copier, and the `Copies` through which the objects to copy are published.
     pub(crate) fn new(
         destination: D,
         config: &Arc<Config>,
@@ -59,7 +59,7 @@ impl<D: Destination> Copier<D> {
         (copier, copies)
     }
 
-    /// Never returns.
+    /// Keeps the copies up to date. Never returns.
     pub(crate) async fn run(mut self) {
         loop {
             let (wanted, mut outcome) = (self.wanted.borrow_and_update().clone(), Outcome::default());
@@ -115,7 +115,8 @@ impl<D: Destination> Copier<D> {
         Ok(problems)
     }
 
-    /// Drops the changes whose objects the API server has in another version. They return when the watch catches up.
+    /// Drops the changes whose objects the API server has in another version. They come up again when the watch catches
+    /// up.
     async fn keep_confirmed(
         &self,
         tenant: &str,
@@ -126,7 +127,8 @@ impl<D: Destination> Copier<D> {
         let watched = &config.watched_namespaces.0;
         let mut namespaces: BTreeSet<String> =
             changes.iter().map(|(name, _)| name.namespace.clone()).collect();
-        // The copies of other namespaces go because of the configuration, whatever Kubernetes has.
+        // The copies from other namespaces are deleted because of the configuration, whatever Kubernetes has, so they
+        // need no confirmation.
         namespaces.retain(|namespace| {
             config.tenant_of(namespace) == Some(tenant) && (watched.is_empty() || watched.contains(namespace))
         });

@@ -1,4 +1,4 @@
-//! Copies the dashboards of labelled ConfigMaps. A copy is known by the name of its last editor.
+//! Copies the dashboards of labelled ConfigMaps. A copy is recognised by the name of its last editor.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -25,9 +25,9 @@ pub(crate) fn config_map_of(summary: &Summary) -> Option<Name> {
 
 /// The dashboards of one ConfigMap.
 pub(crate) struct Files {
-    /// Their texts with their hashes, by uid.
+    /// The texts of the valid dashboards with their hashes, by uid.
     valid: BTreeMap<String, (String, u64)>,
-    /// An invalid entry has no uid, so any other copy may be its last good version.
+    /// Whether an entry is invalid. Such an entry has no uid, so any other copy may be its last good version.
     has_invalid: bool,
 }
 

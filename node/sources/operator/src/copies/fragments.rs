@@ -15,7 +15,7 @@ use crate::entries::{Inputs, Parsed};
 use crate::object::{Kind, Name};
 use crate::report::Findings;
 
-/// One request has about this much, so that it stays far below the size of a message between nodes.
+/// The approximate size of one request, chosen to stay far below the size limit of a message between nodes.
 const REQUEST_BYTES: usize = 1 << 20;
 
 pub(crate) struct Fragments(pub Arc<dyn RulerApi>);

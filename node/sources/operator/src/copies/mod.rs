@@ -49,7 +49,8 @@ pub(crate) trait Destination {
     async fn apply(&self, tenant: &str, changes: Differences<Self::Content>) -> Result<Problems, ApiError>;
 }
 
-/// The deletions of the copies that have no object, and then the objects whose copies are missing or not `is_equal`.
+/// Returns the deletions of the copies that have no object, followed by the objects whose copies are missing or not
+/// `is_equal`.
 fn differences<C, S>(
     wanted: &Contents<C>,
     copies: &BTreeMap<Name, S>,
@@ -67,7 +68,7 @@ fn differences<C, S>(
 /// What a destination should have.
 struct Wanted<C> {
     tenants: BTreeMap<String, Contents<C>>,
-    /// The [digest](crate::object::Object::digest) of each of those objects.
+    /// The [digest](crate::object::Object::digest) of each wanted object.
     digests: BTreeMap<Name, u64>,
     /// The namespaces whose objects are not known for sure, so their copies stay as they are. An empty name stands for all.
     uncertain: BTreeSet<String>,
@@ -91,7 +92,7 @@ pub(crate) struct Copies<D: Destination> {
 }
 
 impl<D: Destination> Copies<D> {
-    /// Reads the objects again that have changed, or whose sources have. Returns whether there were any.
+    /// Rereads the objects that have changed, or whose sources have. Returns whether there were any.
     pub(crate) fn update(&mut self, inputs: &Inputs<'_>) -> bool {
         self.entries.update(&[D::KIND], inputs, |(_, name), _, spec| {
             let parsed = D::read(name, spec, inputs);
@@ -159,7 +160,7 @@ impl<D: Destination> Copies<D> {
     }
 }
 
-/// The reason, if a destination has refused a change for good. Other errors pass.
+/// Returns the reason if a destination has refused a change permanently. Other errors are passed on.
 fn refusal<T>(result: Result<T, ApiError>) -> Result<Option<String>, ApiError> {
     use ErrorCode::{BadData, Disabled, TooLarge};
     match result {

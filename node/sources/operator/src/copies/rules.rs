@@ -14,8 +14,9 @@ use crate::entries::{Inputs, Parsed};
 use crate::object::{Kind, Name, text, to_yaml};
 use crate::report::Findings;
 
-/// These critical alerts of kube-prometheus fire falsely while a job is missing. The monitors of those jobs send the pod's
-/// token, so they are refused in a namespace that isn't trusted, as when somebody tries Quorate beside that stack.
+/// The critical alerts of kube-prometheus that fire falsely while a job is missing. The monitors of those jobs send the
+/// pod's token, so they are refused in a namespace that isn't trusted, as when somebody tries Quorate beside that
+/// stack.
 const NEED_TRUSTED_MONITORS: [&str; 5] = [
     "KubeControllerManagerDown",
     "KubePersistentVolumeFillingUp",
@@ -53,7 +54,7 @@ impl Destination for Rules {
             })
         });
         let (mut groups, mut findings) = (Vec::new(), Findings::default());
-        // The positions are left out, because nobody has seen this text.
+        // Lines and columns are left out, because users never see this generated text.
         match file {
             Ok(file) => {
                 groups.extend(file.documents.into_iter().flat_map(|document| document.groups));
@@ -146,7 +147,8 @@ fn require_scraped_jobs(spec: &mut Value) {
     }
 }
 
-/// The series without which an expression fires falsely: the job whose absence it reports, or its exceptions for claims.
+/// Returns the series without which an expression fires falsely: the job whose absence it reports, or the metric from
+/// which it takes its exceptions for claims.
 fn needed_series(expr: &str) -> Option<&str> {
     const ACCESS_MODES: &str = "kube_persistentvolumeclaim_access_mode";
     match expr.strip_prefix("absent(") {
@@ -155,7 +157,7 @@ fn needed_series(expr: &str) -> Option<&str> {
     }
 }
 
-/// The definition allows an empty `interval` and `for`, and the operator leaves them out.
+/// Removes an empty `interval` or `for`. The definition allows them, and the operator leaves them out.
 fn drop_empty_durations(spec: &mut Value) {
     let drop_empty = |parent: &mut Value, key: &str| {
         if let Some(value) = parent.get_mut(key).filter(|value| **value == "") {

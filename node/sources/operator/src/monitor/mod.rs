@@ -50,11 +50,11 @@ pub(crate) struct Jobs {
     pub jobs: Vec<FedJob>,
 }
 
-/// Whose a monitor is.
+/// The owner of a monitor.
 #[derive(Clone, Copy)]
 pub(crate) struct Owner<'a> {
     pub tenant: &'a str,
-    /// Whether it may name files, and select targets of other tenants.
+    /// Whether the monitor may name files, and select targets of other tenants.
     pub is_trusted: bool,
 }
 
@@ -72,7 +72,7 @@ struct Context<'a> {
     owner: Owner<'a>,
     config: &'a OperatorConfig,
     references: References<'a>,
-    /// The keys that each of its jobs has.
+    /// The keys that all of the monitor's jobs have.
     shared: Keys,
 }
 
@@ -117,17 +117,17 @@ pub(crate) fn read(
 
 /// A job that is written, but not yet checked.
 struct Draft {
-    /// Where its fields are.
+    /// The path of the job's fields in the monitor.
     path: String,
     job: Keys,
-    /// The fields that it has under other names.
+    /// The monitor's fields that the job has under other names.
     names: &'static [(&'static str, &'static str)],
-    /// The monitor's own relabelings in the job, each after its path.
+    /// The monitor's own relabelings in the job, each with its path.
     rules: Vec<(String, Value)>,
 }
 
 impl Draft {
-    /// A job with its fields in `names`, its client's fields, and `metricRelabelings`.
+    /// Creates a job from the fields in `names`, the fields of the HTTP client, and `metricRelabelings`.
     fn new(
         name: String,
         fields: &mut Fields<'_>,
@@ -162,7 +162,7 @@ impl Draft {
         self.job.insert("relabel_configs".into(), all.into());
     }
 
-    /// The errors of its job, with the paths and the names of the monitor's fields.
+    /// Rewrites the job's errors to use the paths and the names of the monitor's fields.
     fn locate(&self, mut errors: Vec<String>, config: &Config) -> Vec<String> {
         let mut located = Vec::new();
         // Errors have no positions, so each rule is read alone.
@@ -199,7 +199,7 @@ fn shared_keys(spec: &mut Fields<'_>) -> Keys {
     let mut keys = Keys::new();
     spec.rename(&OF_SPEC, &mut keys);
     if let Some(factor) = spec.take("nativeHistogramMinBucketFactor") {
-        // It is a quantity, which Kubernetes writes as 1100m for 1.1.
+        // The factor is a Kubernetes quantity, so 1.1 is written as 1100m.
         let thousandths = factor
             .as_str()
             .and_then(|text| text.strip_suffix('m')?.parse::<f64>().ok());
@@ -225,7 +225,7 @@ fn read_job(job: &Keys, config: &Config, may_name_files: bool) -> Result<(FedJob
     if may_name_files {
         folders = config.scrape.folders();
     }
-    // The fields have been checked for what may use the account.
+    // The fields that may use the service account have been checked already.
     if may_name_files || job.contains_key("kubernetes_sd_configs") {
         folders.push(ACCOUNT.into());
     }

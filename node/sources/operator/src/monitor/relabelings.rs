@@ -134,7 +134,7 @@ pub(super) const OF_RULE: [(&str, &str); 5] = [
     ("modulus", "modulus"),
 ];
 
-/// The monitor's rules under a key, each after its path, with Prometheus's names for their fields.
+/// Returns the monitor's rules under a key, each with its path, and with Prometheus's names for their fields.
 pub(super) fn own_relabelings(endpoint: &mut Fields<'_>, key: &str) -> Vec<(String, Value)> {
     let rules = endpoint.sections(key).into_iter().map(|mut fields| {
         let mut rule = Keys::new();

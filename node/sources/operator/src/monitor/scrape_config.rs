@@ -109,7 +109,7 @@ fn discovery(mut fields: Fields<'_>, context: &mut Context<'_>) -> Value {
     for (field, key) in SECRETS {
         put(&mut keys, key, context.references.secret(&mut fields, field));
     }
-    // The keys within it are the user's.
+    // The keys within `nodeMeta` are the user's, so they aren't converted to snake case.
     put(&mut keys, "node_meta", fields.take("nodeMeta"));
     fields.finish_into(&mut keys);
     let mut entry = Value::Object(keys);
@@ -130,12 +130,12 @@ fn discovery(mut fields: Fields<'_>, context: &mut Context<'_>) -> Value {
 
 fn names_file(entry: &Value) -> bool {
     let mut entry = entry.clone();
-    // Its keys are those of Consul's nodes.
+    // The keys within `node_meta` belong to Consul's nodes, and name no files.
     entry["node_meta"] = Value::Null;
     file_key(&to_yaml(&entry)) != Ok(None)
 }
 
-/// With the node's account, a discovery may see no more than a monitor of its namespace.
+/// Whether a discovery is allowed. With the node's account, it may see no more than a monitor of its namespace.
 fn may_discover(entry: &Value, Context { owner, config, .. }: &Context<'_>) -> bool {
     let is_own = |namespace: &str| config.tenant_of(namespace) == Some(owner.tenant);
     let names = items(&entry["namespaces"]["names"]);

@@ -11,7 +11,7 @@ use crate::object::Kind;
 use crate::selection::{Namespaces, Requirement, Selection};
 use crate::spec::Fields;
 
-/// The Ingresses of a Probe.
+/// Reads which Ingresses a Probe selects.
 pub(super) fn of_ingresses(ingress: &mut Fields<'_>, context: &Context<'_>) -> Selection {
     Selection {
         role: Resource::Ingress,
@@ -22,7 +22,7 @@ pub(super) fn of_ingresses(ingress: &mut Fields<'_>, context: &Context<'_>) -> S
     }
 }
 
-/// The Services of a ServiceMonitor, or the pods of a PodMonitor.
+/// Reads which Services a ServiceMonitor selects, or which pods a PodMonitor does.
 pub(super) fn of_endpoints(spec: &mut Fields<'_>, kind: Kind, context: &Context<'_>) -> Selection {
     let (mut role, config) = (Resource::Pod, context.config);
     if kind == Kind::ServiceMonitor {

@@ -6,15 +6,15 @@ use serde_json::{Map, Value};
 
 use crate::report::Findings;
 
-/// What is said of a field that is never read.
+/// The message for a field that is never read.
 pub(crate) const UNKNOWN: &str = "this field is unknown, and has no effect";
 
 /// The keys of a scrape job or of a notification configuration, or of a section in it.
 pub(crate) type Keys = Map<String, Value>;
 
-/// A mapping in an object. What is wrong in it is noted, and then counts as absent.
+/// A mapping in an object. A field that is invalid is reported, and then counts as absent.
 pub(crate) struct Fields<'a> {
-    /// Where it is, such as `spec.endpoints[0]`.
+    /// The path of the mapping, such as `spec.endpoints[0]`.
     pub path: String,
     entries: Keys,
     findings: &'a RefCell<Findings>,
@@ -51,12 +51,12 @@ impl<'a> Fields<'a> {
             .push(format!("{}.{key}: {what}", self.path));
     }
 
-    /// A value, even an empty one.
+    /// Takes a value, even an empty one.
     pub(crate) fn take_exactly(&mut self, key: &str) -> Option<Value> {
         self.entries.remove(key).filter(|value| !value.is_null())
     }
 
-    /// A value. As for the operator, an empty text is none.
+    /// Takes a value. As for the operator, an empty text counts as absent.
     pub(crate) fn take(&mut self, key: &str) -> Option<Value> {
         self.take_exactly(key).filter(|value| *value != "")
     }
@@ -116,13 +116,14 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Moves all remaining fields to the keys of the same words, also within them. They are checked when those are read.
+    /// Moves all remaining fields to `keys`, converting their names and those of nested fields to snake case. They are
+    /// checked when the keys are read.
     pub(crate) fn finish_into(&mut self, keys: &mut Keys) {
         keys.extend(with_snake_case_keys(std::mem::take(&mut self.entries)));
     }
 
-    /// Refuses the fields that weren't read. No definition checks child routes, and one that lost its mistyped matchers
-    /// would take all alerts.
+    /// Refuses the fields that weren't read. No definition checks child routes, and one whose mistyped matchers were
+    /// ignored would match all alerts.
     pub(crate) fn finish_strictly(self) {
         for key in self.entries.keys() {
             self.error(key, "this field is unknown");

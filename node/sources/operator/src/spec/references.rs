@@ -14,11 +14,11 @@ const MAX_SOURCES: usize = 64;
 pub(crate) struct References<'a> {
     namespace: &'a str,
     may_name_files: bool,
-    /// `None`: nothing has been read.
+    /// The sources that have been read, or `None` if nothing has been read.
     secrets: Option<&'a Secrets>,
-    /// What the object names.
+    /// The sources that the object names.
     sources: BTreeSet<Source>,
-    /// Whether one of them hasn't been read yet.
+    /// Whether one of the sources hasn't been read yet.
     is_waiting: bool,
 }
 
@@ -37,7 +37,8 @@ impl<'a> References<'a> {
         }
     }
 
-    /// `build` runs if there is no error so far and all sources are read, and may add findings.
+    /// Returns the result of reading the object. `build` runs if there is no error so far and all sources are read, and
+    /// may add findings.
     pub(crate) fn finish<T>(
         self,
         mut findings: Findings,
@@ -52,7 +53,7 @@ impl<'a> References<'a> {
         }
     }
 
-    /// The logins, certificates and proxies of a client.
+    /// Reads the logins, certificates and proxies of a client.
     pub(crate) fn http(&mut self, endpoint: &mut Fields<'_>, job: &mut Keys) {
         endpoint.rename(
             &[
@@ -106,7 +107,7 @@ impl<'a> References<'a> {
         }
     }
 
-    /// TLS and the proxy, which an endpoint and its `oauth2` have alike.
+    /// Reads TLS and the proxy, which an endpoint and its `oauth2` both have.
     pub(crate) fn connection(&mut self, fields: &mut Fields<'_>, keys: &mut Keys) {
         fields.rename(
             &[
@@ -174,7 +175,7 @@ impl<'a> References<'a> {
         self.value(fields.section(key)?, SourceKind::Secret)
     }
 
-    /// The operator takes a token without a name for none, even if it has a key.
+    /// Reads a token. As in the operator, a reference without a name counts as absent, even if it has a key.
     fn token(&mut self, fields: &mut Fields<'_>, key: &str) -> Option<String> {
         let reference = fields.section(key).filter(|reference| reference.has("name"))?;
         self.value(reference, SourceKind::Secret)

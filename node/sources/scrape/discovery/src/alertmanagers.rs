@@ -19,7 +19,8 @@ use crate::options::ScrapeOptions;
 use crate::target_labels::{SCHEME, TargetError, checked_scheme};
 
 const PATH: &str = "__alerts_path__";
-/// Most Alertmanagers of a set that get alerts, and most dropped ones that are shown. Each has a queue.
+/// The most Alertmanagers of a set that get alerts, each of which has a queue. Also the most dropped ones that are
+/// shown.
 const MAX_ALERTMANAGERS: usize = 100;
 /// The largest response. It may be long, because it names each alert that was refused.
 const MAX_RESPONSE_BYTES: usize = 4 << 20;
@@ -29,7 +30,7 @@ const MAX_RESPONSE_BYTES: usize = 4 << 20;
 pub struct FoundAlertmanagers {
     /// The URLs that alerts are posted to.
     pub active: BTreeSet<String>,
-    /// The URLs of those that relabelling has dropped.
+    /// The URLs of the Alertmanagers that relabelling has dropped.
     pub dropped: Vec<String>,
     /// Why some may be missing.
     pub problems: Vec<String>,
@@ -43,7 +44,7 @@ pub struct AlertmanagerDiscovery {
 }
 
 impl AlertmanagerDiscovery {
-    /// `failures` counts the attempts that fail.
+    /// Starts to follow the sources of a set. `failures` counts the attempts that fail.
     pub fn start(
         set: Arc<AlertmanagerSet>,
         options: &ScrapeOptions,
@@ -74,7 +75,7 @@ impl AlertmanagerDiscovery {
         }
     }
 
-    /// What the sources have found so far. It relabels every target, which may take long.
+    /// Returns what the sources have found so far. This relabels every target, which may take long.
     pub fn found(&mut self) -> FoundAlertmanagers {
         let (mut found, mut unusable) = (FoundAlertmanagers::default(), Vec::new());
         let updates = self
@@ -115,7 +116,7 @@ impl AlertmanagerDiscovery {
 }
 
 impl AlertmanagerSet {
-    /// Posts a JSON list of alerts to one of its URLs. An error says why there is no response.
+    /// Posts a JSON list of alerts to one of the set's URLs. An error says why there is no response.
     pub async fn post(&self, url: &str, alerts: Bytes) -> Result<Response, HttpError> {
         let headers = [("content-type", "application/json")];
         self.http

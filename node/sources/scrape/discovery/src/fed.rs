@@ -1,4 +1,4 @@
-//! Jobs that stand in no `prometheus.yml`, and whose targets the caller may find.
+//! Jobs that don't come from a `prometheus.yml`, and whose targets the caller may supply.
 
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ use crate::keys::Reading;
 pub struct FedJob(pub Arc<Job>);
 
 impl FedJob {
-    /// Reads a `prometheus.yml` with one job, and returns its warnings too. They and the errors have no positions,
-    /// because nobody has seen that text, and show no secrets. No file is opened.
+    /// Reads a `prometheus.yml` with one job, and returns the job and its warnings. Warnings and errors show no
+    /// secrets, and have no line and column because users never see that text. No file is opened.
     pub fn read(text: &str, reading: &Reading) -> Result<(FedJob, Vec<String>), Vec<String>> {
         let config = ScrapeConfig::read(text, reading)
             .map_err(|diagnostics| diagnostics.into_iter().map(|it| it.what).collect::<Vec<_>>())?;

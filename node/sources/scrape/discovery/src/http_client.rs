@@ -24,7 +24,7 @@ pub enum HttpError {
     Header {
         /// The name of the header.
         name: &'static str,
-        /// What is wrong with its value.
+        /// What is wrong with the header's value.
         source: http::header::InvalidHeaderValue,
     },
     /// A Unix socket accepts no connection.
@@ -43,10 +43,10 @@ pub enum HttpError {
 /// An HTTP client that is built at its first use, and again after a failure, because its certificates may appear later.
 #[derive(Debug, Clone)]
 pub struct HttpClient {
-    /// The keys that it is built from.
+    /// The keys that the client is built from.
     pub config: HttpConfig,
     folder: PathBuf,
-    /// A Unix socket that takes the place of every host.
+    /// A Unix socket to connect to instead of any host.
     socket: Option<PathBuf>,
     client: OnceCell<Client>,
 }
@@ -72,7 +72,7 @@ impl HttpClient {
             );
         });
         let is_checked = reading.checks_logins && may_read && has_keys;
-        // A file may be missing here and be on the nodes.
+        // A file may be missing here but exist on the nodes.
         if is_checked && let Err(Error::Config(what)) = Client::new(&config, &reading.folder) {
             fields.error(what);
         }
@@ -84,7 +84,7 @@ impl HttpClient {
         }
     }
 
-    /// For a configuration whose paths are resolved and allowed.
+    /// Creates a client for a configuration whose paths are resolved and allowed.
     pub(crate) fn new(config: HttpConfig) -> HttpClient {
         HttpClient {
             config,
@@ -94,7 +94,7 @@ impl HttpClient {
         }
     }
 
-    /// For a Unix socket whose path is allowed.
+    /// Creates a client for a Unix socket whose path is allowed.
     pub(crate) fn over_socket(path: PathBuf) -> HttpClient {
         HttpClient {
             socket: Some(path),
@@ -181,7 +181,7 @@ impl HttpClient {
     }
 }
 
-/// `base` with parameters.
+/// Returns `base` with these query parameters.
 pub fn with_query<'a>(base: &str, parameters: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     match form_urlencoded::Serializer::new(String::new())
         .extend_pairs(parameters)
@@ -192,7 +192,7 @@ pub fn with_query<'a>(base: &str, parameters: impl IntoIterator<Item = (&'a str,
     }
 }
 
-/// A path as it stands in a URL.
+/// Escapes a path for use in a URL.
 pub fn escape_path(path: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
         .remove(b'-')
@@ -219,7 +219,7 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     {
         Ok(done) => done,
         Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // The runtime stops.
+        // The runtime is shutting down.
         Err(Err(_)) => std::future::pending().await,
     }
 }

@@ -38,7 +38,7 @@ pub(crate) struct ForbiddenPath {
 pub(crate) enum FileError {
     #[error(transparent)]
     Io(#[from] std::io::Error),
-    /// It is too large, or not a regular file.
+    /// The file is too large, or not a regular file.
     #[error("expected a file of at most {limit}{max_bytes} bytes")]
     Unsuitable { limit: &'static str, max_bytes: usize },
 }
@@ -46,13 +46,13 @@ pub(crate) enum FileError {
 /// How a configuration is read.
 #[derive(Debug, Clone, Default)]
 pub struct Reading {
-    /// Where relative paths begin.
+    /// The base folder of relative paths.
     pub folder: PathBuf,
-    /// The folders that files have to be in. `None`: anywhere.
+    /// The folders that files have to be in. With `None`, they may be anywhere.
     pub allowed: Option<Vec<PathBuf>>,
-    /// Whether logins and certificates are checked now. Else their errors show at the targets that need them.
+    /// Whether logins and certificates are checked now. Otherwise their errors show at the targets that need them.
     pub checks_logins: bool,
-    /// The variables that external labels may name. `None`: they may name none.
+    /// Looks up the variables that external labels may name. With `None`, they may name none.
     pub environment: Option<fn(&str) -> Option<String>>,
 }
 
@@ -83,18 +83,19 @@ impl Reading {
     }
 }
 
-/// The text of a small file that a key names. It waits for the disk.
+/// Reads the text of a small file that a key names. This blocks on the disk.
 pub(crate) fn read_file(path: &Path) -> Result<String, FileError> {
     read_file_within(path, MAX_FILE_BYTES, "")
 }
 
-/// The text of a file, in any form that people's programs save it in. `limit` stands before `max_bytes` in the error.
+/// Reads the text of a file, in any form that people's programs save it in. In the error, `limit` is printed before
+/// `max_bytes`.
 pub(crate) fn read_file_within(
     path: &Path,
     max_bytes: usize,
     limit: &'static str,
 ) -> Result<String, FileError> {
-    // To open a pipe would wait for ever.
+    // Opening a pipe would block for ever.
     let about = path.metadata()?;
     if !about.is_file() || about.len() > max_bytes as u64 {
         return Err(FileError::Unsuitable { limit, max_bytes });
@@ -115,7 +116,7 @@ fn is_off(text: &str) -> bool {
     text.is_empty() || text.parse() == Ok(0.0) || parse_flag(text) == Ok(false)
 }
 
-/// `None` if the text turns its key off.
+/// Parses a number, or returns `None` if the text turns its key off.
 pub(crate) fn parse_unless_off<T: std::str::FromStr>(
     text: &str,
     expected: &'static str,
@@ -161,11 +162,11 @@ pub(crate) fn named<T: Copy>(
 /// More ways to read a key.
 pub(crate) trait Keys {
     fn switch(&mut self, name: &str) -> Option<bool>;
-    /// 0 counts as absent.
+    /// Reads a duration in milliseconds. 0 counts as absent.
     fn duration_ms(&mut self, name: &str) -> Option<i64>;
     fn refresh_interval(&mut self, default_seconds: u64) -> Duration;
     fn one_of(&mut self, name: &str, words: &[&'static str]) -> Option<&'static str>;
-    /// A key of Prometheus that is an error here unless it is off.
+    /// Reports a key of Prometheus as an error, unless it is turned off.
     fn unsupported(&mut self, name: &str, advice: &str);
 }
 
@@ -205,7 +206,7 @@ pub fn duration(ms: i64) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }
 
-/// Changes every single value of a document. `change` gets the keys that lead to it too.
+/// Changes every scalar of a document. `change` also gets the keys that lead to the scalar.
 pub(crate) fn rewrite(
     node: &mut Node,
     keys: &mut Vec<String>,

@@ -29,7 +29,7 @@ impl ScrapeOptions {
             max_body_bytes: config.scrape.max_body_bytes.bytes(),
             max_samples: config.scrape.max_samples as usize,
             max_targets_per_job: config.scrape.max_targets_per_job as usize,
-            // Only half, so that the database never runs out of file descriptors.
+            // Connections get only half of the files, so that the database never runs out of file descriptors.
             max_connections: usize::try_from(database_files).unwrap_or(1 << 16) / 2,
             dns_server: config.scrape.dns_server.parse().ok(),
             allow_aws_credentials: config.scrape.allow_aws_credentials,

@@ -22,9 +22,9 @@ pub enum TargetError {
         address: String,
         /// The name of the label.
         label: &'static str,
-        /// Its value.
+        /// The value of the label.
         found: String,
-        /// The values that it may have.
+        /// The values that the label may have.
         expected: &'static str,
     },
     /// A scrape could outlast its cycle.

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 const PROTOCOL: &str = "scrape";
 /// The timeout of one attempt to read or write.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Decoding a larger request takes milliseconds, so it leaves the async worker.
+/// A larger request takes milliseconds to decode, so it is decoded off the async worker.
 const LARGE_BYTES: usize = 1 << 20;
 
 pub(crate) struct ClusterBackend(pub Context);

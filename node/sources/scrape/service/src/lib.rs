@@ -35,7 +35,7 @@ use crate::backend::ClusterBackend;
 /// How long another node may take to respond.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_DIAGNOSTICS: usize = 20;
-/// Nodes send each other a single list of problems. Those for `/api/v1/alertmanagers` have this prefix.
+/// The prefix of the problems that are for `/api/v1/alertmanagers`. Nodes send each other a single list of problems.
 const ALERTING: &str = "alerting: ";
 
 /// Starts to scrape the targets that this node owns.
@@ -102,7 +102,8 @@ impl Scraping {
         self.scraper.clone()
     }
 
-    /// Stores the scrapes that wait for others, and lets no more wait. A shutdown does this while the node still leads.
+    /// Stores the scrapes whose writes wait to be aligned with others, and lets no more wait. A shutdown does this
+    /// while the node still leads.
     pub async fn end_waits(&self) {
         self.scraper.end_waits().await;
     }

@@ -13,7 +13,7 @@ use crate::target::NAME;
 pub(super) type ExposedLabels<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 
 impl Sampler {
-    /// `None`: the series is dropped.
+    /// Returns the labels under which an exposed series is stored, or `None` if it is dropped.
     pub(super) fn labels_of(&self, exposed: &ExposedLabels<'_>) -> Result<Option<Labels>, ExpositionError> {
         let mut labels = LabelsBuilder::new();
         for (name, value) in exposed {
@@ -36,7 +36,7 @@ impl Sampler {
             labels.set(&name, &value);
         }
         if self.job.honor_labels {
-            // By `instance=""`, a Pushgateway or a federation says that a series has none.
+            // A Pushgateway or a federation uses `instance=""` to say that a series has no instance.
             for (name, _) in exposed.iter().filter(|(_, value)| value.is_empty()) {
                 labels.del(name);
             }
@@ -98,7 +98,7 @@ impl Sampler {
     }
 }
 
-/// Stops the parser, which passes the message on.
+/// Converts an error into one that stops the parser, which passes the message on.
 pub(super) fn refused(error: ScrapeError) -> ExpositionError {
     ExpositionError::Refused(error.to_string())
 }

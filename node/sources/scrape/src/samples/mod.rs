@@ -40,12 +40,12 @@ const SMALL_SAMPLES_BYTES: usize = 1 << 20;
 /// What one scrape has to store.
 #[derive(Default)]
 pub(crate) struct Scrape {
-    /// It is empty while there are `values`.
+    /// The encoded samples. This is empty while there are `values`.
     pub samples: Requests,
     /// The samples of a scrape that was read by its layout, until they are [encoded](Scrape::encode).
     pub values: Vec<Values>,
     pub metadata: Requests,
-    /// The series that need a stale marker when they go.
+    /// The series that need a stale marker when they disappear.
     pub live: Arc<HashSet<Labels>>,
     /// Whether some series have another `job` or `instance` than the target.
     pub has_foreign_series: bool,
@@ -57,13 +57,13 @@ pub(crate) struct Scrape {
     pub warning: Option<String>,
     pub scraped: usize,
     kept: usize,
-    /// Of those kept, the lines that repeat an earlier one. `sample_limit` doesn't count them.
+    /// How many of the kept lines repeat an earlier one. `sample_limit` doesn't count them.
     repeated: usize,
     added: usize,
     body_bytes: usize,
     /// Whether some series weren't in the cache.
     has_uncached: bool,
-    /// Whether it had the layout of the scrape before, and was read without the cache.
+    /// Whether the scrape had the layout of the previous one, and was read without the cache.
     has_same_layout: bool,
 }
 
@@ -81,10 +81,10 @@ impl Scrape {
 
 /// An entry of the scrape cache.
 struct CachedSeries {
-    /// `None`: it is dropped.
+    /// The labels under which the series is stored, or `None` if it is dropped.
     labels: Option<Labels>,
     is_foreign: bool,
-    /// The number of the last pass that met it.
+    /// The number of the last pass that saw the series.
     last_pass: u64,
 }
 
@@ -200,8 +200,8 @@ impl Sampler {
         scrape
     }
 
-    /// Metadata goes to every shard, so it is read only after a scrape with new series, and stored only if it has
-    /// changed.
+    /// Drops the scrape's metadata unless it has changed. Metadata goes to every shard, so it is read only after a
+    /// scrape with new series, and stored only after a change.
     fn drop_unchanged_metadata(&mut self, scrape: &mut Scrape) {
         if self.reads_metadata {
             let hash = xxhash_rust::xxh3::xxh3_64(&scrape.metadata.all().concat());
@@ -220,7 +220,8 @@ impl Sampler {
         (self.reads_metadata, self.metadata_hash) = (true, 0);
     }
 
-    /// Adds the report, `up` last. The duration is left out, because it is the claim.
+    /// Adds the report series, with `up` last. The duration is left out, because it is written separately to claim the
+    /// cycle.
     pub(crate) fn add_report(&self, scrape: &mut Scrape, time_ms: i64) {
         let values = [
             Some(f64::from(scrape.error.is_none())),

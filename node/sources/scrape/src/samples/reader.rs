@@ -80,7 +80,7 @@ impl Sampler {
 /// Parses one exposition.
 struct Reader<'a> {
     sampler: &'a mut Sampler,
-    /// Whether it stops at a series that isn't cached, and when the samples outgrow [`SMALL_SAMPLES_BYTES`].
+    /// Whether the reader stops at a series that isn't cached, and when the samples outgrow [`SMALL_SAMPLES_BYTES`].
     only_small: bool,
     options: &'a ScrapeOptions,
     time_ms: i64,
@@ -92,7 +92,7 @@ struct Reader<'a> {
     /// The metadata of the current family. It is stored with the first sample that is kept.
     family: Option<MetricMetadata>,
     series_text_bytes: usize,
-    /// `None`: classic histograms aren't converted.
+    /// The collector of classic histograms, or `None` if they aren't converted.
     collector: Option<Collector>,
     /// Whether the series of a converted histogram are stored too.
     keeps_classic: bool,
@@ -102,7 +102,7 @@ impl Reader<'_> {
     fn read(&mut self, exposition: &Exposition) -> Result<(), ScrapeError> {
         let last = self.layout.take();
         let body = exposition.decompressed(self.sampler.body_bytes)?;
-        // Also OpenMetrics needs no `# EOF` then.
+        // An empty body is valid even in OpenMetrics, without `# EOF`.
         if body.is_empty() {
             return Ok(());
         }
@@ -133,7 +133,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Reads a body that differs from the last one only in its values. `None`: it has to be read in full.
+    /// Reads a body that differs from the last one only in its values. Returns `None` if the body has to be read in
+    /// full.
     fn read_values(&self, last: &Layout, body: &[u8], format: ExpositionFormat) -> Option<Scrape> {
         // If the last scrape wasn't stored, other series than its own may need stale markers.
         if self.sampler.reads_metadata || !std::ptr::eq(self.before, Arc::as_ptr(&last.live)) {
@@ -155,7 +156,7 @@ impl Reader<'_> {
         })
     }
 
-    /// Settles which forms of histograms are stored. The target's labels count before the job's keys.
+    /// Decides which forms of histograms are stored. The target's labels take precedence over the job's keys.
     fn choose_histograms(&mut self, format: ExpositionFormat) -> ExpositionFormat {
         let (own, settings) = (self.sampler.target.histograms, &self.sampler.job.settings);
         self.keeps_classic = own
@@ -284,7 +285,7 @@ impl Reader<'_> {
             let fitted = fit(sampler.job.settings.resolution, sample.value, |value| {
                 scrape.samples.sample(labels, time_ms, value, sample.exemplars);
             });
-            // Parsing goes on, so that the report counts the whole exposition.
+            // Parsing continues, so that the report counts the whole exposition.
             if let Err(source) = fitted {
                 let metric = labels.get(NAME).unwrap_or_default().to_owned();
                 scrape.error = Some(ScrapeError::Buckets { metric, source });

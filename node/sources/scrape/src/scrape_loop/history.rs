@@ -11,7 +11,8 @@ use super::retry::{StoreError, retry};
 use crate::backend::Stored;
 use crate::samples::{KEPT, Sampler, UP};
 
-/// How far back the last cycle is looked for, beyond some intervals. Queries look no further for a sample.
+/// How far back the last cycle is searched for, in addition to some intervals. Queries look back no further for a
+/// sample.
 const LOOKBACK_MS: i64 = 300_000;
 
 impl ScrapeLoop {
@@ -22,7 +23,8 @@ impl ScrapeLoop {
         let Some(mut last) = found.into_iter().find(|stored| stored.labels == up) else {
             return Ok(());
         };
-        // Another target with these labels wrote it. That counts only if this one has no recent cycle: it may replace the other.
+        // Another target with these labels wrote the last sample. That counts only if this target has no recent cycle
+        // of its own, in which case it may be replacing the other.
         if !self.target.is_cycle_start(last.time_ms) {
             let newest_ms = self.target.cycle_ms(last.time_ms);
             for cycle_ms in [0, 1, 2].map(|cycles| newest_ms - cycles * self.target.interval_ms) {
@@ -39,8 +41,8 @@ impl ScrapeLoop {
         Ok(())
     }
 
-    /// The series of the last cycle up to this time, without the report. In doubt there are none: a series without its
-    /// marker ends some minutes late, but a wrong marker cuts a graph.
+    /// Returns the series of the last cycle up to `until_ms`, without the report series. In doubt it returns none,
+    /// because a series without its stale marker only ends some minutes late, but a wrong marker cuts a graph.
     pub(super) async fn live_series(
         &self,
         sampler: &Sampler,

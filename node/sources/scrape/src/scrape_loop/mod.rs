@@ -34,7 +34,7 @@ use crate::fetch::fetch;
 use crate::samples::{DURATION, Sampler, Scrape};
 use crate::target::Target;
 
-/// How long a write is tried, and an owner of a removed target is waited for.
+/// How long a write is retried, and how long a removed target waits for an owner.
 const STORE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The settings of a scrape loop, which may change while it runs.
 #[derive(Clone)]
@@ -49,16 +49,16 @@ pub(crate) struct ScrapeLoop {
     shared: Arc<Shared>,
     target: Arc<Target>,
     key: TargetKey,
-    /// Closed when the target is removed.
+    /// The current settings. The channel is closed when the target is removed.
     config: watch::Receiver<LoopConfig>,
     outcome: Arc<Mutex<Option<LastScrape>>>,
     sampler: Option<Sampler>,
     connection: Option<OwnedSemaphorePermit>,
     /// The last cycle that is known to be stored, and wasn't followed by stale markers.
     last_ms: Option<i64>,
-    /// The series of that cycle, if this node knows them.
+    /// The series of the cycle `last_ms`, if this node knows them.
     live: Option<Arc<HashSet<Labels>>>,
-    /// The cycle that a previous owner had claimed when this one began, and when that was.
+    /// The cycle that a previous owner had claimed when this owner began, and when this owner began.
     inherited: Option<(i64, Instant)>,
     /// How many scrapes in a row this node has stored in its term.
     stored_in_a_row: u32,
@@ -128,7 +128,7 @@ impl ScrapeLoop {
                 (!targets.is_empty()).then_some(targets)
             });
         self.sampler = None;
-        // As in Prometheus, it has two intervals to come back.
+        // As in Prometheus, a removed target has two intervals to come back.
         sleep(duration(2 * self.target.interval_ms)).await;
         if let Ok(term) = timeout(STORE_TIMEOUT, self.term_other_than(None)).await
             && self.load_last_cycle(STORE_TIMEOUT).await.is_ok()
@@ -143,8 +143,8 @@ impl ScrapeLoop {
         self.stored_in_a_row = 0;
         let interval_ms = self.target.interval_ms;
         let current_ms = self.target.cycle_ms(self.shared.backend.now_ms());
-        // A late sample is better than a gap, but a new target can wait for its cycle. The cycle before may still be
-        // under way. In doubt, the claim decides.
+        // A late sample is better than a gap, but a new target can wait for its first cycle. The previous cycle may
+        // still be under way. If the last cycle is unknown, the claim decides.
         let is_in_doubt = self.load_last_cycle(self.grace()).await.is_err();
         let is_open = [1, 2]
             .map(|cycles| Some(current_ms - cycles * interval_ms))
@@ -170,19 +170,19 @@ impl ScrapeLoop {
             let now_ms = self.shared.backend.now_ms();
             // An equal target of another job may have appeared meanwhile, and have this cycle.
             if now_ms >= cycle_ms && (self.target.is_moved || !self.is_outranked()) {
-                // A cycle that is over stays empty: what the target shows now wasn't true then.
+                // A cycle that is over stays empty, because what the target shows now wasn't true then.
                 let missed = (now_ms - cycle_ms) / interval_ms;
                 self.shared.metrics.missed.inc_by(missed.unsigned_abs());
                 cycle_ms += missed * interval_ms;
                 self.fill(cycle_ms, term).await;
             }
             self.target = self.target.moved(self.is_outranked());
-            // Also if the clock was set back.
+            // The next cycle is computed from the current time, so it is right even if the clock was set back.
             cycle_ms = self.target.cycle_ms(now_ms) + interval_ms;
         }
     }
 
-    /// Scrapes for a cycle, and notes how it went.
+    /// Scrapes for a cycle, and records the outcome.
     async fn fill(&mut self, cycle_ms: i64, term: Option<u64>) {
         let shared = self.shared.clone();
         let mut outcome = LastScrape {
@@ -240,7 +240,7 @@ impl ScrapeLoop {
             .take()
             .filter(|sampler| Arc::ptr_eq(&sampler.job, &job));
         let mut sampler = sampler.unwrap_or_else(|| Sampler::new(job.clone(), self.target.clone()));
-        // A target that uses all of its interval would else fall further behind with each cycle.
+        // Otherwise a target that uses all of its interval would fall further behind with each cycle.
         let left_ms = cycle_ms + self.target.interval_ms - self.shared.backend.now_ms();
         let timeout_ms = self.target.timeout_ms;
         let timeout_ms = if left_ms < timeout_ms * 9 / 10 {
@@ -293,12 +293,13 @@ impl ScrapeLoop {
         scrape
     }
 
-    /// How long the owner waits for another node's claim. That node gives up in half of this time.
+    /// Returns how long the owner waits for another node that has claimed a cycle. That node gives up in half of this
+    /// time.
     fn grace(&self) -> Duration {
         duration((self.target.interval_ms / 2).clamp(500, 4_000))
     }
 
-    /// Whether an equal target of another job keeps the usual cycles, so that this one needs others.
+    /// Whether an equal target of another job keeps the usual cycle times, so that this one needs different ones.
     fn is_outranked(&self) -> bool {
         let name = (self.key.tenant.clone(), self.key.claim.clone());
         let outranks = |other: &Arc<Target>| other.rank < self.target.rank && other.id() == self.target.id();

@@ -7,7 +7,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::backend::BackendError;
 
-/// It needs no jitter, because the cycles of targets are spread already.
+/// The back-off between attempts. It needs no jitter, because the cycles of targets are spread already.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(2));
 
 /// Why a scrape was not stored, or stored samples were not read.
@@ -21,7 +21,8 @@ pub(super) enum StoreError {
     OwnerChanged,
 }
 
-/// Gives up on `writes` half a `grace` after the `takeover`, as the next owner will finish.
+/// Runs `writes`, but gives up half of `grace` after `takeover` completes, because the next owner will finish the
+/// cycle.
 pub(super) async fn until_replaced<T>(
     takeover: impl Future,
     grace: Duration,

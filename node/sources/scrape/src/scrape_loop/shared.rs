@@ -22,13 +22,13 @@ pub(crate) struct Shared {
     pub metrics: ScrapeMetrics,
     pub(super) connections: Arc<Semaphore>,
     pub(super) reads: Semaphore,
-    /// One permit for each core, because more would only hold more bodies in memory.
+    /// The permits to parse. There is one for each core, because more would only hold more bodies in memory.
     pub(super) parsers: Semaphore,
     pub aligner: WriteAligner,
     pub(super) same_labels: Mutex<SameLabels>,
 }
 
-/// The targets of a tenant that have these labels.
+/// The targets that have the same tenant and labels.
 type SameLabels = HashMap<(Arc<str>, Labels), Vec<Arc<Target>>>;
 
 impl Shared {

@@ -21,15 +21,16 @@ use crate::values::{Samples, Values};
 
 /// How often stored samples are read while this node waits for another one.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// After this many cycles in a row, a whole interval has passed since the takeover, so no previous owner claims the next.
+/// After this many cycles in a row, a whole interval has passed since the takeover, so no previous owner claims the
+/// next cycle.
 const CYCLES_TO_SETTLE: u32 = 2;
 
 /// What became of the samples of a cycle.
 enum Written {
     All,
-    /// The storage has refused some of them for good.
+    /// The storage has refused some of the samples permanently.
     Refused(Refusal),
-    /// None is known to be stored.
+    /// No sample is known to be stored.
     Nothing,
 }
 
@@ -40,7 +41,8 @@ impl From<Option<Refusal>> for Written {
 }
 
 impl ScrapeLoop {
-    /// `false`: another node has stored the cycle, or will. `taken_over` says whether the next owner fills it.
+    /// Scrapes the target and stores the cycle. Returns `false` if another node has stored the cycle, or will.
+    /// `taken_over` says whether the next owner fills it.
     pub(super) async fn scrape_and_store(
         &mut self,
         outcome: &mut LastScrape,
@@ -66,7 +68,7 @@ impl ScrapeLoop {
             if matches!(at_once, Written::All) {
                 return Ok(at_once);
             }
-            // After a refusal, the claim alone decides whose cycle it is. Storing an equal claim again is no conflict.
+            // After a refusal, the claim alone decides who owns the cycle. Storing an equal claim again is no conflict.
             let is_second = self
                 .store(&Requests::from(&claim))
                 .await?
@@ -122,9 +124,10 @@ impl ScrapeLoop {
         Ok(true)
     }
 
-    /// Stores the claim and the samples in one write. It is [`Written::Nothing`] if that isn't safe, or has failed.
+    /// Stores the claim and the samples in one write. Returns [`Written::Nothing`] if that isn't safe, or has failed.
     async fn store_at_once(&self, claim: &Values, scrape: &Scrape, term: Option<u64>) -> Written {
-        // If another node has stored the cycle after all, each of the same series has a value or a marker there already.
+        // The series must be unchanged: if another node has stored the cycle after all, each of them already has a
+        // value or a marker there.
         if self.stored_in_a_row < CYCLES_TO_SETTLE || !scrape.has_same_series || self.shares_labels() {
             return Written::Nothing;
         }
@@ -177,7 +180,8 @@ impl ScrapeLoop {
         live: &HashSet<Labels>,
     ) -> Result<(), StoreError> {
         let (up, before_ms) = (self.target.series(UP), cycle_ms - self.target.interval_ms);
-        // Its owner began before this cycle, scrapes about as long as this node, and may wait for an abandoned claim.
+        // The owner of the previous cycle began before this cycle, scrapes about as long as this node, and may wait for
+        // an abandoned claim.
         let wait_ms = (scrape_took + self.grace() + 2 * POLL_INTERVAL).as_millis() as i64;
         while !self.has(&up, before_ms, self.grace()).await? {
             if self.shared.backend.now_ms() >= cycle_ms + wait_ms.min(self.target.interval_ms) {
@@ -222,8 +226,8 @@ impl ScrapeLoop {
         }
     }
 
-    /// Stores stale markers in the cycle after the last. Series of another `job` or `instance` get none: another
-    /// target may have taken them over.
+    /// Stores stale markers in the cycle after the last. Series of another `job` or `instance` get none, because
+    /// another target may have taken them over.
     pub(super) async fn end_series(&self, term: Option<u64>) {
         let Some(last_ms) = self.last_ms else { return };
         let sampler = Sampler::new(self.config.borrow().job.clone(), self.target.clone());

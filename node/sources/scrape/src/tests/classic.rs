@@ -12,7 +12,7 @@ struct Request {
     series: Vec<TimeSeries>,
 }
 
-/// What is stored of the last page, and what is wrong with it. Times are shown unless they are the cycle's.
+/// Returns what is stored of the last page, and what is wrong with it. Times are shown unless they are the cycle's.
 fn stored(keys: &str, format: ExpositionFormat, pages: &[impl AsRef<[u8]>]) -> String {
     let (_, scrape) = last_scrape(keys, format, pages);
     let request = Request::decode(&scrape.samples.all().concat()[..]).unwrap();

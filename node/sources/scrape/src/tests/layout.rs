@@ -17,7 +17,7 @@ const KEYS: &[&str] = &[
     "metric_relabel_configs: [{action: labeldrop, regex: x}]",
 ];
 
-/// A `$` stands for a value. Many series begin as others do.
+/// Lines of an exposition, in which `$` stands for a value. Many of the series share a prefix.
 const LINES: &[&str] = &[
     "a $",
     "a\u{a0}$\r",

@@ -96,7 +96,7 @@ fn only_a_small_page_of_cached_series_is_read_on_an_async_worker() {
         let exposition = gzipped(page.as_bytes(), ExpositionFormat::Text, 1 << 20);
         let small = sampler.read_small(&exposition, 9, &before.live, &OPTIONS);
         assert_eq!(small.is_some(), is_small, "{page:.20}");
-        // A pass that gave up leaves nothing behind that changes the next.
+        // A pass that gave up leaves no state behind that changes the next pass.
         let mut scrape = small.unwrap_or_else(|| sampler.read(Ok(exposition), 9, &before.live, &OPTIONS));
         scrape.encode();
         assert_eq!(

@@ -16,7 +16,7 @@ const JOB: &str = "static_configs: [{targets: [t.invalid]}]";
 #[derive(Default)]
 struct Store {
     samples: BTreeMap<(Labels, i64), f64>,
-    /// For each write of `up`, also a repeated one: the node's name, or `-` for a stale marker.
+    /// For each write of `up`, including a repeated one: the node's name, or `-` for a stale marker.
     writers: BTreeMap<i64, String>,
     write_takes: Duration,
     read_takes: Duration,
@@ -26,7 +26,7 @@ struct Store {
     checks_terms: bool,
     aligns_writes: bool,
     owners: &'static str,
-    /// This node's claims are stored, and nothing else.
+    /// A node whose claims are stored, but none of its other writes.
     stuck: Option<char>,
     changes: watch::Sender<()>,
 }
@@ -155,7 +155,7 @@ impl Backend for Node {
 struct World(Arc<Mutex<Store>>, [Scraper; 2]);
 
 impl World {
-    /// A second after a cycle has begun. Cycles are a minute long.
+    /// Creates a world one second after a cycle has begun. Cycles are a minute long.
     async fn new() -> World {
         World::with_job(JOB).await
     }
@@ -185,7 +185,7 @@ impl World {
         sleep(Duration::from_secs(60 * minutes)).await;
     }
 
-    /// Who wrote each cycle; `_`: nobody.
+    /// Returns who wrote each cycle, with `_` for nobody.
     fn history(&self) -> String {
         let writers = &self.0.lock().writers;
         let cycles = (*writers.keys().next().unwrap()..=*writers.keys().last().unwrap()).step_by(60_000);
@@ -418,7 +418,7 @@ async fn a_new_job_ends_no_series_of_an_equal_target() {
     for name in ["m", crate::samples::KEPT] {
         world.0.lock().samples.insert((target.series(name), last_ms), 1.0);
     }
-    // Its first cycle comes before the next one of the older job.
+    // The new job's first cycle comes before the next one of the older job.
     world.configure(&with_equal_job("scrape_interval: 20s"));
     world.run("a", 1).await;
     assert!(world.0.lock().writers.len() > 2);
@@ -428,7 +428,7 @@ async fn a_new_job_ends_no_series_of_an_equal_target() {
 #[tokio::test(start_paused = true)]
 async fn equal_targets_whose_cycles_meet_are_named() {
     let world = World::new().await;
-    // Intervals without a common divisor meet, wherever they begin.
+    // Cycles whose intervals have no common divisor coincide at some time, wherever they begin.
     world.configure(&with_equal_job("scrape_interval: 60001ms"));
     world.run("", 1).await;
     let problems = world.1[0].targets("t", true).problems;

@@ -46,7 +46,7 @@ scrape_configs:
     );
 }
 
-/// Nodes of two versions have to agree on them.
+/// Nodes of two versions have to agree on the times of cycles.
 #[test]
 fn cycles_stay_where_they_are() {
     let target = target(&read("").unwrap().jobs[0]);

@@ -1,4 +1,4 @@
-//! The ports as senders see them, with a made-up node behind.
+//! The ports as senders see them, with a fake node behind them.
 
 mod syslog;
 
@@ -26,7 +26,7 @@ const ANY_PORT: Option<SocketAddr> = Some(SocketAddr::new(
 #[derive(Default)]
 struct Writes {
     values: Mutex<Vec<f64>>,
-    /// The next writes fail so.
+    /// The errors with which the next writes fail.
     failures: Mutex<Vec<ErrorCode>>,
     /// Each attempt to store lines, and whether it has succeeded.
     requests: Mutex<Vec<(DecodedLines, bool)>>,

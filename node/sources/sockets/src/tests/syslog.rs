@@ -18,7 +18,7 @@ impl Served {
             .unwrap_or(0)
     }
 
-    /// Lines wait until the result is cancelled.
+    /// Makes writes of lines wait until the returned token is cancelled.
     fn begin_outage(&self) -> CancellationToken {
         self.fake.outage.lock().insert(CancellationToken::new()).clone()
     }
@@ -83,7 +83,8 @@ async fn of_many_connections_only_a_few_store_at_once() {
     let message = format!("<13>{}\n", "x".repeat(200_000));
     let senders = futures_util::future::join_all((0..50).map(|_| served.send(message.as_bytes())));
     let at_once = intake::SYSLOG_BYTES_AT_ONCE / message.len();
-    // Stores end only when as many run as may, so without the bound the others would pile up beside them.
+    // Writes are released only once the maximum number is running, so without the bound the others would pile up beside
+    // them.
     let watch = async {
         for begun in (at_once..=50).step_by(at_once) {
             until(|| served.fake.attempts.lock().begun >= begun).await;

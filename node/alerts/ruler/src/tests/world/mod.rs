@@ -47,7 +47,7 @@ pub(super) const DOWN_MS: i64 = 90_000;
 const NO_LEADER_MS: u64 = 30_000;
 pub(super) const INSTANCES: i64 = 4;
 
-/// This many alerts of a second tenant begin at once, and their change takes several entries.
+/// The number of alerts of a second tenant that begin at once. Their change takes several log entries.
 const STORM: usize = 150;
 const MAX_ENTRY_BYTES: usize = 8 << 10;
 

@@ -20,7 +20,7 @@ const TIMEOUT_MS: i64 = 10_000;
 /// The alerting settings of a configuration.
 #[derive(Debug, Default, Clone)]
 pub struct AlertingConfig {
-    /// From `global`.
+    /// The external labels, from `global`.
     pub external_labels: Labels,
     /// `alert_relabel_configs`.
     pub relabelling: Arc<Relabelling>,
@@ -47,7 +47,7 @@ impl PartialEq for AlertingConfig {
 }
 
 impl AlertingConfig {
-    /// Whether alerts keep their labels and go to no Alertmanager.
+    /// Whether the section has no effect: alerts keep their labels and go to no Alertmanager.
     pub fn is_empty(&self) -> bool {
         self.external_labels.is_empty() && self.text.0.is_empty()
     }
@@ -89,7 +89,7 @@ impl AlertingConfig {
 
 /// One entry of `alertmanagers`: Alertmanagers that share their discovery and HTTP settings.
 pub struct AlertmanagerSet {
-    /// Its own `alert_relabel_configs`, which follow those of the section.
+    /// The entry's own `alert_relabel_configs`, which run after those of the section.
     pub alert_relabelling: Relabelling,
     text: SecretText,
     pub(crate) scheme: &'static str,
@@ -131,7 +131,7 @@ impl AlertmanagerSet {
     }
 }
 
-/// Why an entry is unsupported here although some version of Prometheus accepts it.
+/// Returns why an entry is unsupported here although some version of Prometheus accepts it.
 fn unsupported(entry: &mut Fields<'_>) -> Option<&'static str> {
     if entry.one_of("api_version", &["v1", "v2"]) == Some("v1") {
         return Some("`api_version: v1` is not supported; write v2, which Alertmanager has since 0.16");
@@ -141,7 +141,7 @@ fn unsupported(entry: &mut Fields<'_>) -> Option<&'static str> {
         .map(|_| "`sigv4` is not supported; send through a proxy that signs requests")
 }
 
-/// Prometheus cleans the path: it has no empty parts, no `.` and no `..`.
+/// Returns the path that alerts are posted to, cleaned as in Prometheus: it has no empty parts, no `.` and no `..`.
 fn alerts_path(prefix: &str) -> String {
     let mut parts = Vec::new();
     for part in prefix.split('/') {

@@ -16,7 +16,7 @@ use crate::keys::{Keys as _, Reading, parse_bytes, parse_unless_off, plain_text}
 
 pub(super) const CONVERT: &str = "convert_classic_histograms_to_nhcb";
 
-/// The keys that a job takes from `global` unless it has its own. Fields have their names.
+/// The keys that a job takes from `global` unless it has its own. The fields have the names of their keys.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Settings {
     interval_ms: Option<i64>,
@@ -194,7 +194,7 @@ pub struct Job {
     pub metric_relabelling: Relabelling,
     /// The client that reaches the targets.
     pub http: HttpClient,
-    /// What finds the targets.
+    /// The discovery sources that find the targets.
     pub sources: Vec<Arc<Source>>,
 }
 

@@ -154,12 +154,13 @@ impl ScrapeConfig {
         self.jobs.iter().map(|job| job.name.clone()).collect()
     }
 
-    /// Whether it has no job and says nothing about alerts.
+    /// Whether the configuration has no job and says nothing about alerts.
     pub fn is_empty(&self) -> bool {
         self.jobs.is_empty() && self.alerting.is_empty()
     }
 
-    /// An equivalent single file, with secrets and without unrelated sections. It is empty if the configuration is.
+    /// Returns an equivalent single file, with secrets and without unrelated sections. It is empty if the configuration
+    /// is.
     pub fn text(&self) -> String {
         let mut out = String::new();
         if self.is_empty() {
@@ -207,7 +208,7 @@ impl ScrapeConfig {
         fields.finish();
     }
 
-    /// The value of an external label, without variables.
+    /// Returns the value of an external label with its variables expanded.
     fn expand(&mut self, label: &str, value: &str, global: &Fields<'_>, reading: &Reading) -> String {
         let about = |what: &str| format!("`external_labels`: {label:?}: {what}");
         let expanded = variables::expand(value, |name| {
@@ -267,7 +268,7 @@ impl ScrapeConfig {
     }
 }
 
-/// What `scrape show` prints must not be applied as it is.
+/// Reports each masked secret as an error, because what `scrape show` prints must not be applied as it is.
 fn refuse_masks(node: &Node, diagnostics: &Diagnostics) {
     rewrite(&mut node.clone(), &mut Vec::new(), &mut |_, node, text| {
         if text.contains(MASK) {

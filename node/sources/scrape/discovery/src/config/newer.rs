@@ -6,7 +6,7 @@ use quorate_yaml::{Diagnostics, Fields};
 use super::job::CONVERT;
 use crate::keys::Keys as _;
 
-/// The kinds of discovery of those releases.
+/// The kinds of discovery that the older releases know.
 const DISCOVERIES: [&str; 4] = [
     "file_sd_configs",
     "http_sd_configs",
@@ -14,7 +14,8 @@ const DISCOVERIES: [&str; 4] = [
     "consul_sd_configs",
 ];
 
-/// For a configuration that this version accepts: the first thing in it that those releases refuse.
+/// Describes the first thing in a configuration that the older releases refuse. The configuration must be one that this
+/// version accepts.
 pub fn newer_feature(text: &str) -> Option<String> {
     let found = Diagnostics::gather(text, |root, diagnostics| {
         let mut file = Fields::of(root, diagnostics);

@@ -3,7 +3,7 @@
 //! Nodes have different environments, and have to agree on every label. So the command that reads the file replaces
 //! variables once, and nodes know only `$$`, which stands for `$`.
 
-/// Go takes each of these signs for a whole name, and so does Prometheus.
+/// The characters that Go treats as a whole variable name, as does Prometheus.
 const SHORT_NAMES: &str = "*#$@!?-0123456789";
 
 /// A `${` without a name or without its `}`.
@@ -39,7 +39,7 @@ pub(super) fn expand(
     Ok(out + rest)
 }
 
-/// A text that expands to this one.
+/// Escapes a text, so that expanding the result gives the text back.
 pub(super) fn escape(text: &str) -> String {
     text.replace('$', "$$")
 }

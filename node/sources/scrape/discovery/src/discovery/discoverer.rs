@@ -28,7 +28,7 @@ pub(super) const HANDOVER: Duration = Duration::from_secs(10);
 /// The targets of a source. After a failure, they are those of the last success.
 #[derive(Debug, Default, PartialEq)]
 pub struct Discovered {
-    /// Their labels before relabelling.
+    /// The labels of each target, before relabelling.
     pub targets: Vec<Labels>,
     /// The message of the last error, which users see beside the targets.
     pub problem: Option<String>,
@@ -132,8 +132,8 @@ impl Discoverer {
     }
 }
 
-/// The time from `now`, since the Unix epoch, to the next refresh. All nodes refresh a source at the same times, so they notice
-/// its failure together and none of them seems better than the others.
+/// Returns the time until the next refresh. `now` counts from the Unix epoch. All nodes refresh a source at the same
+/// times, so they notice its failure together and none of them seems better than the others.
 fn until_refresh(now: Duration, interval: Duration, phase: u64) -> Duration {
     let into_ns = (now.as_nanos() + u128::from(phase)).checked_rem(interval.as_nanos());
     let left = interval - Duration::from_nanos(into_ns.and_then(|ns| ns.try_into().ok()).unwrap_or(0));

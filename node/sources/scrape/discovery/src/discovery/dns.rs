@@ -163,7 +163,7 @@ impl Resolver {
         resolver
     }
 
-    /// The whole names that a name may stand for, the likeliest first.
+    /// Returns the fully qualified names that a name may stand for, the likeliest first.
     fn candidates(&self, name: &str) -> Vec<String> {
         if let Some(whole) = name.strip_suffix('.') {
             return vec![whole.to_owned()];
@@ -178,7 +178,8 @@ impl Resolver {
         names
     }
 
-    /// Returns no records only if the servers have confirmed that for every candidate.
+    /// Looks a name up. The result is empty only if the servers have confirmed for every candidate that it has no
+    /// records.
     async fn look_up(&self, name: &str, kind: TYPE) -> Result<Vec<RData<'static>>, QueryError> {
         let mut outcome = Ok(Vec::new());
         for candidate in self.candidates(name) {

@@ -16,7 +16,7 @@ use super::meta::{Meta, items, text};
 use crate::http_client::{HttpClient, HttpError, blocking, with_query};
 use crate::keys::{Keys as _, Reading};
 
-/// A container may share the network of one that shares a third one's. The bound also ends a cycle.
+/// The longest chain of containers that share each other's network. The bound also ends a cycle.
 const MAX_SHARING_DEPTH: usize = 16;
 
 /// Why the containers of a daemon can't be listed.

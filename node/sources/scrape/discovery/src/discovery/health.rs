@@ -28,9 +28,9 @@ struct Failures {
 /// The providers of a node that don't have their current targets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct FailingProviders {
-    /// Those that have not been read since they were started.
+    /// The number of providers that have not been read since they were started.
     pub unread: u32,
-    /// Those that have been failing for several seconds, and keep their last targets.
+    /// The number of providers that have been failing for several seconds, and keep their last targets.
     pub stale: u32,
 }
 
@@ -86,7 +86,7 @@ impl DiscoveryHealth {
         }
     }
 
-    /// Also returns when the next provider becomes stale.
+    /// Counts the failing providers, and returns when the next provider becomes stale.
     fn count(&self) -> (FailingProviders, Option<Instant>) {
         let (mut failing, mut next, now) = (FailingProviders::default(), None::<Instant>, Instant::now());
         for failure in self.0.borrow().by_provider.values() {
@@ -112,9 +112,9 @@ pub struct ProviderHealth {
     all: DiscoveryHealth,
     id: u64,
     is_read: bool,
-    /// When its latest series of failures makes it stale.
+    /// When the provider's latest run of failures makes it stale.
     stale_at: Option<Instant>,
-    /// When that series ended.
+    /// When the latest run of failures ended.
     recovered_at: Option<Instant>,
 }
 

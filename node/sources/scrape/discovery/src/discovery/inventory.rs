@@ -14,7 +14,7 @@ pub(super) fn read_port(fields: &mut Fields<'_>) -> String {
     port.unwrap_or(80).to_string()
 }
 
-/// An entry of `filters`. The provider knows what it means.
+/// An entry of `filters`. Only the provider interprets it.
 pub(super) struct Filter {
     pub name: String,
     pub values: Vec<String>,
@@ -36,7 +36,8 @@ impl Filter {
     }
 }
 
-/// The targets of one refresh. Their size has a bound of its own: pages add up, and each port repeats all labels.
+/// The targets of one refresh. Their size has a bound of its own, because pages add up and each port repeats all
+/// labels.
 pub(super) struct Inventory {
     pub targets: Vec<Labels>,
     bytes: usize,

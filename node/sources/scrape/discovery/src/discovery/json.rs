@@ -3,20 +3,20 @@
 /// Where JSON is wrong. It leaves out the parser's message, which quotes the input and so may show a secret.
 #[derive(Debug, thiserror::Error)]
 pub enum JsonError {
-    /// It is no JSON.
+    /// The text is not JSON.
     #[error("line {line}, column {column}: no valid JSON")]
     Syntax {
-        /// Counted from 1.
+        /// The line, counted from 1.
         line: usize,
-        /// Counted from 1.
+        /// The column, counted from 1.
         column: usize,
     },
-    /// It is JSON, but not what was asked for.
+    /// The text is JSON, but doesn't have the expected shape.
     #[error("line {line}, column {column}: JSON of another shape than expected")]
     Shape {
-        /// Counted from 1.
+        /// The line, counted from 1.
         line: usize,
-        /// Counted from 1.
+        /// The column, counted from 1.
         column: usize,
     },
 }

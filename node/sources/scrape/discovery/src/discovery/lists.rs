@@ -19,7 +19,7 @@ use super::json::JsonError;
 use crate::http_client::{HttpClient, HttpError, blocking};
 use crate::keys::{FileError, Keys as _, Reading, read_file_within};
 
-/// Files are read at least this often, since people expect a change to count at once.
+/// Files are read at least this often, since people expect a change to take effect at once.
 const FILE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What a file or a response has to hold.
@@ -62,7 +62,7 @@ impl<'de> Deserialize<'de> for Group {
     }
 }
 
-/// Keys count in any case, as in Go. Programs in Go and PowerShell write `Targets`.
+/// Keys are case-insensitive, as in Go. Programs in Go and PowerShell write `Targets`.
 impl<'de> Visitor<'de> for Group {
     type Value = Group;
 
@@ -90,7 +90,7 @@ fn from_json(bytes: &[u8]) -> Result<Option<Vec<Group>>, ListError> {
     })
 }
 
-/// `origin` is one more label.
+/// Returns the targets of the groups. `origin` is one more label for each.
 fn targets_of(groups: &[Group], origin: Option<(&str, &str)>) -> Vec<Labels> {
     let mut targets = Vec::new();
     for group in groups {
@@ -184,7 +184,7 @@ impl Http {
 /// `file_sd_configs`.
 #[derive(Clone)]
 pub(super) struct Files {
-    /// Folders, and names in them.
+    /// Folders, each with a pattern for the file names in it.
     patterns: Vec<(PathBuf, Pattern)>,
     every: Duration,
 }
@@ -240,7 +240,7 @@ impl Files {
         }
     }
 
-    /// A file that can't be read keeps its targets, and doesn't keep others from being read.
+    /// Reads the files again. A file that can't be read keeps its targets, and doesn't keep others from being read.
     fn refresh(&self, contents: &mut Contents, max_bytes: usize) -> Result<(), FilesError> {
         let (mut old, mut outcome) = (std::mem::take(contents), Ok(()));
         for (folder, pattern) in &self.patterns {

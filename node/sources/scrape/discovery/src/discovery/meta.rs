@@ -7,12 +7,12 @@ use serde_json::Value;
 
 use super::address::ADDRESS;
 
-/// A name as it stands in a label `__meta_…`: characters other than letters and digits become `_`.
+/// Returns a name as it appears in a label `__meta_…`: characters other than letters and digits become `_`.
 pub fn sanitized(name: &str) -> String {
     name.replace(|sign: char| !sign.is_ascii_alphanumeric(), "_")
 }
 
-/// Labels whose names begin alike.
+/// A builder of labels whose names share a prefix.
 #[derive(Clone)]
 pub(super) struct Meta {
     prefix: &'static str,
@@ -33,21 +33,21 @@ impl Meta {
             .set(&format!("{}{}", self.prefix, sanitized(name)), value);
     }
 
-    /// For each name, the value at its JSON pointer.
+    /// Sets a label for each name, with the value at its JSON pointer.
     pub(super) fn copy(&mut self, object: &Value, names: &[(&str, &str)]) {
         for (name, pointer) in names {
             self.set(name, &text(object, pointer));
         }
     }
 
-    /// A label for each entry of a mapping.
+    /// Sets a label for each entry of a mapping.
     pub(super) fn copy_all(&mut self, prefix: &str, mapping: &Value) {
         for (name, value) in mapping.as_object().into_iter().flatten() {
             self.set(&format!("{prefix}_{name}"), &text(value, ""));
         }
     }
 
-    /// The target at this address. The port may be empty.
+    /// Returns the labels of the target at this address. The port may be empty.
     pub(super) fn at(mut self, host: &str, port: &str) -> Labels {
         self.labels.set(ADDRESS, &host_port(host, port)).build()
     }

@@ -65,7 +65,7 @@ impl Kind {
 }
 
 impl Source {
-    /// The sources of a job. `is_final`: no relabelling follows, so static targets have to be addresses.
+    /// Reads the sources of a job. `is_final` says that no relabelling follows, so static targets have to be addresses.
     pub(crate) fn read_all(job: &mut Fields<'_>, reading: &Reading, is_final: bool) -> Vec<Arc<Source>> {
         let mut sources = Vec::new();
         let mut read = |key, kind: &dyn Fn(&mut Fields<'_>) -> Kind| {
@@ -138,7 +138,7 @@ impl Source {
 
 /// A source that is followed until this is dropped.
 pub struct Discovery {
-    /// The [`Source::text`] of its source.
+    /// The [`Source::text`] of the source.
     pub text: String,
     updates: watch::Sender<Option<Arc<Discovered>>>,
     _task: Option<AbortOnDropHandle<()>>,
@@ -197,7 +197,7 @@ impl Discovery {
         })
     }
 
-    /// `None` until the source has responded or failed.
+    /// Subscribes to the targets, which are `None` until the source has responded or failed.
     pub fn updates(&self) -> watch::Receiver<Option<Arc<Discovered>>> {
         self.updates.subscribe()
     }

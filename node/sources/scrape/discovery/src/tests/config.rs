@@ -87,7 +87,7 @@ fn files_have_to_be_in_the_folders() {
             .unwrap_err()
             .contains("serviceaccount")
     );
-    // A section by position has no key that ends in _file.
+    // A section that is written as a list has no key that ends in `_file`.
     read("authorization: [Bearer, null, /a]").unwrap_err();
 }
 

@@ -1,4 +1,4 @@
-//! What needs no servers. `node/tests/scraping` has the rest.
+//! The tests that need no servers. `node/tests/scraping` has the rest.
 
 mod alerting;
 mod config;

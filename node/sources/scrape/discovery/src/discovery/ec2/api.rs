@@ -10,10 +10,10 @@ use super::error::Ec2Error;
 use crate::discovery::discoverer::TIMEOUT;
 use crate::http_client::HttpClient;
 
-/// Longer than any of AWS's codes of errors.
+/// The longest error code, which is longer than any that AWS has.
 const MAX_CODE_BYTES: usize = 64;
 
-/// A key with the URL of a service. `scheme` is for a host that stands alone.
+/// Reads a key with the URL of a service. `scheme` is the default for a host without one.
 pub(super) fn read_url(fields: &mut Fields<'_>, key: &str, scheme: &str) -> Option<String> {
     let url = fields.read(key, |text| {
         let (scheme, place) = text.split_once("://").unwrap_or((scheme, text));
@@ -25,7 +25,8 @@ pub(super) fn read_url(fields: &mut Fields<'_>, key: &str, scheme: &str) -> Opti
     url.flatten()
 }
 
-/// The response to a call that has succeeded. An error shows only AWS's code: its message may quote the request.
+/// Sends a call, and returns the response if it succeeds. An error shows only AWS's code, because AWS's message may
+/// quote the request.
 pub(super) async fn send(
     client: &HttpClient,
     call: &Call<'_>,

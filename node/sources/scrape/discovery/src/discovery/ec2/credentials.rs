@@ -25,7 +25,7 @@ use crate::keys::{Reading, read_file};
 /// expire within 5.
 const CACHE_FOR: Duration = Duration::from_secs(240);
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
-/// The metadata service is on the machine itself.
+/// The timeout for the metadata service, which is on the machine itself.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The variables of AWS's tools. `None` if the configuration may not use what belongs to the node.

@@ -50,7 +50,7 @@ pub(in crate::discovery) enum Ec2Error {
     NoProfile { path: PathBuf, profile: String },
     #[error("the answer of STS has no credentials")]
     NoStsCredentials,
-    /// It wraps one of the three errors below.
+    /// A failure of the instance metadata service, which wraps one of the three errors below.
     #[error("instance_metadata_url: {0}")]
     InstanceMetadata(Box<Ec2Error>),
     #[error(transparent)]

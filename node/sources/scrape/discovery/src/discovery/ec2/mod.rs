@@ -26,7 +26,7 @@ use crate::keys::{Keys as _, Reading};
 
 /// The most that EC2 puts into a page.
 const PAGE_INSTANCES: &str = "1000";
-/// With filters, pages may be empty, so the size of the targets alone would be no bound.
+/// The most pages of one refresh. With filters, pages may be empty, so the size of the targets alone would be no bound.
 const MAX_PAGES: usize = 1_000;
 
 pub(super) struct Ec2 {
@@ -36,7 +36,7 @@ pub(super) struct Ec2 {
     identity: Identity,
     /// Whether the configuration is a local file of the process, as for an agent.
     is_own_file: bool,
-    /// As parameters of `DescribeInstances`.
+    /// The filters, as parameters of `DescribeInstances`.
     filters: BTreeMap<String, String>,
     port: String,
     /// The availability zones. They are requested at each refresh until one request succeeds.
@@ -68,7 +68,8 @@ impl Ec2 {
         }
         let mut client = HttpClient::read(fields, reading);
         let http = &mut client.config;
-        // A signature is for one server, and the next one would see the session's token.
+        // Redirects are off, because a signature is valid for one server, and the next one would see the session's
+        // token.
         http.follow_redirects = false;
         let logins = [
             http.basic_auth.take().is_some(),
@@ -157,7 +158,8 @@ impl Ec2 {
         Err(Ec2Error::TooManyPages { max_pages: MAX_PAGES })
     }
 
-    /// Many policies allow only `DescribeInstances`. Targets lack one label then.
+    /// Returns the availability zones, or none if the request fails. Many policies allow only `DescribeInstances`, and
+    /// targets then just lack one label.
     async fn zones(&self, call: &Call<'_>, credentials: &Credentials, max_bytes: usize) -> Arc<Zones> {
         if let Some(known) = self.zones.lock().clone() {
             return known;

@@ -39,7 +39,7 @@ impl Region {
         Ok(())
     }
 
-    /// `None` for an instance without an address, as after its termination.
+    /// Returns the labels of an instance, or `None` if it has no address, as after its termination.
     fn target(&self, reservation: &Value, instance: &Value) -> Option<Labels> {
         let mut meta = Meta::new("__meta_ec2_");
         meta.set("region", &self.region);
@@ -90,7 +90,7 @@ fn describe_interfaces<'a>(meta: &mut Meta, instance: &'a Value) -> Option<&'a s
         if seen.insert(subnet) {
             subnets.push(subnet);
         }
-        // An address stands at the index of its device. The narrow type bounds the list.
+        // An address is listed at the index of its device. Parsing the index as `u8` bounds the length of the list.
         let index = text(interface, "/attachment/deviceIndex")
             .parse::<u8>()
             .map(usize::from);

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::error::Ec2Error;
 
-/// Responses have about ten levels.
+/// The deepest nesting that is accepted. Real responses have about ten levels.
 const MAX_DEPTH: usize = 32;
 
 /// The content of the document's element `root`. Elements named `item` make a list, others a mapping.

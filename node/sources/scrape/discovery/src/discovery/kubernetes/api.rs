@@ -15,13 +15,14 @@ use crate::http_client::{HttpClient, HttpError, blocking, with_query};
 
 const VERSION: &str = "/metadata/resourceVersion";
 const OBJECTS_PER_PAGE: usize = 500;
-/// More than etcd stores for one object.
+/// The size limit for one object, which is more than etcd stores.
 pub const MAX_OBJECT_BYTES: usize = 4 << 20;
 
 /// The parameters of a request that select objects.
 pub type Selector = Vec<(&'static str, String)>;
 
-/// Why a request failed. Only that of a change quotes the response, since no tenant chooses its server.
+/// Why a request failed. Only the error of a change quotes the response, which is safe because no tenant chooses the
+/// server of a change.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// There is no response, or it has a status that no other variant stands for.
@@ -32,7 +33,7 @@ pub enum ApiError {
     Unavailable {
         /// The status of the response.
         status: StatusCode,
-        /// Its header `Retry-After`.
+        /// The response's header `Retry-After`.
         retry_after: Option<Duration>,
     },
     /// The account may not do this.
@@ -52,7 +53,7 @@ pub enum ApiError {
         /// The server's reason.
         message: String,
     },
-    /// The response is no JSON.
+    /// The response is not JSON.
     #[error(transparent)]
     Json(#[from] JsonError),
     /// The response to `list` has no items.
@@ -69,7 +70,7 @@ pub enum ApiError {
     Ended {
         /// The HTTP status in the event.
         code: u64,
-        /// Its `retryAfterSeconds`, if the code is 429.
+        /// The event's `retryAfterSeconds`, if the code is 429.
         retry_after: Option<Duration>,
     },
 }
@@ -110,7 +111,8 @@ impl ApiError {
         matches!(self, ApiError::Refused { status, .. } if *status == StatusCode::CONFLICT)
     }
 
-    /// Whether a watch that has failed this way can resume at its last version. Otherwise it could fail there for ever.
+    /// Whether a watch that has failed with this error can resume at its last version. After other errors it could fail
+    /// at that version for ever.
     pub(super) fn is_transient(&self) -> bool {
         matches!(
             self,
@@ -136,7 +138,7 @@ impl ApiError {
 pub struct Collection {
     /// The API path.
     pub path: String,
-    /// Which of its objects are meant.
+    /// The selector that chooses among the objects at the path.
     pub selector: Selector,
     /// The largest page of a list, and the largest event of a watch.
     pub max_bytes: usize,
@@ -149,7 +151,7 @@ pub struct Api {
 }
 
 impl Api {
-    /// The object at a path, whose parts are escaped already.
+    /// Gets the object at a path, whose parts must be escaped already.
     pub async fn get(&self, path: &str, max_bytes: usize) -> Result<Value, ApiError> {
         let (url, headers) = (format!("{}{path}", self.url), [("accept", "application/json")]);
         let get = (Method::GET, Bytes::new());
@@ -195,7 +197,8 @@ impl Api {
         }
     }
 
-    /// All objects, and the version at which a watch continues. `convert` runs on a blocking thread, page by page.
+    /// Lists all objects, and returns the version at which a watch continues. `convert` runs on a blocking thread, page
+    /// by page.
     pub async fn list<T: Send + 'static>(
         &self,
         collection: &Collection,
@@ -205,7 +208,7 @@ impl Api {
         loop {
             let path = collection.path_with(&[("limit", &limit.to_string()), ("continue", &next)]);
             let mut page = match self.get(&path, collection.max_bytes).await {
-                // Some large objects must not keep all others from being listed.
+                // A few large objects must not keep all others from being listed.
                 Err(ApiError::Http(HttpError::Client(Error::TooLong { .. }))) if limit > 1 => {
                     limit = limit.div_ceil(10);
                     continue;
@@ -262,9 +265,9 @@ impl Collection {
 
 /// A change of one object.
 pub struct Event<T> {
-    /// Whether it is gone. Otherwise it is new or has changed.
+    /// Whether the object is gone. Otherwise it is new or has changed.
     pub is_deleted: bool,
-    /// Its last state.
+    /// The last state of the object.
     pub object: T,
 }
 
@@ -272,7 +275,7 @@ pub struct Event<T> {
 pub(super) struct Watch {
     /// The version of the last event, at which the next watch continues.
     pub version: String,
-    /// `None` after its end.
+    /// The streamed response, or `None` once the watch has ended.
     response: Option<StreamedResponse>,
     /// The beginning of the next event. Each event is a line.
     unread: Vec<u8>,
@@ -316,7 +319,7 @@ impl Watch {
         Ok(Some(events))
     }
 
-    /// The next whole lines, and at last what is left.
+    /// Returns the next whole lines, and at the end of the response whatever is left.
     async fn lines(&mut self) -> Result<Option<Vec<u8>>, ApiError> {
         let Some(response) = &mut self.response else {
             return Ok(None);

@@ -14,7 +14,7 @@ use crate::discovery::health::ProviderHealth;
 
 /// The most updates that wait to be applied. Beyond that, the watches wait.
 const MAX_UPDATES: usize = 256;
-/// Most paths that a warning names for one cause.
+/// The most paths that a warning names for one cause.
 const PATHS_NAMED: usize = 30;
 
 /// The cached objects of one API path.
@@ -23,7 +23,7 @@ pub(super) struct Cache {
     /// The namespace, or empty for the whole cluster.
     namespace: String,
     selector: Selector,
-    /// `None` until they were listed or forbidden.
+    /// The objects, or `None` until they were listed or forbidden.
     objects: Option<Objects>,
     /// Why the last request failed.
     problem: Option<ApiError>,
@@ -71,10 +71,11 @@ impl Reflectors {
     }
 }
 
-/// The objects that targets of `role` can be made of.
+/// Returns the objects that targets of `role` can be made of.
 ///
-/// A namespace waits until what its labels come from has answered once: else a passing failure would give its targets
-/// other labels here than on other nodes. What is forbidden is so for every node, and counts as empty.
+/// A namespace is left out until every cache that its labels come from has responded once. Otherwise a temporary
+/// failure would give its targets other labels here than on other nodes. What is forbidden is forbidden for every node,
+/// and counts as empty.
 pub(super) fn usable(caches: &[Cache], role: Resource) -> Objects {
     let missing: Vec<&str> = caches
         .iter()
@@ -130,7 +131,7 @@ impl Cache {
         self.resource.path(&self.namespace)
     }
 
-    /// Whether its first list has neither succeeded nor failed.
+    /// Whether the cache's first list has neither succeeded nor failed.
     pub(super) fn is_pending(&self) -> bool {
         self.objects.is_none() && self.problem.is_none()
     }

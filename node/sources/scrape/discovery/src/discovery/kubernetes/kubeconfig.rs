@@ -1,7 +1,7 @@
 //! `kubeconfig_file`: the server and the login of its current context.
 //!
-//! Every user who may read targets sees the errors. So they name lines and keys but no values, since a secret may stand
-//! at a wrong key.
+//! Every user who may read targets sees the errors. So they name lines and keys but no values, since a secret may be
+//! under the wrong key.
 
 use std::path::{Path, PathBuf};
 
@@ -69,7 +69,7 @@ impl Kubeconfig {
         Kubeconfig { path, reading }
     }
 
-    /// The URL of the server and how to connect, as the file is now. It waits for the disk.
+    /// Reads the file, and returns the URL of the server and how to connect. This blocks on the disk.
     pub(super) fn read(&self) -> Result<(String, HttpConfig), KubeconfigError> {
         self.parse(&read_file(&self.path)?)
     }
@@ -208,7 +208,7 @@ impl<'a> Section<'a> {
             .ok_or_else(|| self.error(key, KeyProblem::Missing))
     }
 
-    /// The context, cluster or user whose name `by` has at `key`.
+    /// Returns the context, cluster or user that is named by the value of `key` in `by`.
     fn entry(self, kind: &'static str, by: Section<'_>, key: &str) -> Result<Section<'a>, KubeconfigError> {
         let name = by.required(key)?;
         let items: &[Node] = match self.get(&format!("{kind}s")).map(|node| &node.value) {
@@ -244,7 +244,7 @@ clusters: [{name: c, cluster: {server: 'https://k.invalid/', CLUSTER}}]
 users: [{name: a, user: {exec: {}}}, {name: u, user: {USER}}]
 ";
 
-    /// Of a kubeconfig in `dir`, beside a file `f`.
+    /// Parses a kubeconfig in `dir`, beside a file `f`.
     fn parse(dir: &Path, cluster: &str, user: &str) -> Result<(String, HttpConfig), KubeconfigError> {
         std::fs::write(dir.join("f"), "").unwrap();
         let reading = Reading {

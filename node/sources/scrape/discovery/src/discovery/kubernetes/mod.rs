@@ -35,7 +35,7 @@ use crate::keys::{Keys as _, Reading, named};
 /// many objects at once.
 const COLLECT_FACTOR: u32 = 20;
 const MIN_COLLECT: Duration = Duration::from_millis(250);
-/// Prometheus collects changes for this long.
+/// The longest time for which changes are collected. Prometheus collects them for this long.
 const MAX_COLLECT: Duration = Duration::from_secs(5);
 
 const ROLES: [(&str, Resource); 6] = [
@@ -220,7 +220,8 @@ impl Kubernetes {
         }
     }
 
-    /// Each cache is a provider of its own, so that a path which fails on all nodes doesn't hide one that fails only here.
+    /// Creates the caches. Each is a provider of its own, so that a path which fails on all nodes doesn't hide one that
+    /// fails only here.
     async fn caches(&self, discoverer: &Discoverer) -> Result<Vec<Cache>, SetupError> {
         let mut namespaces = self.namespaces.clone();
         if self.own_namespace {
@@ -274,7 +275,7 @@ async fn collect(
     has_changed
 }
 
-/// A text, or nothing if the value is something else.
+/// Returns a JSON string, or an empty text if the value is something else.
 pub fn text(value: &serde_json::Value) -> &str {
     value.as_str().unwrap_or_default()
 }

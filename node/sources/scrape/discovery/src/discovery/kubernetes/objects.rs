@@ -43,7 +43,7 @@ impl Resource {
     }
 }
 
-/// By resource, namespace and name.
+/// Objects by resource, namespace and name.
 pub type Objects = BTreeMap<(Resource, String, String), Arc<Value>>;
 
 /// A [trimmed](trim) object with its key.

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::api::{Api, ApiError, Collection, Event};
 
-/// A connection that has died without an error is noticed when its watch doesn't end.
+/// How long each watch lasts. A connection that has died without an error is noticed when its watch doesn't end.
 const WATCH_FOR: Duration = Duration::from_secs(30);
 /// The first pause is client-go's, 0.8 to 1.6 s.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1_600), Duration::from_secs(30));
@@ -30,11 +30,11 @@ const STABLE: Duration = Duration::from_secs(10);
 
 /// What a reflector has learned.
 pub enum Update<T, E> {
-    /// These are all objects of the collection.
+    /// The complete list of the collection's objects.
     Listed(Vec<T>),
     /// A watch has begun where the list or the last watch ended, so the objects are current.
     Watching,
-    /// These objects have changed.
+    /// A watch has reported changes of objects.
     Changed(Vec<Event<T>>),
     /// A request has failed, and is repeated after a pause.
     Failed(E),
@@ -42,7 +42,7 @@ pub enum Update<T, E> {
 
 /// Follows the objects of one collection.
 pub struct Reflector<K, T, E> {
-    /// It is sent with each update, so that reflectors can share a channel.
+    /// A key that is sent with each update, so that reflectors can share a channel.
     pub key: K,
     /// The objects to follow.
     pub collection: Collection,
@@ -50,20 +50,21 @@ pub struct Reflector<K, T, E> {
     pub updates: mpsc::Sender<(K, Update<T, E>)>,
 }
 
-/// What one attempt leaves to the next.
+/// The state that one attempt passes on to the next.
 #[derive(Default)]
 struct Progress {
     /// Where a watch continues. A version means nothing to another server.
     position: Option<(Arc<Api>, String)>,
     /// When the attempt's watch was requested, if the server accepted it.
     watching_since: Option<Instant>,
-    /// Whether that watch had an event or a bookmark.
+    /// Whether the attempt's watch had an event or a bookmark.
     has_events: bool,
     short_watches: u32,
 }
 
 impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
-    /// Never returns. `connect` gives the server for each attempt, and `convert` runs on a blocking thread.
+    /// Follows the collection, and never returns. `connect` gives the server for each attempt, and `convert` runs on a
+    /// blocking thread.
     pub async fn run<F: Future<Output = Result<Arc<Api>, E>>>(
         self,
         connect: impl Fn() -> F,
@@ -154,8 +155,9 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
     }
 }
 
-/// A server that has restarted takes a resumed watch, and then says that its version has expired. The outage is over then,
-/// and the objects count as current, so the list doesn't wait for the pause that the outage has built up.
+/// Returns the pause after an error. A server that has restarted accepts a resumed watch, and then says that its
+/// version has expired. The outage is over by then, and the objects count as current, so the new list doesn't wait for
+/// the back-off that the outage has built up.
 fn pause_after(error: &ApiError, is_resumed: bool, retries: &mut Retries) -> Duration {
     let pause = retries.next_pause();
     if is_resumed && matches!(error, ApiError::Expired) {

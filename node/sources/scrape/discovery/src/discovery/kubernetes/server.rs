@@ -22,7 +22,7 @@ pub enum SetupError {
     Kubeconfig {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// What is wrong with the file.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// The process doesn't run in a pod.
@@ -41,7 +41,7 @@ pub enum SetupError {
 
 /// Where an API server is found.
 pub struct ApiServer {
-    /// If it is empty and there is no `kubeconfig`, the in-cluster configuration is used.
+    /// The address of the server. If it is empty and there is no `kubeconfig`, the in-cluster configuration is used.
     pub(super) address: String,
     pub(super) kubeconfig: Option<Kubeconfig>,
     pub(super) client: HttpClient,

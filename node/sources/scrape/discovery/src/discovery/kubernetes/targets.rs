@@ -18,9 +18,9 @@ const NODE_ADDRESSES: [&str; 6] = [
     "Hostname",
 ];
 
-/// The targets of the objects of a role, with labels from the other objects.
+/// Returns the targets of the objects of a role, with labels from the other objects.
 ///
-/// `selects_nodes`: a selector has chosen the nodes, and pods on other nodes are no targets.
+/// `selects_nodes` says that a selector has chosen the nodes, so that pods on other nodes aren't targets.
 pub fn targets_of(role: Resource, objects: &Objects, selects_nodes: bool) -> Vec<Labels> {
     let mut targets = Vec::new();
     for ((_, namespace, _), object) in objects.iter().filter(|(key, _)| key.0 == role) {
@@ -228,7 +228,7 @@ impl<'a> TargetBuilder<'a> {
         self.other_ports(&group);
     }
 
-    /// A target with the labels of the node and the pod behind it.
+    /// Adds a target with the labels of the node and the pod behind it.
     fn endpoint(&mut self, mut meta: Meta, endpoint: &Value, host: &str, number: &Value) {
         let (kind, name) = (
             text(endpoint, "/targetRef/kind"),
@@ -261,7 +261,7 @@ impl<'a> TargetBuilder<'a> {
         self.targets.push(meta.at(host, &text(number, "")));
     }
 
-    /// Ports of the pods behind endpoints are targets too, even if the service doesn't name them.
+    /// Adds the remaining ports of the pods behind endpoints, which are targets even if the service doesn't name them.
     fn other_ports(&mut self, group: &Meta) {
         for (pod, served) in self.served.values() {
             let ip = text(pod, "/status/podIP");
@@ -301,7 +301,7 @@ impl<'a> TargetBuilder<'a> {
         }
     }
 
-    /// Nodes are known only with `attach_metadata`.
+    /// Adds the labels of a node. Nodes are known only with `attach_metadata`.
     fn add_node(&self, meta: &mut Meta, name: &str) {
         if let Some(node) = self.find(Resource::Node, "", name) {
             add_object(meta, "node", node);
@@ -315,7 +315,8 @@ impl<'a> TargetBuilder<'a> {
     }
 }
 
-/// A dual-stack service has each of its pods in a slice of each family of addresses. Only those of the first become targets.
+/// Whether a slice belongs to the second address family of a dual-stack service. Such a service has each of its pods in
+/// a slice of each family, and only those of the first become targets.
 fn is_of_second_family(slice: &Value, service: &Value) -> bool {
     let is_dual_stack = text(service, "/spec/ipFamilyPolicy").ends_with("DualStack");
     let first_family = text(service, "/spec/ipFamilies/0");
@@ -419,7 +420,7 @@ fn add_labels(meta: &mut Meta, kind: &str, object: &Value) {
     );
 }
 
-/// Two labels for each entry: its value, which may be empty, and that it is present.
+/// Adds two labels for each entry: one with its value, which may be empty, and one that says that it is present.
 fn add_mapping(meta: &mut Meta, prefix: &str, present: &str, mapping: &Value) {
     meta.copy_all(prefix, mapping);
     for (name, _) in mapping.as_object().into_iter().flatten() {
