@@ -91,7 +91,7 @@ enum UserCommand {
     },
 }
 
-/// Long enough to be unguessable, and short enough to type.
+/// The length of a generated password: long enough to be unguessable, and short enough to type.
 const PASSWORD_LENGTH: usize = 20;
 
 #[derive(Debug, Subcommand)]
@@ -287,7 +287,7 @@ async fn run_token(command: TokenCommand) -> anyhow::Result<()> {
     }
 }
 
-/// The token with this id, or the only one with this name.
+/// Finds the token with this id, or the only one with this name.
 fn find<'a>(tokens: &'a [Token], wanted: &str) -> anyhow::Result<&'a Token> {
     if let Some(token) = tokens.iter().find(|token| token.id == wanted) {
         return Ok(token);

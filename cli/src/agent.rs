@@ -21,7 +21,8 @@ use super::connect::parse_duration;
 use super::login::{LoginArgs, Token};
 use super::{print, scrape};
 
-/// The most log files that stay open. They get a quarter of the limit of descriptors, and scrape targets the rest.
+/// The most log files that stay open. Log files get a quarter of the file descriptor limit, and scrape targets get the
+/// rest.
 const MAX_OPEN_LOG_FILES: u64 = 8_192;
 
 /// Flags of `quorate agent`.

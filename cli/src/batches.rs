@@ -1,4 +1,4 @@
-//! Records in batches of bounded size, and their way into a cluster that leaves out those that it has.
+//! Gathers records into batches of bounded size, and sends them to a cluster, which skips the ones that it already has.
 
 use quorate_client::{Client, ClientError};
 use quorate_terminal::progress::Progress;
@@ -7,35 +7,35 @@ use tokio::sync::mpsc;
 use crate::connect::needs_newer_node;
 use crate::print::counted;
 
-/// A batch is sent once it has this size. With one more record of the largest size, it fits into a request.
+/// A batch is sent once it has this size. Even with one more record of the largest size, it fits into a request.
 pub(crate) const REQUEST_BYTES: usize = 1 << 20;
 /// How many batches wait between the reader and the cluster.
 const QUEUED_BATCHES: usize = 2;
 
-/// What is never divided between requests: a span, or lines that belong together.
+/// A unit that is never split between requests: a span, or lines that belong together.
 pub(crate) trait Record: Sized + Send + 'static {
-    /// What messages and the names of limits call one.
+    /// What a record is called in messages and in the names of limits.
     const NOUN: &str;
 
-    /// At least its size in a request, without what it shares with the one before it.
+    /// Returns an upper bound on the record's size in a request, not counting what it shares with the previous record.
     fn bytes(&self, previous: Option<&Self>) -> usize;
 
     /// Sends one request, which may be empty.
     async fn store(client: &Client, batch: Vec<Self>, dry_run: bool) -> Result<Stored, ClientError>;
 }
 
-/// What has become of some spans or lines.
+/// The outcome of storing some spans or lines.
 #[derive(Debug, Default)]
 pub(crate) struct Stored {
     pub(crate) added: u64,
     pub(crate) existing: u64,
     pub(crate) rejected: u64,
     pub(crate) truncated: u64,
-    /// For how long the tenant keeps them.
+    /// How long the tenant keeps records of this kind.
     pub(crate) retention_ms: u64,
 }
 
-/// The records that are gathered for one request, or one line of a file.
+/// The records that are gathered for one request, or for one line of a file.
 pub(crate) struct Batch<R> {
     pub(crate) records: Vec<R>,
     bytes: usize,
@@ -51,7 +51,7 @@ impl<R> Default for Batch<R> {
 }
 
 impl<R: Record> Batch<R> {
-    /// Adds a record. Once the records take `full_bytes`, it gives them away.
+    /// Adds a record. Once the records take `full_bytes`, returns them and empties the batch.
     pub(crate) fn push(&mut self, record: R, full_bytes: usize) -> Option<Vec<R>> {
         self.bytes += record.bytes(self.records.last());
         self.records.push(record);
@@ -69,15 +69,17 @@ pub(crate) async fn store<R: Record>(
     stored.map_err(|error| needs_newer_node(error, &format!("import or restore {}s", R::NOUN)))
 }
 
-/// Stores the records that `read` passes to its argument, unless the tenant has them, and returns the sum of the responses.
-/// `read` may block, and has to stop when its argument returns false. If it fails, its records until then are stored.
+/// Stores the records that `read` passes to its callback, unless the tenant already has them, and returns the sum of
+/// the responses. `read` may block, and must stop when the callback returns false. If `read` fails, the records that it
+/// has passed so far are still stored.
 pub(crate) async fn store_missing<R: Record, T: Send + 'static>(
     client: &Client,
     dry_run: bool,
     read: impl FnOnce(&mut dyn FnMut(R) -> bool) -> T + Send + 'static,
 ) -> anyhow::Result<(Stored, T)> {
     let (out, mut batches) = mpsc::channel(QUEUED_BATCHES);
-    // The runtime would wait for one of its own threads, even after an error and while that thread waits for a pipe.
+    // This uses a plain thread, because the runtime would wait for one of its own, even after an error and while that
+    // thread is blocked on a pipe.
     let reading = std::thread::spawn(move || {
         let send = |records: Vec<R>| out.blocking_send(records).is_ok();
         let mut batch = Batch::default();

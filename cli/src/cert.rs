@@ -118,7 +118,7 @@ impl IssueArgs {
 
 /// Runs `quorate cert`.
 ///
-/// If a file can't be read or written, or a node is not given as `ID=HOST`.
+/// Fails if a file can't be read or written, or if a node is not given as `ID=HOST`.
 pub fn run(args: CertArgs) -> anyhow::Result<()> {
     match args.command {
         CertCommand::Init {
@@ -171,7 +171,7 @@ pub fn run(args: CertArgs) -> anyhow::Result<()> {
     }
 }
 
-/// The id for a new cluster.
+/// Returns an id for a new cluster.
 pub fn new_cluster_id() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
@@ -186,7 +186,7 @@ fn new_authority(cluster_id: Option<String>) -> anyhow::Result<Authority> {
     Authority::new(&cluster_id.to_ascii_lowercase())
 }
 
-/// The annotations that keep Helm and Argo CD from deleting a Secret.
+/// Returns the annotations that keep Helm and Argo CD from deleting a Secret.
 pub fn kept_secret_annotations() -> Value {
     json!({
         "helm.sh/resource-policy": "keep",
@@ -194,7 +194,7 @@ pub fn kept_secret_annotations() -> Value {
     })
 }
 
-/// The Kubernetes Secret from which pods read a CA.
+/// Returns the Kubernetes Secret from which pods read a CA.
 pub fn secret_of(authority: &Authority, name: &str) -> Value {
     json!({
         "apiVersion": "v1",

@@ -30,7 +30,7 @@ pub(super) struct Frame {
     pub(super) color: bool,
 }
 
-/// The series as lines, at most [`MAX_SERIES`] of them; empty when no value is a finite number.
+/// Draws up to [`MAX_SERIES`] series as lines. Returns an empty string if no value is a finite number.
 pub(super) fn draw(all: &[SeriesData], frame: Frame) -> String {
     let series = &all[..all.len().min(MAX_SERIES)];
     let Some((low, high)) = bounds(series) else {
@@ -87,7 +87,7 @@ fn bounds(series: &[SeriesData]) -> Option<(f64, f64)> {
     })
 }
 
-/// Labels at every third row and at the bottom.
+/// Returns the axis label of a row. Every third row and the bottom row have one.
 fn axis_label(row: usize, low: f64, high: f64) -> String {
     let from_bottom = ROWS - 1 - row;
     if !row.is_multiple_of(3) && from_bottom != 0 || (from_bottom > 0 && from_bottom < 2) {
@@ -121,7 +121,7 @@ fn draw_series(canvas: &mut Canvas, series: &SeriesData, at: usize, frame: Frame
     }
 }
 
-/// Dots, and which series drew last in each character.
+/// The dots of a chart, and which series drew last in each character.
 struct Canvas {
     columns: usize,
     cells: Vec<(u8, usize)>,
@@ -135,7 +135,7 @@ impl Canvas {
         }
     }
 
-    /// Sets a dot; those outside are left out.
+    /// Sets a dot, unless it is outside the canvas.
     fn dot(&mut self, x: i64, y: i64, series: usize) {
         /// Bits of the dots in a Braille character, by column and row.
         const BITS: [[u8; DOTS_PER_ROW]; DOTS_PER_COLUMN] =

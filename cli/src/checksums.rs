@@ -16,9 +16,10 @@ use crate::{print, table};
 /// How many times checksums are requested while replicas are at different log indexes.
 const CHECKSUM_ATTEMPTS: u32 = 5;
 const CHECKSUM_PAUSE: Duration = Duration::from_millis(500);
-/// A node decodes every record of a group, at low priority.
+/// The timeout for the checksum of a record group. It is long because a node decodes every record of the group, at low
+/// priority.
 const RECORDS_TIMEOUT: Duration = Duration::from_secs(3_600);
-/// A node that has failed is not retried for all that time.
+/// The limit on attempts, so that a node that has failed is not retried for the whole of `RECORDS_TIMEOUT`.
 const RECORDS_ATTEMPTS: u32 = 8;
 
 /// Each node's checksums by group, or the error of its request.
@@ -36,7 +37,8 @@ enum Comparison {
     Different,
 }
 
-/// Compares the shards, and then each record group, so that one that is large or damaged hides no other result.
+/// Compares the shards, and then each record group separately, so that a large or damaged group doesn't hide the other
+/// results.
 pub(crate) async fn run(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
     let client = connect.client().await?;
     let mut status = client.status().await?;
@@ -92,7 +94,7 @@ async fn record_groups(client: &Client, status: &StatusResponse) -> anyhow::Resu
         .collect())
 }
 
-/// The checksums of `groups`, or of all shards if none is named.
+/// Fetches the checksums of `groups` from all nodes, or those of all shards if `groups` is empty.
 async fn compare(
     connect: &ConnectArgs,
     nodes: &[NodeStatus],
@@ -142,7 +144,8 @@ async fn settle(
     responses
 }
 
-/// Fails if a node hasn't reported a replica that it should have, as one that has just started with an empty disk.
+/// Fails if a node hasn't reported a replica that it should have, for example because it has just started with an empty
+/// disk.
 fn check_complete(responses: &Checksums, groups: &[GroupStatus]) -> anyhow::Result<()> {
     // The meta group has no checksum.
     for group in groups.iter().filter(|group| group.group != 0) {
@@ -162,7 +165,8 @@ fn check_complete(responses: &Checksums, groups: &[GroupStatus]) -> anyhow::Resu
     Ok(())
 }
 
-/// Fails if replicas differ, or if those of a node could not be compared. Operators delete old disks on this result.
+/// Fails if replicas differ, or if a node's replicas could not be compared. Operators rely on this result to delete old
+/// disks.
 fn verdict(parts: &[Checksums]) -> anyhow::Result<()> {
     let different = parts
         .iter()

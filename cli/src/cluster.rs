@@ -139,7 +139,7 @@ async fn status(connect: &ConnectArgs, check: bool, json: bool) -> anyhow::Resul
     }
 }
 
-/// `health` is empty if it is unknown.
+/// Formats the status of the cluster. `health` is empty if it is unknown.
 fn describe(status: &StatusResponse, health: &ClusterHealth) -> String {
     let status = &with_known_leaders(status, health);
     let mut nodes = table::table(
@@ -230,7 +230,8 @@ fn describe(status: &StatusResponse, health: &ClusterHealth) -> String {
     )
 }
 
-/// A node that is cut off from a group's leader knows none, although the group works.
+/// Fills in missing leaders from `health`. A node that is cut off from a group's leader knows no leader, although the
+/// group works.
 fn with_known_leaders(status: &StatusResponse, health: &ClusterHealth) -> StatusResponse {
     let mut status = status.clone();
     for group in &mut status.groups {
@@ -241,7 +242,7 @@ fn with_known_leaders(status: &StatusResponse, health: &ClusterHealth) -> Status
     status
 }
 
-/// A node knows the indexes only of the groups that it has a replica of.
+/// Returns the table row of a group. The responding node knows the indexes only of the groups that it has a replica of.
 fn group_row(status: &StatusResponse, health: &ClusterHealth, group: &GroupStatus) -> [String; 10] {
     let is_here = !group.state.is_empty();
     let own = |figure: u64| {

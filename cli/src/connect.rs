@@ -91,9 +91,9 @@ impl From<Balance> for Strategy {
 }
 
 impl ConnectArgs {
-    /// The client for these flags.
+    /// Returns the client for these flags.
     ///
-    /// Immediately, if nothing listens at any endpoint. The client waits for nodes that listen but are not ready.
+    /// Fails immediately if nothing listens at any endpoint. The client waits for nodes that listen but are not ready.
     pub(super) async fn client(&self) -> anyhow::Result<Client> {
         self.nodes.client_of(self.named_tenant()).await
     }
@@ -281,7 +281,7 @@ async fn probe_endpoints(client: &Client) -> Result<(), Unreachable> {
     Err(Unreachable { reasons, needs_tls })
 }
 
-/// Returns why no node is at this address. A slow peer gets the benefit of the doubt.
+/// Returns the reason if there is no node at this address. A peer that is merely slow is assumed to be a node.
 async fn probe(client: &Client, address: &str) -> Option<ProbeError> {
     let response = async {
         if let Some(tried) = client.try_certificates(address).await {
@@ -374,7 +374,8 @@ pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     parsed.ok_or_else(|| "expected a duration like 15s, 5m or 1h30m".to_owned())
 }
 
-/// Adds to a timeout that the cluster may have made the change, because the error reads as if it hadn't.
+/// If `error` is a timeout, adds that the cluster may have made the change anyway, because the error reads as if it
+/// hadn't.
 pub(crate) fn with_unknown_outcome(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref() {
         Some(ClientError::DeadlineExceeded { .. }) => {
@@ -384,7 +385,8 @@ pub(crate) fn with_unknown_outcome(error: anyhow::Error) -> anyhow::Error {
     }
 }
 
-/// The error of a call for which the cluster may first make a backup, which can take longer than the command's timeout.
+/// Converts the error of a call for which the cluster may first make a backup. The backup can take longer than the
+/// command's timeout, so a timeout gets advice.
 pub(crate) fn after_backup(error: ClientError, backs_up: bool) -> anyhow::Error {
     match error {
         late @ ClientError::DeadlineExceeded { .. } if backs_up => anyhow::anyhow!(

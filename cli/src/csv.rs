@@ -11,7 +11,7 @@ use crate::{json, print, table};
 
 const TIMESTAMP: &str = "timestamp";
 const VALUE: &str = "value";
-/// These columns exist only if the result has native histograms.
+/// The columns that exist only if the result has native histograms.
 const HISTOGRAM: [&str; 3] = ["histogram_count", "histogram_sum", "histogram_buckets"];
 
 /// Prints the result of an instant query.
@@ -54,7 +54,7 @@ pub(super) fn print_series(series: &[SeriesData]) -> anyhow::Result<()> {
     series.iter().try_for_each(|one| print::text(columns.rows(one)))
 }
 
-/// On a terminal, a carriage return would be shown escaped.
+/// Returns the line ending: CRLF, but LF on a terminal, where a carriage return would be shown escaped.
 fn line_end() -> &'static str {
     if std::io::stdout().is_terminal() {
         "\n"
@@ -116,7 +116,8 @@ impl<'a> Columns<'a> {
     }
 }
 
-/// An empty `value`, then the count, the sum, and the buckets as in the HTTP API.
+/// Returns the fields of a native histogram: an empty `value`, then the count, the sum, and the buckets as in the HTTP
+/// API.
 fn histogram(sent: &Histogram) -> String {
     let point = &json::histogram(sent)[1];
     let float = |key: &str| {
@@ -133,13 +134,14 @@ fn histogram(sent: &Histogram) -> String {
     format!(",{},{},{}", float("count"), float("sum"), field(&buckets))
 }
 
-/// RFC 3339 in UTC. It always has milliseconds, because pandas expects all rows to have the format of the first.
+/// Formats a time as RFC 3339 in UTC. It always has milliseconds, because pandas expects all rows to have the format of
+/// the first.
 fn timestamp(time_ms: i64) -> String {
     Timestamp::from_millisecond(time_ms).map_or_else(|_| time_ms.to_string(), |time| format!("{time:.3}"))
 }
 
-/// The shortest text that reads back as the same number. Small numbers have an exponent, because pandas ignores all
-/// digits after the 17th, even if those are leading zeros.
+/// Formats a number as the shortest text that parses back to it. Small numbers have an exponent, because pandas ignores
+/// all digits after the 17th, even if those are leading zeros.
 fn number(value: f64) -> String {
     if value.is_finite() {
         format!("{value:?}")
@@ -148,8 +150,9 @@ fn number(value: f64) -> String {
     }
 }
 
-/// Quotes a text if necessary. Anybody who writes samples chooses labels, so one that a spreadsheet would run as a
-/// formula gets an apostrophe in front. So does one that begins with an apostrophe, to make that reversible.
+/// Quotes a text if necessary. Anybody who writes samples can choose labels, so a text that a spreadsheet would run as
+/// a formula gets an apostrophe in front. A text that begins with an apostrophe gets one too, so that the escaping is
+/// reversible.
 fn field(text: &str) -> String {
     let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']) && text.parse::<f64>().is_err();
     let guard = if is_formula || text.starts_with('\'') {

@@ -8,8 +8,8 @@ use crate::membership::show_seconds;
 use crate::print;
 use crate::time::show_second;
 
-/// Asks for the health. Without `--check`, a failure is only a warning, because the rest of the status is needed most when
-/// the cluster is unwell.
+/// Fetches the cluster's health. Without `--check`, a failure is only a warning, because the rest of the status is
+/// needed most when the cluster is unhealthy.
 pub(crate) async fn fetch(client: &Client, is_check: bool) -> anyhow::Result<Option<ClusterHealth>> {
     let error: ClientError = match client.health().await {
         Ok(health) => return Ok(Some(health)),
@@ -37,10 +37,10 @@ pub(crate) fn verdict(health: &ClusterHealth) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The summary, and all problems with their advice.
+/// Formats all problems with their advice, and the summary.
 pub(crate) fn report(health: &ClusterHealth, now_ms: i64) -> String {
     let mut text = String::new();
-    // Problems of a kind share their advice.
+    // Consecutive problems with the same advice print it only once.
     for alike in health
         .problems
         .chunk_by(|a, b| (&a.advice, &a.command) == (&b.advice, &b.command))
@@ -53,7 +53,7 @@ pub(crate) fn report(health: &ClusterHealth, now_ms: i64) -> String {
             text += &format!("  {}\n", print::one_line(&format!("{advice}{command}")));
         }
     }
-    // The summary of a single problem may be that problem.
+    // With a single problem, the summary may just repeat that problem.
     if health
         .problems
         .first()
@@ -64,7 +64,7 @@ pub(crate) fn report(health: &ClusterHealth, now_ms: i64) -> String {
     text
 }
 
-/// The problems that the other parts of `quorate cluster status` don't show.
+/// Formats the problems that the other parts of `quorate cluster status` don't show.
 pub(crate) fn remarks(health: &ClusterHealth, now_ms: i64) -> String {
     let shown_elsewhere = [
         Kind::NoLeader,

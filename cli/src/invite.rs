@@ -34,7 +34,7 @@ pub(super) async fn run(args: InviteArgs) -> anyhow::Result<()> {
     let invited = client.invite(&request).await;
     let invitation = invited.map_err(|error| needs_newer_node(error, "invite nodes"))?;
     let command = command(&invitation, &request.host);
-    // The invitation is made already, so it is printed even if this fails.
+    // The invitation already exists, so it is printed even if this request fails.
     let store = client.backup_status(0).await.ok().map(|status| status.store);
     let store = store.filter(|store| !store.is_empty());
     if args.json {
@@ -66,7 +66,7 @@ pub(super) async fn run(args: InviteArgs) -> anyhow::Result<()> {
     print::line(command)
 }
 
-/// The command for a shell on the new machine. The cluster has checked that `host` needs no quoting.
+/// Returns the shell command to run on the new machine. The cluster has checked that `host` needs no quoting.
 fn command(invitation: &InviteResponse, host: &str) -> String {
     let defaults = Config::default();
     let (join, token) = (invitation.join.join(","), &invitation.token);

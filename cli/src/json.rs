@@ -101,7 +101,7 @@ fn sample(sample: Sample) -> Value {
     json!([seconds(sample.timestamp_ms), show_value(sample.value)])
 }
 
-/// Prometheus's timestamps are Unix seconds, without a fraction where there is none.
+/// Converts a time to Unix seconds as Prometheus writes them, with a fraction only if it isn't zero.
 fn seconds(timestamp_ms: i64) -> Value {
     match timestamp_ms % 1_000 {
         0 => (timestamp_ms / 1_000).into(),

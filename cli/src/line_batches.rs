@@ -1,6 +1,7 @@
-//! Lines as they go into a cluster that leaves out those that it has.
+//! Groups lines for sending to a cluster, which skips the ones that it already has.
 //!
-//! The cluster adds as many equal lines as a request has more than the tenant, so equal lines must be in one request.
+//! If a request has a line three times and the tenant has it once, the cluster adds it twice. All copies of a line must
+//! therefore be in the same request.
 
 use prost::Message as _;
 use quorate_client::{Client, ClientError, Label, LogLine, RestoreLinesRequest};
@@ -12,16 +13,17 @@ use crate::batches::{REQUEST_BYTES, Record, Stored};
 use crate::print::counted;
 use crate::time_range::show_time_ns;
 
-/// With a full batch and the other fields, they stay below the 4 MiB of a request.
+/// The size limit for the copies of one line. Together with a full batch and the other fields, they stay below the 4
+/// MiB limit of a request.
 const MAX_EQUAL_BYTES: usize = (3 << 20) - 1_024;
-/// The most that the tag and the length of a line take in a request.
+/// The most bytes that the tag and the length of a line take in a request.
 const FRAME_BYTES: usize = 4;
 
 /// Lines that have to be in one request.
 #[derive(Debug)]
 pub(crate) struct Together {
     lines: Vec<LogLine>,
-    /// The equal lines that didn't fit.
+    /// The number of copies of the line that didn't fit.
     left_out: u64,
 }
 
@@ -56,8 +58,8 @@ fn pairs(labels: &[Label]) -> impl Iterator<Item = (&str, &str)> {
     labels.iter().map(|label| (&*label.name, &*label.value))
 }
 
-/// Passes lines to `store` until that returns false. All lines of one stream and time must be in one call, and their
-/// labels and metadata sorted by name.
+/// Splits `lines` into groups that must stay together, and passes them to `store` until it returns false. All lines
+/// with the same stream and time must be passed in one call, with their labels and metadata sorted by name.
 pub(crate) fn divide(mut lines: Vec<LogLine>, store: &mut dyn FnMut(Together) -> bool) -> bool {
     // The sort is stable, so the lines of one stream and time keep the order of their arrival.
     lines.order_by(|a, b| {
@@ -91,7 +93,7 @@ fn fitting(equal: &[LogLine]) -> Together {
     }
 }
 
-/// A line of a backup, which has all its metadata itself.
+/// Converts a line from a backup, which carries all of its own metadata, to its protobuf message.
 pub(crate) fn message(line: Line) -> LogLine {
     let label = |(name, value): &quorate_line::Label| Label {
         name: name.to_string(),
@@ -110,7 +112,7 @@ pub(crate) fn message(line: Line) -> LogLine {
 mod tests {
     use super::*;
 
-    /// For each part, the first letters of its lines, and how many were left out.
+    /// Divides the lines, and returns for each part the first letters of its lines and how many lines were left out.
     fn parts(lines: &[(u64, &str)], repeats: usize) -> Vec<String> {
         let line = |(time_ns, letter): &(u64, &str)| LogLine {
             time_ns: *time_ns,

@@ -30,7 +30,7 @@ pub(super) struct LoginArgs {
 pub(super) struct Sources(Vec<(String, ValueSource)>);
 
 impl Sources {
-    /// The source of the argument with this name.
+    /// Returns the source of the argument with this name.
     pub(super) fn of(&self, name: &str) -> Option<ValueSource> {
         let found = self.0.iter().find(|(id, _)| id == name);
         found.map(|(_, source)| *source)

@@ -11,14 +11,14 @@ use crate::print;
 
 /// A file or stdout.
 pub(crate) enum Output {
-    /// Control characters are escaped, and no progress is shown between the lines.
+    /// Stdout as a terminal. Control characters are escaped, and no progress is shown between the lines.
     Terminal,
     Pipe(BufWriter<Stdout>),
     File(OutputFile),
 }
 
 impl Output {
-    /// Without a path, and with `-`, the output is stdout.
+    /// Opens the file at `path`, or stdout if there is no path or it is `-`.
     pub(crate) fn open(path: Option<&Path>) -> anyhow::Result<Output> {
         Ok(match path.filter(|path| path.as_os_str() != "-") {
             Some(path) => Output::File(OutputFile::open(path)?),
@@ -61,12 +61,12 @@ impl Output {
     }
 }
 
-/// The outcome of a command that writes to an [`Output`]. A closed pipe has ended it, but is not an error.
+/// Returns the outcome of a command that writes to an [`Output`], but treats a closed pipe as success.
 pub(crate) fn unless_closed(outcome: anyhow::Result<()>) -> anyhow::Result<()> {
     outcome.or_else(|error| print::printed(Err(error.downcast()?)))
 }
 
-/// A file that keeps its content until the first write, so that an export which is refused destroys no earlier one.
+/// A file that keeps its old content until the first write, so that a refused export doesn't destroy an earlier one.
 pub(crate) struct OutputFile {
     file: BufWriter<File>,
     has_old_content: bool,
@@ -87,7 +87,7 @@ impl OutputFile {
         })
     }
 
-    /// Ends an export that has succeeded. One that has written nothing replaces the old content too.
+    /// Ends an export that has succeeded. The old content is replaced even if the export has written nothing.
     pub(crate) fn finish(&mut self) -> io::Result<()> {
         self.drop_old_content()?;
         self.flush()

@@ -88,7 +88,7 @@ pub async fn run(args: QueryArgs) -> anyhow::Result<()> {
 }
 
 impl QueryArgs {
-    /// The steps of a range query; none for an instant query.
+    /// Returns the steps of a range query, or `None` for an instant query.
     fn window(&self, now_ms: i64) -> anyhow::Result<Option<RangeWindow>> {
         let (start, end, since) = (self.start, self.end, self.since);
         let window = range_window(&RangeArgs { start, end, since }, self.step, now_ms)?;
@@ -100,7 +100,7 @@ impl QueryArgs {
     }
 }
 
-/// The steps of a range query; none if the range has no start.
+/// Returns the steps of a range query, or `None` if the range has no start.
 pub(crate) fn range_window(
     range: &RangeArgs,
     step: Option<Duration>,
@@ -155,7 +155,8 @@ pub(crate) fn print_instant(response: Answer, format: &FormatArgs) -> anyhow::Re
     print::text(text + &report_line(&response.report))
 }
 
-/// Reads of spans and lines don't report their replicas.
+/// Returns the line about the replicas that were read. It is empty for reads of spans and lines, which don't report
+/// their replicas.
 fn report_line(report: &ReadReport) -> String {
     if *report == ReadReport::default() {
         return String::new();
@@ -195,7 +196,7 @@ fn show_samples(series: &SeriesData) -> String {
     text
 }
 
-/// A native histogram in a line; `--json` has its buckets.
+/// Formats a native histogram on one line. Its buckets are shown only with `--json`.
 fn show_histogram(sent: &Histogram) -> String {
     let histogram = histogram_message::histogram(sent);
     format!(

@@ -17,7 +17,7 @@ use crate::{print, prompt};
 const POLL: Duration = Duration::from_millis(500);
 /// How long the command waits for the restarted nodes. They may have to download shards.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(120);
-/// The node may have to read terabytes.
+/// The timeout for planning a recovery, for which the node may have to read terabytes.
 const PLAN_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
 
 /// Flags of `quorate cluster recover`.
@@ -177,8 +177,8 @@ async fn await_leaders(client: &Client, lost: &[u64]) -> anyhow::Result<()> {
     wait(async || client.status().await.is_ok_and(works)).await
 }
 
-/// Waits until the nodes have restarted, which changes their `origins`, and the plan's groups have leaders. Without lost
-/// nodes, the status shows neither: it lists no record groups.
+/// Waits until the nodes have restarted, which changes their `origins`, and until the plan's groups have leaders. The
+/// plain status isn't enough: without lost nodes it shows neither, because it lists no record groups.
 async fn await_groups(
     plan: &RecoveryPlan,
     survivors: &BTreeMap<u64, Client>,
@@ -202,7 +202,8 @@ async fn await_groups(
     .await
 }
 
-/// The nodes are restarting, so `works` has to expect errors.
+/// Polls until `works` returns true, and fails after `RESTART_TIMEOUT`. The nodes are restarting, so `works` has to
+/// expect errors.
 async fn wait(works: impl AsyncFn() -> bool) -> anyhow::Result<()> {
     let deadline = Instant::now() + RESTART_TIMEOUT;
     loop {

@@ -239,7 +239,8 @@ async fn targets(args: &TargetsArgs) -> anyhow::Result<()> {
     print::line(summary)
 }
 
-/// With a problem, the cause may be another one than a missing file: jobs also come from Kubernetes.
+/// Returns the message for a tenant without jobs. If there are problems, a missing file need not be the cause, because
+/// jobs also come from Kubernetes.
 fn without_jobs(problems: &[String]) -> &'static str {
     if problems.is_empty() {
         NOTHING
@@ -248,7 +249,7 @@ fn without_jobs(problems: &[String]) -> &'static str {
     }
 }
 
-/// Errors quote the output of targets, which must not control the terminal.
+/// Replaces control characters with spaces. Errors quote the output of targets, which must not control the terminal.
 fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }

@@ -1,4 +1,4 @@
-//! Spans as they come from a cluster and go into one.
+//! Decodes the spans that a cluster returns, and sends spans to a cluster.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use quorate_span::Span;
 use crate::batches::{Record, Stored};
 use crate::print::{self, counted};
 
-/// The cluster applies the tenant's limits, so these are wide enough to change nothing.
+/// Limits that are wide enough to change no span, because the cluster applies the tenant's limits itself.
 pub(crate) const NO_LIMITS: SpanLimits = SpanLimits {
     attribute_bytes: SpanLimits::SPAN_BYTES,
     attributes: SpanLimits::SPAN_BYTES,
@@ -17,7 +17,7 @@ pub(crate) const NO_LIMITS: SpanLimits = SpanLimits {
 /// The maximum memory that the spans of a response, or of a line of a file, may take.
 pub(crate) const MAX_MEMORY_BYTES: usize = 1 << 30;
 
-/// The spans of a node's response.
+/// Decodes the spans of a node's response.
 pub(crate) fn decode(otlp: &[u8]) -> anyhow::Result<Vec<Span>> {
     let why = match decode_protobuf(otlp, &NO_LIMITS, MAX_MEMORY_BYTES) {
         Ok(DecodedSpans {

@@ -4,7 +4,7 @@
 pub(crate) const CHART_WIDTH: usize = 16;
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/// A bar for the mean of each stretch of points, or a space if it has no values.
+/// Draws a bar for the mean of each stretch of points, or a space if the stretch has no values.
 pub(crate) fn chart(values: &[Option<f64>]) -> String {
     let mean = |stretch: &[Option<f64>]| {
         let count = stretch.iter().flatten().count();

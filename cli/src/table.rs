@@ -46,7 +46,7 @@ pub(super) fn show_labels<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str
     print::one_line(&shown.collect::<Vec<_>>().join(" "))
 }
 
-/// A value as Prometheus prints it: the shortest decimal that reads back as the same.
+/// Formats a value as Prometheus does: the shortest decimal that parses back to the same value.
 pub(super) fn show_value(value: f64) -> String {
     if value.is_nan() {
         "NaN".to_owned()
@@ -114,7 +114,7 @@ pub(super) fn show_report(report: &ReadReport) -> String {
     text
 }
 
-/// Warnings and infos go to stderr, so that they don't disturb what is piped.
+/// Prints warnings and infos to stderr, so that they stay out of piped output.
 pub(super) fn show_notes(warnings: &[String], infos: &[String]) {
     for warning in warnings {
         print::note(format_args!("warning: {warning}"));

@@ -12,7 +12,7 @@ use super::connect::parse_duration;
 
 const MEAN_YEAR_MS: i64 = 31_556_952_000;
 
-/// Now, milliseconds since the Unix epoch.
+/// Returns the current time in Unix milliseconds.
 pub(super) fn now_ms() -> i64 {
     SystemClock.now_ms()
 }
@@ -35,7 +35,7 @@ pub(super) fn show_second(timestamp_ms: i64) -> String {
 /// Formats a time in the local time zone. The date is included if `with_date`, and milliseconds if they are not zero.
 pub(super) fn show_time(timestamp_ms: i64, with_date: bool) -> String {
     let Ok(time) = Timestamp::from_millisecond(timestamp_ms) else {
-        // The calendar ends at the year 9999. Beyond it, years are of the mean length.
+        // The calendar ends at the year 9999. Beyond it, the year is estimated from the mean length of a year.
         return format!("the year {}", 1970 + timestamp_ms.div_euclid(MEAN_YEAR_MS));
     };
     let format = match (with_date, timestamp_ms.rem_euclid(1_000)) {
@@ -85,7 +85,7 @@ impl SpanArgs {
     }
 }
 
-/// The time that `--start` gives, or else `--since` before the end.
+/// Returns the time that `--start` gives, or else the end minus `--since`.
 pub(crate) fn start_of(start_ms: Option<i64>, since: Option<Duration>, end_ms: i64) -> Option<i64> {
     start_ms.or(since.map(|since| end_ms.saturating_sub(millis(since))))
 }

@@ -1,4 +1,4 @@
-//! The time range of spans or lines, and times in nanoseconds for people.
+//! The time range of spans or lines, and human-readable forms of times in nanoseconds.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ pub(super) fn show_bounds_ns(start_ns: Option<u64>, end_ns: Option<u64>) -> Stri
     range.unwrap_or_else(|| "of all times".to_owned())
 }
 
-/// A duration with about four digits, in at most seven characters below a year.
+/// Formats a duration with about four digits. Below a year, it takes at most seven characters.
 pub(super) fn show_duration_ns(duration_ns: u64) -> String {
     const UNITS: [(f64, &str); 6] = [
         (864e11, "d"),

@@ -35,11 +35,11 @@ pub struct AgentOptions {
     pub buffer_dir: PathBuf,
     /// The size limit of the buffer.
     pub max_buffer_bytes: u64,
-    /// The host. The agent's own metrics have its labels too, except for the job.
+    /// The host that the agent runs on. The agent's own metrics get the host's labels too, except for `job`.
     pub host: Host,
     /// The label `job` of the agent's own metrics.
     pub own_job: String,
-    /// How often those metrics are collected.
+    /// How often the host's metrics and the agent's own metrics are collected.
     pub interval: Duration,
     /// Whether to collect host metrics.
     pub gathers_host: bool,
@@ -57,7 +57,7 @@ pub struct Agent {
 
 impl Agent {
     /// Starts collecting, and sends what an earlier run left in the buffer. Fails if the buffer can't be opened, or if
-    /// there are logs and a URL has an unknown path.
+    /// there are logs to send and a URL has an unknown path.
     pub fn start(options: AgentOptions, logs: LogsOptions, remote_write: RemoteWrite) -> io::Result<Agent> {
         let outbox = Arc::new(Outbox {
             buffer: Mutex::new(Buffer::open(

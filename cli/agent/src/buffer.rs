@@ -6,18 +6,19 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// Magic and version. The CRC-32C of the request follows.
+/// The magic bytes and the version at the start of each file. The CRC-32C of the request follows them.
 const HEAD: &[u8] = b"QAGB\x01";
 const SUFFIX: &str = ".request";
 /// File sizes are rounded up to whole blocks.
 const BLOCK_BYTES: u64 = 4_096;
-/// Memory for requests that can't be written to disk. The metrics that report a full disk must still be sent.
+/// The memory limit for requests that can't be written to disk. They are kept in memory because the metrics that report
+/// a full disk must still be sent.
 const MAX_UNWRITTEN_BYTES: usize = 64 << 20;
 
 /// A queue of requests. [`Buffer::push`] drops the oldest ones when it is full.
 pub(crate) struct Buffer {
     folder: PathBuf,
-    /// What the requests hold, for messages.
+    /// What the requests hold, such as "samples" or "lines". Used in log messages.
     content: &'static str,
     max_bytes: u64,
     /// The size of each request, by sequence number.
@@ -82,12 +83,13 @@ impl Buffer {
         }
     }
 
-    /// Whether a request of this size fits without dropping another. One always does.
+    /// Whether a request of this size fits without dropping another. Any request fits into an empty buffer.
     pub(crate) fn has_room(&self, request_bytes: usize) -> bool {
         self.waiting.is_empty() || self.bytes + disk_bytes(request_bytes) <= self.max_bytes
     }
 
-    /// Writes a request, and queues it if `commit` then succeeds. That gets the number which follows the request's.
+    /// Writes a request, and queues it if `commit` then succeeds. `commit` receives the sequence number of the request
+    /// plus one.
     pub(crate) fn push_if(
         &mut self,
         request: &[u8],
@@ -105,12 +107,13 @@ impl Buffer {
         self.waiting.len()
     }
 
-    /// The number of the request that has `older` ones before it, or else that of the next one.
+    /// Returns the sequence number of the waiting request that has `older` requests before it. If there is no such
+    /// request, returns the number that the next request will get.
     pub(crate) fn number_at(&self, older: usize) -> u64 {
         self.waiting.keys().nth(older).copied().unwrap_or(self.next)
     }
 
-    /// When a request was written. If that is unknown, it was long ago.
+    /// Returns when a request was written, or the Unix epoch if that is unknown.
     pub(crate) fn written(&self, number: u64) -> SystemTime {
         let written = fs::metadata(self.path(number)).and_then(|metadata| metadata.modified());
         written.unwrap_or(SystemTime::UNIX_EPOCH)
@@ -151,13 +154,13 @@ impl Buffer {
     fn write(&self, number: u64, request: &[u8]) -> io::Result<()> {
         let mut file = File::create(self.path(number))?;
         let written = file.write_all(&[HEAD, &crc32c::crc32c(request).to_le_bytes(), request].concat());
-        // On a full disk, a part of a request would take the room that smaller ones need.
+        // On a full disk, a partly written request would take up space that smaller requests need.
         written.inspect_err(|_| drop(fs::remove_file(self.path(number))))?;
         file.sync_all()?;
         self.sync()
     }
 
-    /// Makes it durable which requests there are.
+    /// Syncs the directory, so that the creation and removal of request files are durable.
     pub(crate) fn sync(&self) -> io::Result<()> {
         File::open(&self.folder)?.sync_all()
     }
@@ -231,7 +234,7 @@ mod tests {
         buffer._lock.unlock().unwrap();
 
         let mut buffer = Buffer::open(folder.path(), u64::MAX, "samples").unwrap();
-        // This one can't be written.
+        // A directory at its path makes the write of this request fail.
         fs::create_dir(buffer.path(5)).unwrap();
         (5..7).for_each(|number| buffer.push(vec![number]));
         assert_eq!(drain(&mut buffer), [2, 4, 5, 6]);

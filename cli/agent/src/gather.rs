@@ -39,7 +39,7 @@ async fn within<F: Future>(timeout: Duration, future: F) -> Option<F::Output> {
     tokio::time::timeout(timeout, pin!(future)).await.ok()
 }
 
-/// How the host's metrics are labelled, and where it is seen from.
+/// The labels of the host's metrics, and where the host's root directory is mounted.
 #[derive(Debug, Clone)]
 pub struct Host {
     /// The label `instance`.
@@ -53,7 +53,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// The machine that the process runs on, with node_exporter's usual job.
+    /// Describes the machine that the process runs on, with node_exporter's usual `job` label.
     pub fn new(instance: String) -> Host {
         Host {
             instance,

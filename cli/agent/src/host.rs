@@ -44,8 +44,8 @@ const PSEUDO_FILE_SYSTEMS: [&str; 27] = [
     "tracefs",
 ];
 
-/// Mount points that node_exporter leaves out by default, with all below. Debian's package leaves out `/mnt` and
-/// `/media` too, where many machines have their data.
+/// Mount points that node_exporter leaves out by default, along with everything below them. Debian's package also
+/// leaves out `/mnt` and `/media`, but many machines have their data there.
 const SYSTEM_MOUNTS: [&str; 3] = ["/dev", "/proc", "/sys"];
 /// Directories with one mount for each container or service.
 const TRANSIENT_MOUNTS: [&str; 3] = [
@@ -53,7 +53,7 @@ const TRANSIENT_MOUNTS: [&str; 3] = [
     "/var/lib/docker/",
     "/var/lib/containers/storage/",
 ];
-/// The same for each pod. A container sees them below the host's root directory.
+/// Directories with mounts for each pod. A container sees them below the host's root directory.
 const POD_MOUNTS: [&str; 4] = [
     "/kubelet/pods/",
     "/kubelet/plugins/",
@@ -82,8 +82,8 @@ const SOURCES: [(&str, Source); 14] = [
     ("timex", host_clock::read_timex),
 ];
 
-/// Reads everything but the file systems. A source that can't be read is left out and marked by
-/// node_scrape_collector_success 0.
+/// Reads everything but the file systems. A source that can't be read is left out, and its
+/// `node_scrape_collector_success` is 0.
 pub(super) fn gather(now_ms: i64) -> Points {
     let mut points = Points::default();
     for (name, source) in SOURCES {
@@ -157,7 +157,7 @@ fn read_file_handles(points: &mut Points) -> Option<()> {
     Some(())
 }
 
-/// The time during which some tasks, or all of them, have waited for a resource.
+/// Reads the time during which some tasks, or all of them, have waited for a resource.
 fn read_pressure(points: &mut Points) -> Option<()> {
     let seconds = |record: procfs::PressureRecord| record.total as f64 / 1e6;
     let cpu = procfs::CpuPressure::current().ok()?;
@@ -184,7 +184,7 @@ fn read_vmstat(points: &mut Points) -> Option<()> {
     Some(())
 }
 
-/// node_exporter's `^(oom_kill|pgpg|pswp|pg.*fault).*`.
+/// Whether `key` matches node_exporter's default filter, `^(oom_kill|pgpg|pswp|pg.*fault).*`.
 fn is_wanted_vmstat(key: &str) -> bool {
     let faults = key.strip_prefix("pg").is_some_and(|rest| rest.contains("fault"));
     faults
@@ -263,8 +263,8 @@ fn disk_metrics(disk: &DiskStat) -> [(&'static str, Option<f64>); 17] {
     ]
 }
 
-/// node_exporter's `^(z?ram|loop|fd|(h|s|v|xv)d[a-z]|nvme\d+n\d+p)\d+$`, negated: partitions and memory
-/// disks are left out.
+/// Whether `device` is neither a partition nor a memory disk. This is the negation of node_exporter's filter
+/// `^(z?ram|loop|fd|(h|s|v|xv)d[a-z]|nvme\d+n\d+p)\d+$`.
 fn is_whole_disk(device: &str) -> bool {
     let stem = device.trim_end_matches(|c: char| c.is_ascii_digit());
     if stem.len() == device.len() {
@@ -362,7 +362,8 @@ fn holds_data(file_system: &str, mount_point: &str) -> bool {
             .any(|parent| mount_point.starts_with(parent))
 }
 
-/// The kernel writes a space in `/proc/mounts` as `\040`, which `procfs` leaves as it is.
+/// Restores the spaces in a name. The kernel writes a space in `/proc/mounts` as `\040`, and `procfs` doesn't unescape
+/// it.
 fn with_spaces(name: &str) -> String {
     name.replace(r"\040", " ")
 }
@@ -478,7 +479,7 @@ mod tests {
         }
     }
 
-    /// Starts a real node_exporter on a free port and reads its metrics; none where it isn't installed.
+    /// Starts a real node_exporter on a free port and reads its metrics. Returns `None` if it isn't installed.
     fn exporter_metrics() -> Option<String> {
         let address = {
             let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -535,7 +536,7 @@ mod tests {
             real.contains_key("node_cpu_seconds_total"),
             "no metrics came: {text}"
         );
-        // Debian 12's node_exporter is older than these.
+        // Debian 12's node_exporter is too old to have these metrics.
         let newer = [
             "_TCPOFOQueue",
             "_TCPRcvQDrop",

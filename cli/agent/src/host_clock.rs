@@ -6,7 +6,7 @@ const MICROS_PER_SECOND: f64 = 1e6;
 /// Frequencies are in parts per million, with a binary fraction of 16 bits.
 const SCALED_PPM: f64 = 1e6 * 65_536.0;
 
-/// The state of the clock, and whether it is synchronised.
+/// Returns the state of the clock, and whether it is synchronised.
 #[expect(unsafe_code, reason = "rustix has no adjtimex")]
 fn adjtimex() -> Option<(libc::timex, bool)> {
     // SAFETY: `timex` consists of integers, so zeros are a valid value. With `modes` 0, the call only writes to it.

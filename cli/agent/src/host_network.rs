@@ -56,7 +56,8 @@ const SOFTNET_COLUMNS: [(usize, &str); 5] = [
 /// Since Linux 5.10, this column has the number of the CPU. An offline CPU has no line.
 const SOFTNET_CPU_COLUMN: usize = 12;
 
-/// A kernel without IPv6 has no files for it.
+/// Returns the content of a file, or an empty string if it can't be read. A kernel without IPv6 lacks the files for
+/// IPv6.
 fn read_if_present(path: &str) -> String {
     read_to_string(path).unwrap_or_default()
 }
@@ -67,7 +68,7 @@ pub(super) fn read_sockstat(points: &mut Points) -> Option<()> {
     Some(())
 }
 
-/// A line is `TCP: inuse 6 orphan 0 mem 3`.
+/// Adds the socket statistics in `text`, which has lines such as `TCP: inuse 6 orphan 0 mem 3`.
 fn sockstat(points: &mut Points, text: &str, page_bytes: f64) {
     for (protocol, rest) in text.lines().filter_map(|line| line.split_once(':')) {
         let words: Vec<&str> = rest.split_ascii_whitespace().collect();
@@ -87,7 +88,8 @@ pub(super) fn read_netstat(points: &mut Points) -> Option<()> {
     Some(())
 }
 
-/// `tables` has a line of names and a line of values for each protocol. `ipv6` has lines such as `Ip6InOctets 7`.
+/// Adds the protocol counters. `tables` has a line of names and a line of values for each protocol. `ipv6` has lines
+/// such as `Ip6InOctets 7`.
 fn netstat(points: &mut Points, tables: &str, ipv6: &str) {
     let mut add = |protocol: &str, field: &str, value: &str| {
         if let (true, Ok(value)) = (is_wanted_netstat(protocol, field), value.trim().parse()) {
@@ -144,7 +146,7 @@ fn softnet(points: &mut Points, text: &str) {
     }
 }
 
-/// The state of each network device. A device that is down has no carrier and no speed.
+/// Reads the state of each network device. A device that is down has no carrier and no speed.
 pub(super) fn read_devices(points: &mut Points) -> Option<()> {
     for device in std::fs::read_dir("/sys/class/net").ok()?.flatten() {
         let read = |file: &str| read_to_string(device.path().join(file)).ok();

@@ -11,9 +11,9 @@ use quorate_scrape_discovery::kubernetes::{
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 
-/// How long reading waits for the first list. Lines are more important than their labels.
+/// How long the reading of logs waits for the first list of pods. Lines are more important than their labels.
 const FIRST_LIST_TIMEOUT: Duration = Duration::from_secs(10);
-/// The file of a short-lived pod may be found only after the pod is deleted.
+/// How long a deleted pod is remembered. The file of a short-lived pod may be found only after the pod is deleted.
 const KEEP_DELETED: Duration = Duration::from_secs(300);
 /// Labels that controllers add, and that nobody searches by.
 const INTERNAL: [&str; 5] = [
@@ -23,12 +23,13 @@ const INTERNAL: [&str; 5] = [
     "controller-uid",
     "batch.kubernetes.io/controller-uid",
 ];
-/// A CronJob names its Jobs by the minutes since 1970.
+/// The number of digits at the end of a Job's name if a CronJob created it. They are the minutes since 1970.
 const MINUTE_DIGITS: usize = 8;
 
-/// Namespace and name. The directory of a static pod has another uid than its object.
+/// The namespace and name of a pod. The uid can't serve as the key, because a static pod's directory has a different
+/// uid than its API object.
 type Name = (String, String);
-/// The most important ones come first.
+/// The labels of a pod, with the most important ones first.
 type Labels = Vec<(String, String)>;
 
 /// The pods of one Node.
@@ -37,14 +38,15 @@ pub struct Pods(Mutex<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
-    /// Each with the time of its deletion.
+    /// The labels of each pod, and the time of its deletion if it was deleted.
     pods: HashMap<Name, (Labels, Option<Instant>)>,
-    /// It grows whenever a pod has new labels.
+    /// A counter that grows whenever a pod appears or gets new labels.
     version: u64,
 }
 
 impl Pods {
-    /// Follows the pods of a Node for as long as the runtime runs. Returns when they are listed, or that has failed.
+    /// Watches the pods of a Node for as long as the runtime runs. Returns once the first listing has succeeded, failed
+    /// or timed out.
     pub async fn follow(api: Api, node: &str) -> Arc<Pods> {
         let (sender, mut updates) = mpsc::channel(16);
         let reflector = Reflector::<_, _, ApiError> {
@@ -104,12 +106,12 @@ impl Pods {
         (known.pods).retain(|_, (_, deleted)| deleted.is_none_or(|time| now < time + KEEP_DELETED));
     }
 
-    /// It changes whenever [`Pods::labels`] may give something new.
+    /// Returns a number that changes whenever [`Pods::labels`] may return something new.
     pub(crate) fn version(&self) -> u64 {
         self.0.lock().version
     }
 
-    /// The labels of the pod that a stream's labels name, if it is known.
+    /// Returns the labels of the pod that a stream's `namespace` and `pod` labels name, if that pod is known.
     pub(crate) fn labels(&self, of_stream: &BTreeMap<String, String>) -> Option<Labels> {
         let name = (of_stream.get("namespace")?.clone(), of_stream.get("pod")?.clone());
         Some(self.0.lock().pods.get(&name)?.0.clone())
@@ -135,7 +137,8 @@ pub(crate) fn read(pod: &Value) -> (Name, Labels) {
     )
 }
 
-/// The kind and the name of what a user has created. Names tell the owners of ReplicaSets and Jobs, so only pods are read.
+/// Returns the kind and name of the workload that a user created, such as a Deployment. The owners of ReplicaSets and
+/// Jobs are inferred from their names, so only pods have to be read.
 fn workload(metadata: &Value) -> (&str, &str) {
     let mut owners = metadata["ownerReferences"].as_array().into_iter().flatten();
     let Some(owner) = owners.find(|owner| owner["controller"] == true && owner["kind"] != "Node") else {

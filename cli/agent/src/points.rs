@@ -39,7 +39,7 @@ impl Points {
         self.0.extend(other.0);
     }
 
-    /// The same metrics with `job` and `instance`.
+    /// Adds the labels `job` and `instance` to all metrics.
     pub(super) fn of_target(self, job: &str, instance: &str) -> Points {
         let label = |(mut name, value): (SeriesName, f64)| {
             name.labels.push(("job", job.to_owned()));
@@ -58,7 +58,7 @@ impl Points {
         Points(self.0.into_iter().map(label).collect())
     }
 
-    /// Every metric, and a stale marker for each series of `before` that is gone.
+    /// Returns every metric, and a stale marker for each series of `before` that is gone.
     fn with_markers<'a>(&'a self, before: &'a Points) -> impl Iterator<Item = (&'a SeriesName, f64)> {
         let gone = before.0.keys().filter(|name| !self.0.contains_key(*name));
         let ended = gone.map(|name| (name, f64::from_bits(STALE_NAN_BITS)));

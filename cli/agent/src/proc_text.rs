@@ -1,6 +1,6 @@
 //! Parsers for the `/proc` files whose field names become node_exporter's metric names.
 
-/// User-visible ticks a second in `/proc/stat`: a fixed part of Linux's ABI on every architecture.
+/// The ticks per second in `/proc/stat`. This is a fixed part of Linux's ABI on every architecture.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// The modes of node_cpu_seconds_total, in the order of the columns.
@@ -62,8 +62,8 @@ pub(super) fn stat(text: &str) -> Stat {
     stat
 }
 
-/// Reads `/proc/meminfo` into (metric, value). `Active(anon): 4 kB` is node_memory_Active_anon_bytes
-/// 4096; lines without a unit, as of huge pages, are counts.
+/// Parses `/proc/meminfo` into pairs of metric and value. `Active(anon): 4 kB` becomes `node_memory_Active_anon_bytes`
+/// with the value 4096. Lines without a unit, such as those about huge pages, are counts.
 pub(super) fn meminfo(text: &str) -> Vec<(String, f64)> {
     let line = |line: &str| {
         let (key, rest) = line.split_once(':')?;

@@ -7,13 +7,13 @@ use super::points::Points;
 /// A node process to monitor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
-    /// Its HTTP address, which becomes the `instance` label.
+    /// The node's HTTP address, which becomes the `instance` label.
     pub instance: String,
-    /// Its process id, or `None` while it is down.
+    /// The node's process id, or `None` while it is down.
     pub pid: Option<u32>,
 }
 
-/// The process's metrics, or none when it is gone or a zombie.
+/// Returns the metrics of a process, or `None` if it is gone or a zombie.
 pub(super) fn gather(pid: u32) -> Option<Points> {
     let process = Process::new(i32::try_from(pid).ok()?).ok()?;
     process.stat().ok().filter(|stat| stat.state != 'Z')?;

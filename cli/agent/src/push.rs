@@ -34,7 +34,7 @@ pub struct CollectorOptions {
 pub struct CollectorStats {
     /// Collections acknowledged.
     pub pushed: u64,
-    /// Collections given up by the client after its retries.
+    /// Collections that the client gave up on after its retries.
     pub failed: u64,
     /// Collections not pushed because too many were waiting.
     pub dropped: u64,
@@ -102,7 +102,7 @@ async fn run(
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            // Also when the handle was dropped.
+            // `changed` also returns when the `Collector` was dropped.
             _ = stopped.changed() => break,
         }
         while pushes.try_join_next().is_some() {}
@@ -134,7 +134,7 @@ async fn run(
         });
     }
     let last = async { while pushes.join_next().await.is_some() {} };
-    // Whatever is left is aborted with the set.
+    // Pushes that are still running after the timeout are aborted when the `JoinSet` is dropped.
     let _all_in_time = tokio::time::timeout(LAST_PUSHES_TIMEOUT, last).await;
 }
 

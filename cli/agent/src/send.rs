@@ -32,8 +32,8 @@ pub(crate) enum Attempt {
         is_too_large: bool,
         error: String,
     },
-    /// It is worth a retry, and may have been stored. That includes wrong credentials and wrong URLs, because an operator
-    /// can fix them.
+    /// The request should be retried, and may have been stored. Wrong credentials and wrong URLs count as this too,
+    /// because an operator can fix them.
     Failed,
 }
 
@@ -54,7 +54,7 @@ impl Sender {
         }
     }
 
-    /// Fails if a URL doesn't show where Loki's push is.
+    /// Returns a sender for Loki's push API. Fails if the push URL can't be derived from a remote-write URL.
     pub(crate) fn of_lines(mut remote: RemoteWrite) -> io::Result<Sender> {
         for url in &mut remote.urls {
             let (path, query) = url.split_at(url.find('?').unwrap_or(url.len()));
@@ -127,7 +127,8 @@ impl Sender {
         Attempt::Failed
     }
 
-    /// Only the first failures are logged, so the log wouldn't show otherwise that they have ended.
+    /// Logs that sending works again. Only the first failures are logged, so without this the log wouldn't show that
+    /// they have ended.
     fn log_recovery(&self, failures: usize) {
         if failures > 0 {
             let what = if self.has_lines {
@@ -139,9 +140,10 @@ impl Sender {
         }
     }
 
-    /// Whether a node has rejected the content itself. A proxy or a wrong port can also respond with 400 or 413,
-    /// and then another address may accept them. A node responds in plain text, begins with its error code, and accepts
-    /// an empty request. Lines can be divided, so for them the 413 of a proxy counts too.
+    /// Whether a node has rejected the content itself. A proxy or a wrong port can also respond with 400 or 413, and
+    /// then another address may accept the request. A node is recognized because it responds in plain text that begins
+    /// with its error code, and accepts an empty request. A request with lines can be split, so for lines a 413 from a
+    /// proxy counts too.
     async fn rejects_content(&self, response: &Response) -> bool {
         let is_text = has_type(response, "text/plain");
         let is_rejection = match response.status {
@@ -187,7 +189,8 @@ impl Sender {
     }
 }
 
-/// A proxy may respond to any request with its login or maintenance page, and with the status 200.
+/// Whether the response is a web page. A proxy may respond to any request with its login or maintenance page and the
+/// status 200.
 fn is_page(response: &Response) -> bool {
     !response.body.is_empty() && has_type(response, "text/html")
 }

@@ -17,15 +17,15 @@ use crate::{ports, ready, show};
 
 const DEFAULT_NODES: u64 = 3;
 
-/// A restarted node responds only after it has replayed its log.
+/// How long to wait for a restarted node, which responds only after it has replayed its log.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How a development cluster is run.
 pub struct Options {
-    /// The number of nodes, if not the default or what the directory has.
+    /// The number of nodes. `None` means as many as the directory already has, or else the default.
     pub nodes: Option<u64>,
-    /// The directory, if not [`default_dir`].
+    /// The cluster's directory. `None` means [`default_dir`].
     pub dir: Option<PathBuf>,
     /// Whether host metrics and the nodes' logs are collected.
     pub collects: bool,
@@ -55,7 +55,7 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         given: options.ports,
         defaults: (!options.json || options.dir.is_none()).then(ports::defaults),
     };
-    // Ports follow from ids, so those of removed nodes are skipped.
+    // A node's ports are derived from its id, so the ports of removed nodes are skipped.
     let (addresses, notes) = ports::choose(ids.last().copied().unwrap_or(0), preferences, &mut saved)?;
     let addresses = (1..).zip(addresses).filter(|(id, _)| ids.contains(id));
     let mut addresses: Vec<_> = addresses.map(|(_, own)| own).collect();
@@ -159,7 +159,7 @@ pub async fn remove(
     print::line(format_args!("node {id} is removed and stopped"))
 }
 
-/// The nodes of the cluster that runs in `dir`.
+/// Returns the nodes of the cluster that runs in `dir`.
 pub fn nodes(dir: &Path) -> anyhow::Result<Vec<NodeEntry>> {
     let cluster =
         running_cluster(dir).with_context(|| format!("no `quorate dev` runs in {}", dir.display()))?;

@@ -22,17 +22,17 @@ pub struct ClusterFile {
 pub struct NodeEntry {
     /// The node's id.
     pub id: u64,
-    /// The id of its current or last process.
+    /// The id of the node's current or last process.
     pub pid: u32,
-    /// Where it serves HTTP, `host:port`.
+    /// The node's HTTP address, as `host:port`.
     pub http: String,
-    /// Where it serves gRPC, `host:port`.
+    /// The node's gRPC address, as `host:port`.
     pub grpc: String,
-    /// The directory with its configuration, log and data.
+    /// The directory with the node's configuration, log and data.
     pub dir: PathBuf,
 }
 
-/// `$XDG_DATA_HOME/quorate/dev`, by default `~/.local/share/quorate/dev`.
+/// Returns `$XDG_DATA_HOME/quorate/dev`, which is `~/.local/share/quorate/dev` by default.
 pub fn default_dir() -> anyhow::Result<PathBuf> {
     let from_env = |name: &str| {
         std::env::var_os(name)
@@ -44,7 +44,7 @@ pub fn default_dir() -> anyhow::Result<PathBuf> {
     Ok(data.join("quorate/dev"))
 }
 
-/// The cluster that runs in `dir`, if one does.
+/// Returns the cluster that runs in `dir`, if one does.
 pub fn running_cluster(dir: &Path) -> Option<ClusterFile> {
     // A killed supervisor leaves the file behind, but its socket accepts connections only while it runs.
     UnixStream::connect(socket(dir)).ok()?;
@@ -54,7 +54,7 @@ pub fn running_cluster(dir: &Path) -> Option<ClusterFile> {
     serde_json::from_str(&text).ok()
 }
 
-/// Where the supervisor of the cluster in `dir` listens.
+/// Returns the path of the socket on which the supervisor of the cluster in `dir` listens.
 pub(crate) fn socket(dir: &Path) -> PathBuf {
     dir.join("dev.sock")
 }

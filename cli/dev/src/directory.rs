@@ -52,18 +52,19 @@ impl Directory {
         self.path.join(format!("node-{id}"))
     }
 
-    /// Where the directory of a node is kept once it is no member any more.
+    /// Returns the path to which a node's directory is moved once the node is no longer a member.
     pub(crate) fn removed_node(&self, id: u64) -> PathBuf {
         self.path.join(format!("node-{id}.removed"))
     }
 
-    /// The lowest id that no node has had.
+    /// Returns the lowest id that no node has had.
     pub(crate) fn next_id(&self) -> u64 {
         let is_used = |id: &u64| self.node(*id).is_dir() || self.removed_node(*id).is_dir();
         (1..).take_while(is_used).last().unwrap_or(0) + 1
     }
 
-    /// The ids of the nodes to start. Their number must match the one that the directory already has.
+    /// Returns the ids of the nodes to start. Fails if the directory already has nodes and their number differs from
+    /// `requested`.
     pub(crate) fn node_ids(&self, requested: Option<u64>, default: u64) -> anyhow::Result<Vec<u64>> {
         let existing: Vec<u64> = (1..self.next_id()).filter(|id| self.node(*id).is_dir()).collect();
         if existing.is_empty() {
@@ -79,7 +80,7 @@ impl Directory {
         Ok(existing)
     }
 
-    /// Lets others find the cluster.
+    /// Writes the file by which other commands find the cluster.
     pub(crate) fn publish(&self, cluster: &ClusterFile) -> anyhow::Result<()> {
         self.store("cluster.json", cluster)
     }
@@ -108,7 +109,7 @@ impl Directory {
             .with_context(|| format!("can't write {}", path.display()))
     }
 
-    /// Removes what only a running cluster has.
+    /// Removes the files that exist only while the cluster runs.
     pub(crate) fn unpublish(&self) {
         for path in [self.path.join("cluster.json"), socket(&self.path)] {
             // A leftover file is harmless: it is ignored unless the socket accepts connections.

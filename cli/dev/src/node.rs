@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 
 use crate::ports::Addresses;
 
-/// A node's graceful shutdown takes at most 20 s by default.
+/// How long a node gets to stop before it is killed. Its graceful shutdown takes at most 20 s by default.
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Holds the token of a node until it has joined.
@@ -67,12 +67,12 @@ pub(crate) enum Stop {
 /// The addresses of the nodes by id.
 pub(crate) type Nodes = BTreeMap<u64, Addresses>;
 
-/// A path as a value of YAML, which takes JSON's strings, whatever is in the path.
+/// Quotes a path as a JSON string, which is a valid YAML value whatever characters the path has.
 fn quoted(path: &Path) -> serde_json::Value {
     path.to_string_lossy().into()
 }
 
-/// The configuration of node `id`. With a `token_file`, it joins the others.
+/// Returns the configuration of node `id`. With a `token_file`, the node joins the others.
 fn configuration(
     id: u64,
     own: &Addresses,
@@ -152,7 +152,7 @@ pub(crate) fn configure(dir: &Path, id: u64, nodes: &Nodes) -> anyhow::Result<Pa
             "certificates_dir: {}\ninsecure: true\n",
             quoted(&certificates)
         ));
-        // One node signs, because two would overwrite each other's records.
+        // Only one node signs certificates, because two would overwrite each other's records.
         if authority.exists() && nodes.keys().next() == Some(&id) {
             text.push_str(&format!("authority_dir: {}\n", quoted(&authority)));
         }
@@ -252,7 +252,7 @@ fn signal(child: &Child, signal: Signal) -> std::io::Result<()> {
     }
 }
 
-/// The last lines of a node's log, for an error message.
+/// Returns the last lines of a node's log, for an error message.
 pub(crate) fn log_tail(dir: &Path, lines: usize) -> anyhow::Result<String> {
     const TAIL_BYTES: u64 = 16 << 10;
     use std::io::{Read as _, Seek as _, SeekFrom};

@@ -41,12 +41,12 @@ const STEP: u64 = 10;
 /// The ports that a directory's nodes used in earlier starts.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SavedPorts {
-    /// For each node its regular port, then the fallback that it used when that one was taken.
+    /// For each node, its regular port, followed by the fallback that it used when the regular port was taken.
     http: Vec<Vec<u16>>,
     grpc: Vec<Vec<u16>>,
 }
 
-/// The preferred ports of the first node, each as HTTP and gRPC.
+/// The preferred ports of the first node. Each pair has the HTTP port and the gRPC port.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Preferences {
     /// Ports from flags. If they are taken, the start fails.
@@ -55,7 +55,7 @@ pub(crate) struct Preferences {
     pub(crate) defaults: Option<[u16; 2]>,
 }
 
-/// A server's default ports, which the documentation uses.
+/// Returns a server's default ports, which the documentation uses.
 pub(crate) fn defaults() -> [u16; 2] {
     let config = Config::default();
     [config.http_listen.port(), config.grpc_listen.port()]
@@ -169,7 +169,7 @@ struct Slot<'a> {
     /// The candidate ports, in order of preference.
     wanted: Vec<u16>,
     known: &'a mut Vec<u16>,
-    /// Held until all are chosen, so that no port is chosen twice.
+    /// Keeps the port bound until all ports are chosen, so that none is chosen twice.
     held: Option<TcpListener>,
 }
 
@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn default_ports_are_used_and_saved_and_a_fallback_is_reported() {
-        // Below the ports that the kernel hands out.
+        // Stay below the range of ephemeral ports that the kernel assigns.
         let base = 10_000 + (std::process::id() % 400) as u16 * 20;
         let preferences = Preferences {
             given: [None; 2],

@@ -26,7 +26,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// All nodes take requests and every group has a leader.
+    /// Whether all nodes accept requests and every group has a leader.
     pub(crate) fn is_complete(&self) -> bool {
         self.ready == self.nodes && (0..=SHARDS).all(|group| self.leaders.contains_key(&group))
     }
@@ -88,8 +88,8 @@ async fn status(grpc: String, token: Option<&str>) -> Result<StatusResponse, Cli
     builder.connect()?.status().await
 }
 
-/// Whether a node's `/-/ready` succeeds, or fails only for a lack of room, which a running cluster has to free. gRPC responds
-/// slightly before HTTP accepts requests.
+/// Whether a node's `/-/ready` succeeds, or fails only for a lack of space, which only a running cluster can free. HTTP
+/// is probed because gRPC responds slightly before HTTP accepts requests.
 pub(crate) async fn is_ready(http: &str) -> bool {
     let probe = async {
         let mut stream = TcpStream::connect(http).await?;

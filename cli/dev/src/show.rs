@@ -10,7 +10,8 @@ use crate::cluster_file::{ClusterFile, default_dir};
 use crate::ports::Addresses;
 use crate::ready::Progress;
 
-/// A line on stderr that replaces itself; where stderr is no terminal, a line for each change.
+/// A status line on stderr that is overwritten in place. If stderr is not a terminal, each change is printed on a new
+/// line.
 #[derive(Debug, Default)]
 pub(crate) struct LiveLine {
     last: String,
@@ -116,7 +117,7 @@ pub(crate) fn restart_command(dir: &Path, id: u64) -> String {
     format!("{} dev restart{dir_flag} {id}", program())
 }
 
-/// How a shell calls this binary: by its name if that is what `PATH` finds, else by its path.
+/// Returns how to call this binary from a shell: by its name if `PATH` finds it, and otherwise by its path.
 fn program() -> String {
     let Ok(own) = std::env::current_exe() else {
         return "quorate".into();

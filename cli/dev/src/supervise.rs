@@ -37,7 +37,7 @@ const FOLLOW_INTERVAL: Duration = Duration::from_secs(5);
 /// Lines of a dead node's log in the error message.
 const LOG_TAIL_LINES: usize = 15;
 
-/// A node's process ended.
+/// The id and exit status of a node whose process has ended.
 type Exit = (u64, std::io::Result<ExitStatus>);
 
 /// The cluster's processes.
@@ -253,7 +253,8 @@ impl Supervisor {
         self.retire(id)
     }
 
-    /// Forgets a node that is no member and has ended, unless that is done already. Its directory stays, for its log.
+    /// Forgets a node that has ended and is no longer a member, unless that has been done already. Its directory is
+    /// kept for the sake of its log.
     fn retire(&mut self, id: u64) -> anyhow::Result<()> {
         if self.addresses.remove(&id).is_none() {
             return Ok(());

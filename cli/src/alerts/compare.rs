@@ -21,13 +21,13 @@ use crate::print::{self, counted, one_line};
 use crate::table::{show_labels, table};
 use crate::time::now_ms;
 
-/// The largest response of the Alertmanager.
+/// The size limit of a response from the Alertmanager.
 const MAX_RESPONSE_BYTES: usize = 256 << 20;
-/// The name of the alerts that are compared in addition to the current ones, of which there may be few.
+/// The name of the example alerts. They are compared in addition to the current alerts, of which there may be few.
 const EXAMPLE: &str = "ExampleAlert";
-/// How much of the labels of an alert is printed.
+/// How many characters of an alert's labels are printed.
 const SHOWN_CHARACTERS: usize = 300;
-/// The number of the root route.
+/// The index of the root route.
 const ROOT: usize = 0;
 
 /// Flags of `quorate alerts compare`.
@@ -66,10 +66,11 @@ struct Receiver {
     name: String,
 }
 
-/// The receivers of an alert that have an integration.
+/// The receivers that an alert reaches, counting only those with an integration.
 type Reached = BTreeSet<String>;
 
-/// The alerts that reach other receivers in the cluster, by those in the Alertmanager and those in the cluster.
+/// The labels of the alerts that are routed differently. The key is the pair of their receivers in the Alertmanager and
+/// in the cluster.
 type Differences = BTreeMap<(Reached, Reached), Vec<HashMap<String, String>>>;
 
 pub(super) async fn run(args: CompareArgs) -> anyhow::Result<()> {
@@ -141,7 +142,7 @@ async fn get<T: DeserializeOwned>(args: &CompareArgs, resource: &str) -> anyhow:
     })
 }
 
-/// Alerts of the usual severities for each route, and for a namespace that no route names.
+/// Returns example alerts with the usual severities for each route, and for a namespace that no route names.
 fn examples(config: &NotifyConfig) -> anyhow::Result<Vec<Alert>> {
     let mut all_labels = BTreeSet::new();
     for severity in ["critical", "warning"] {
@@ -168,7 +169,8 @@ fn examples(config: &NotifyConfig) -> anyhow::Result<Vec<Alert>> {
     Ok(examples)
 }
 
-/// Adds labels that lead to a route, and to each route below it. Of a regular expression, only a plain alternative is used.
+/// Adds to `all` a label set that leads to `route`, and one for each route below it. A regular expression is satisfied
+/// only if one of its alternatives is plain text.
 fn add_labels_of_routes<'a>(
     config: &'a NotifyConfig,
     route: usize,
@@ -192,7 +194,8 @@ fn add_labels_of_routes<'a>(
     all.insert(labels);
 }
 
-/// A muted route reaches nobody, unless the Alertmanager, whose configuration is `old`, mutes that receiver now too.
+/// Returns the receivers that an alert with `labels` reaches in the cluster. A muted route reaches nobody, unless the
+/// Alertmanager, whose configuration is `old`, currently mutes that receiver too.
 async fn reached_in_cluster(
     client: &Client,
     old: &NotifyConfig,

@@ -72,7 +72,7 @@ async fn show(connect: &ConnectArgs) -> anyhow::Result<()> {
         print::note("no receivers are configured; add them with `quorate alerts config apply FILE`");
     }
     print::text(config.text)?;
-    // As comments, they leave the output a file that can be applied again.
+    // The fragments are printed as comments, so that the output is still a file that can be applied.
     for fragment in fragments {
         print::line(format!("\n# From the AlertmanagerConfig {}:", fragment.name))?;
         for line in fragment.text.lines() {

@@ -1,4 +1,5 @@
-//! `quorate alerts NAME` without a command. The name may be a command that doesn't exist.
+//! Handles `quorate alerts NAME` without a subcommand. The user may have meant the name as a command that doesn't
+//! exist.
 
 use anyhow::bail;
 use quorate_fault::mutant;
@@ -6,7 +7,7 @@ use quorate_fault::mutant;
 use super::matchers;
 use crate::print::{self, one_line};
 
-/// Words that people take for commands, and the command that does what they mean.
+/// Words that people mistake for commands, and the command that does what they mean.
 const MEANT: &[(&[&str], &str)] = &[
     (
         &[
@@ -43,7 +44,7 @@ impl<'a> Word<'a> {
         (!mutant!("verb_taken_for_alert_name")).then_some(Word { word, commands })
     }
 
-    /// Says what to run instead, if the word looks like a command.
+    /// Returns advice on what to run instead, if the word looks like a command.
     fn advice(&self) -> Option<String> {
         let word = self.word;
         if self.commands.iter().any(|command| command == word) {
@@ -61,7 +62,8 @@ impl<'a> Word<'a> {
         Some(format!("`quorate alerts` has no command `{word}`; use `{meant}`"))
     }
 
-    /// Fails if the arguments are no matchers. The error is about the word, which is the more likely mistake.
+    /// Fails if the arguments are not valid matchers. The error blames the first word, which is the more likely
+    /// mistake.
     pub(super) fn check_arguments(&self, arguments: &[String]) -> anyhow::Result<()> {
         match (matchers::parse(arguments), self.advice()) {
             (Ok(_), _) => Ok(()),
@@ -70,7 +72,7 @@ impl<'a> Word<'a> {
         }
     }
 
-    /// No alert has this name. That fails if the word looks like a command, and gets a note otherwise.
+    /// Reports that no alert has this name. Fails if the word looks like a command, and prints a note otherwise.
     pub(super) fn report_no_match(&self) -> anyhow::Result<()> {
         if let Some(advice) = self.advice() {
             bail!(advice);

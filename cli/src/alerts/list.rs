@@ -37,7 +37,7 @@ pub(super) struct ListArgs {
     connect: ConnectArgs,
 }
 
-/// `implied_by` is the parent command, if the user has left out `list`.
+/// Runs `quorate alerts list`. `implied_by` is the parent command if the user has left out `list`.
 pub(super) async fn run(args: ListArgs, implied_by: Option<&clap::Command>) -> anyhow::Result<()> {
     let word = implied_by.and_then(|parent| Word::first_of(&args.matchers, parent));
     if let Some(word) = &word {
@@ -164,7 +164,7 @@ fn describe(alerts: Vec<AlertStatus>, counts: AlertCounts) -> String {
     }
 }
 
-/// Who has acknowledged an alert, or who is notified next if nobody does.
+/// Describes who has acknowledged an alert, or who is notified next if nobody does.
 fn describe_handling(alert: &ToldAlert) -> Option<String> {
     let text = match (&alert.acknowledgement, &alert.next_escalation) {
         (Some(known), _) => {
@@ -199,7 +199,7 @@ fn describe_delivery(delivery: &Delivery) -> String {
     };
     one_line(&match delivery.detail.as_str() {
         "" => format!("{who}: {state}"),
-        // The state isn't said twice.
+        // Don't repeat the state if the detail begins with it.
         detail if detail.starts_with(&state) => format!("{who}: {detail}"),
         detail => format!("{who}: {state}: {detail}"),
     })

@@ -98,7 +98,7 @@ pub async fn run_on_call(args: OnCallArgs) -> anyhow::Result<()> {
     }
 }
 
-/// The schedules, for their time zones. Only a time without a zone needs the role `read` for them.
+/// Fetches the schedules for their time zones. Missing the role `read` is an error only if one of `times` has no zone.
 async fn schedules(client: &Client, times: &[Option<ScheduleTime>]) -> anyhow::Result<Vec<OnCallSchedule>> {
     let needs_zone = times
         .iter()
@@ -158,7 +158,7 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
     print::line(describe(&listed, end_ms))
 }
 
-/// The person and their receiver, or the fallback.
+/// Describes who is on call in a shift: the person and their receiver, or else the fallback receiver.
 pub(super) fn who(shift: &Shift) -> String {
     match &shift.person {
         Some(person) => format!("{person} ({})", shift.receiver),

@@ -1,4 +1,4 @@
-//! Times in the zone of a schedule, in which its layers are written too.
+//! Parses and formats times in the time zone of a schedule, which is also the zone that its layers are written in.
 
 use anyhow::{Context as _, bail};
 use jiff::Timestamp;
@@ -11,14 +11,14 @@ use crate::time::{parse_time, show_second};
 /// A time on the command line.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum ScheduleTime {
-    /// In milliseconds since 1970.
+    /// An exact time, in Unix milliseconds.
     Exact(i64),
-    /// Without a zone.
+    /// A date and time without a zone.
     Local(DateTime),
 }
 
 impl ScheduleTime {
-    /// For clap.
+    /// Parses a time on the command line, for clap.
     pub(super) fn parse(text: &str) -> Result<ScheduleTime, String> {
         parse_time(text).map(ScheduleTime::Exact).or_else(|expected| {
             let local = DateTime::strptime("%Y-%m-%d %H:%M", text);
@@ -27,7 +27,8 @@ impl ScheduleTime {
         })
     }
 
-    /// In milliseconds since 1970. A local time is read in the zone that these schedules share.
+    /// Returns the time in Unix milliseconds. A local time is interpreted in the zone of `schedules`, which must all
+    /// have the same zone.
     pub(super) fn in_zone_of(self, schedules: &[OnCallSchedule]) -> anyhow::Result<i64> {
         let local = match self {
             ScheduleTime::Exact(time_ms) => return Ok(time_ms),
@@ -54,7 +55,7 @@ impl ScheduleTime {
     }
 }
 
-/// A time with its zone: that of the schedule, or else UTC.
+/// Formats a time in the zone of the schedule, or else in UTC, and names the zone.
 pub(super) fn show(time_ms: i64, schedule: Option<&OnCallSchedule>) -> String {
     let zone = schedule.and_then(|schedule| TimeZone::get(&schedule.location).ok());
     let Ok(time) = Timestamp::from_millisecond(time_ms) else {

@@ -118,7 +118,7 @@ pub async fn run_silence(args: SilenceArgs) -> anyhow::Result<()> {
     }
 }
 
-/// The latest end that a cluster stores, in the year 9999.
+/// Returns the latest end of a silence that a cluster can store, which is in the year 9999.
 fn last_ms() -> i64 {
     jiff::Timestamp::MAX.as_second() * 1_000
 }

@@ -43,7 +43,7 @@ pub async fn run(args: AdviseArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Actions are not indented, so that they can be copied as they are.
+/// Formats the report. Actions are not indented, so that they can be copied as they are.
 fn describe(report: &Report) -> String {
     if report.advice.is_empty() {
         return "no advice\n".to_owned();

@@ -100,7 +100,7 @@ fn describe(diagnosis: &Diagnosis, is_alert: bool) -> String {
         "\n{} series were compared from {start} to {end}.\n\n",
         diagnosis.compared
     );
-    // They are part of the result, so they must not get lost with the standard error.
+    // The doubts are part of the result, so they go to stdout. On stderr they could get lost.
     for doubt in diagnosis.show_doubts() {
         text += &format!("{}\n\n", one_line(&doubt));
     }
@@ -180,7 +180,8 @@ fn describe_logs(logs: &LogChanges, time: f64) -> String {
     )
 }
 
-/// The query has the pattern. It is not in a table, where it would wrap and couldn't be copied.
+/// Describes a changed log pattern, with `place` as its rank. The query contains the pattern, and is not put in a
+/// table, where it would wrap and couldn't be copied.
 fn describe_pattern(change: &PatternChange, place: usize, time: f64) -> String {
     let mut counts = change.show_counts();
     if change.before > 0 {

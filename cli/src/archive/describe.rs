@@ -14,7 +14,7 @@ const UNUSED: &str = "This cluster has no archive: all data stays on the nodes' 
 const FALLBACKS: &str = "An older backup named here is held until released. The commands backup export and backup restore write its data back,\n\
                          as the manual says under \"If archived data is lost\".";
 
-/// The whole status.
+/// Formats the whole status.
 pub(super) fn status(status: &ArchiveStatus) -> String {
     if !status.is_used {
         return UNUSED.to_owned();
@@ -39,7 +39,7 @@ pub(super) fn status(status: &ArchiveStatus) -> String {
     lines.join("\n")
 }
 
-/// The sizes in a sentence, and what is wrong.
+/// Returns a sentence with the archived and local sizes, followed by any problems.
 pub(super) fn summary(status: &ArchiveStatus) -> String {
     let sum = |bytes: fn(&ArchivedSignal) -> u64| show_bytes(status.signals.iter().map(bytes).sum());
     let mut lines = vec![format!(
@@ -52,7 +52,7 @@ pub(super) fn summary(status: &ArchiveStatus) -> String {
     lines.join("\n")
 }
 
-/// The lost items.
+/// Lists the lost items.
 pub(super) fn lost(status: &ArchiveStatus) -> String {
     let mut lines = vec![format!("{}:", lost_heading(status))];
     lines.extend(status.lost.iter().map(|item| {
@@ -84,7 +84,7 @@ fn place(status: &ArchiveStatus) -> String {
     }
 }
 
-/// A duration without the parts that are small beside it.
+/// Formats a duration, rounded down to seconds, minutes or hours depending on its length.
 fn roughly(ms: u64) -> String {
     let unit_ms = match ms {
         ..600_000 => 1_000,

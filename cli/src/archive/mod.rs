@@ -1,4 +1,4 @@
-//! `quorate archive`, and what other commands say of the archive.
+//! `quorate archive`, and what other commands print about the archive.
 
 mod describe;
 
@@ -62,7 +62,8 @@ async fn status(client: &Client, json: bool) -> anyhow::Result<()> {
     check(&status, &client.backup_status(0).await?)
 }
 
-/// Fails if somebody has to act. Data that only waits for the next backup, as after a shorter local retention, needs nobody.
+/// Fails if an operator has to act. Data that only waits for the next backup, as it does after a local retention was
+/// shortened, needs no action.
 fn check(status: &ArchiveStatus, backups: &BackupStatus) -> anyhow::Result<()> {
     ensure!(status.lost_items == 0, "archived data is lost");
     if let Some(failed) = &backups.failed {
@@ -131,7 +132,7 @@ pub(crate) async fn print_summary(client: &Client, backups: &BackupStatus) -> an
     }
 }
 
-/// Says after a deletion when the data leaves the store, if the cluster has archived any.
+/// After a deletion, prints when the data will leave the store, if the cluster has archived any data.
 pub(crate) async fn note_deletion(client: &Client) {
     match client.has_archive().await {
         Ok(true) => print::note(
@@ -140,7 +141,7 @@ pub(crate) async fn note_deletion(client: &Client) {
         ),
         Ok(false) => {}
         Err(error) if error.is_unknown_method() => {}
-        // The deletion has succeeded.
+        // The deletion itself has succeeded, so this is only a warning.
         Err(error) => print::warnings(&[format!(
             "can't ask whether the archive still holds the data: {error}"
         )]),

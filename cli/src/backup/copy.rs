@@ -58,7 +58,7 @@ pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
         endpoint: args.to_endpoint.unwrap_or(source.endpoint),
         region: args.to_region.unwrap_or(source.region),
         credentials_file: args.to_credentials_file.or(source.credentials_file),
-        // The source has opened without a key, so it has none.
+        // If the source was opened without a key, it isn't encrypted, and the copy isn't either.
         encrypt: source.key_file.is_some(),
         ..source
     };
@@ -100,7 +100,7 @@ pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Names all that the source couldn't give, and fails if there is any.
+/// Lists everything that couldn't be read from the source, and fails if there is anything.
 fn report_damage(
     problems: &[Problem],
     chosen: &[BackupId],
@@ -135,7 +135,7 @@ fn report_damage(
         .iter()
         .flat_map(|one| one.backups.union(&one.archived_in));
     let needing = BTreeSet::from_iter(needing);
-    // That is so after lost archived data was given up.
+    // Only older backups need the unreadable objects. This happens after lost archived data was discarded.
     if !needing.is_empty()
         && chosen
             .iter()

@@ -16,7 +16,7 @@ use crate::time::show_second;
 use crate::{archive, print};
 
 const POLL: Duration = Duration::from_millis(200);
-/// How long nodes may lag behind the one that has taken the request.
+/// How long a request may be unknown to the responding node, which may lag behind the node that accepted it.
 const UNKNOWN_FOR: Duration = Duration::from_secs(60);
 
 /// Flags of `quorate backup create`.
@@ -46,7 +46,8 @@ pub(super) async fn run(args: CreateArgs) -> anyhow::Result<()> {
     back_up(&args.nodes.client().await?, request).await
 }
 
-/// The value of `--to` as requests have it, in which an empty one stands for `store.url`.
+/// Converts `--to` to the store field of a request, in which an empty string stands for `store.url`. Fails if `--to` is
+/// given but empty.
 pub(super) fn other_store(to: Option<String>) -> anyhow::Result<String> {
     ensure!(
         to.as_deref() != Some(""),
@@ -80,12 +81,13 @@ pub(super) async fn report(client: &Client, request: u64, is_own_store: bool) ->
     );
     print::warnings(&outcome.warnings);
     print::line(format_args!("Made backup {}", describe(&outcome)))?;
-    // The list is that of the cluster's own store.
+    // The held backups are those in the cluster's own store, so they are irrelevant for another store.
     let mut held = held.iter().filter(|_| is_own_store);
     held.try_for_each(|backup| print::line(end_of_history(backup)))
 }
 
-/// The outcome of a request, and the held backups of former histories.
+/// Waits for the outcome of a request. Also returns the backups that are held because they are the last before a
+/// recovery, a restore or a take-over.
 async fn follow(
     client: &Client,
     request: u64,
@@ -132,7 +134,7 @@ fn describe(backup: &BackupOutcome) -> String {
     )
 }
 
-/// The lines about backups in the status of a cluster.
+/// Returns the lines about backups for the status of a cluster.
 pub(crate) fn summary(status: &BackupStatus) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(quiet) = &status.quiet {
@@ -258,7 +260,7 @@ pub(crate) async fn resume(client: &Client) -> anyhow::Result<()> {
          cluster's last backup is then held until `quorate backup release BACKUP`. A copy has no owner, so if store.url \
          is a copy, the next backup makes it this cluster's store.",
     )?;
-    // The cluster is resumed, whether or not this can be asked.
+    // The cluster has been resumed, so a failure of this request is ignored.
     if client.has_archive().await.unwrap_or(false) {
         print::note(
             "This cluster reads archived data from that store. If the former cluster goes on using the store, hold the \

@@ -41,7 +41,8 @@ pub struct ShardSelection {
     pub scratch_dir: PathBuf,
 }
 
-/// Sends the selected series. The program provides it, because this crate doesn't know how samples are stored.
+/// A function that reads a shard and sends the selected series. The binary provides it, because this crate doesn't know
+/// how samples are stored.
 pub type ReadShard =
     fn(ShardSelection, mpsc::Sender<(Labels, SampleColumns)>) -> BoxFuture<'static, anyhow::Result<()>>;
 
@@ -105,7 +106,8 @@ impl ExportArgs {
         Ok(selectors)
     }
 
-    /// Without --at, an interrupted export goes on with its backup, even if there is a newer one by now.
+    /// Returns the manifest of the backup to export. Without `--at`, an interrupted export continues with its backup,
+    /// even if there is a newer one by now.
     async fn manifest(&self, store: &BackupStore, saved: Option<&State>) -> anyhow::Result<Manifest> {
         let backups = store.backups().await?;
         let begun = saved
@@ -115,7 +117,7 @@ impl ExportArgs {
         Ok(store.find(choice.unwrap_or_default()).await?)
     }
 
-    /// A name that all runs of this command share.
+    /// Returns a name that is the same for all runs of this command.
     fn name(&self, store: &BackupStore, cluster: &str) -> anyhow::Result<String> {
         let times = [&self.start, &self.end].map(|time| time.as_ref().map(|time| &time.text));
         let file = self.openmetrics.as_ref().map(std::path::absolute).transpose()?;
@@ -129,7 +131,7 @@ impl ExportArgs {
         Ok(format!("export-{:016x}", xxh3_64(&command)))
     }
 
-    /// The file for the state, and the state that an interrupted run has left.
+    /// Returns the state file, and the state that an interrupted run has left in it.
     fn saved(&self, name: &str) -> anyhow::Result<(StateFile, Option<State>)> {
         let state_file = StateFile::choose(None, [in_state_dir(Path::new(name), ".quorate-backup")])?;
         let has = |bytes| {
@@ -226,7 +228,7 @@ pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Resu
         manifest.id
     ))?;
     if series == 0 {
-        // It is empty, and nothing depends on its removal.
+        // The partial file is empty, and nothing depends on its removal.
         let _removed = args.openmetrics.map(|path| std::fs::remove_file(partial(&path)));
         bail!(
             "no series of tenant {tenant} matches in that backup; check --tenant, and choose an earlier one with --at"

@@ -76,7 +76,7 @@ fn name_of(state: State) -> &'static str {
     }
 }
 
-/// What the states in the table don't say.
+/// Returns notes that explain the states in the table.
 fn notes(backups: &[Listed]) -> Vec<String> {
     let ends = backups
         .iter()
@@ -94,7 +94,7 @@ fn notes(backups: &[Listed]) -> Vec<String> {
     notes
 }
 
-/// Says why a backup is held that nobody has asked to hold.
+/// Explains why a backup is held although nobody has asked to hold it.
 pub(super) fn end_of_history(backup: impl Display) -> String {
     format!(
         "Backup {backup} is the last one before a recovery, a restore or a take-over, so it may have data that later ones \

@@ -8,7 +8,7 @@ use super::store::StoreArgs;
 use crate::print::counted;
 use crate::{print, prompt};
 
-/// Releases that know only lower format levels ignore holds.
+/// The format level that introduces holds. Releases that know only lower levels ignore them.
 const HOLDS_LEVEL: u32 = 7;
 
 /// Backups in a store.
@@ -94,7 +94,8 @@ pub(super) async fn release(args: BackupsArgs) -> anyhow::Result<()> {
     warn_of_archive(&store, &backups, "Hold the backup again").await
 }
 
-/// The collector of a store spares only what backups name, also if a cluster that has lost the store still reads it.
+/// Warns if `backups` refer to archived items that only a former owner of the store uses. The store's garbage
+/// collection keeps only what backups refer to, even if a cluster that no longer owns the store still reads it.
 async fn warn_of_archive(store: &BackupStore, backups: &[BackupId], remedy: &str) -> anyhow::Result<()> {
     let items = store.items_of_other_clusters(backups).await? as u64;
     if items > 0 {

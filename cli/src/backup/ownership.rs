@@ -1,4 +1,4 @@
-//! `quorate backup take-over` and `quorate backup accept-store`, which overrule the refusal of a backup.
+//! `quorate backup take-over` and `quorate backup accept-store`, which override the checks that refuse a backup.
 
 use anyhow::ensure;
 use clap::Args;

@@ -62,7 +62,7 @@ pub(super) async fn run(args: PreviewArgs) -> anyhow::Result<()> {
     ))
 }
 
-/// What happens to a backup, and why.
+/// Returns what would happen to a backup, and why.
 fn describe(backup: &Listed, verdict: Option<Verdict>) -> (&'static str, &'static str) {
     let why_kept = match verdict {
         None if backup.state == State::Deleted => return ("remove", "it was deleted"),

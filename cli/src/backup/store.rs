@@ -39,7 +39,7 @@ pub(crate) struct StoreArgs {
 }
 
 impl StoreArgs {
-    /// What loads the sections of the node's configuration.
+    /// Returns server arguments with only `--config` set, for loading sections of the node's configuration.
     pub(super) fn server(&self) -> ServerArgs {
         ServerArgs {
             config: self.config.clone(),
@@ -69,7 +69,7 @@ impl StoreArgs {
     }
 }
 
-/// A store that this command opens itself, so its path may be relative.
+/// Parses the URL of a store that this command opens itself, so a path may be relative.
 pub(super) fn local_url(text: &str) -> anyhow::Result<StoreUrl> {
     if text.contains("://") {
         text.parse().map_err(anyhow::Error::msg)
@@ -78,7 +78,7 @@ pub(super) fn local_url(text: &str) -> anyhow::Result<StoreUrl> {
     }
 }
 
-/// For clap: the name of a backup, or a time.
+/// Parses the name of a backup, or a time, for clap.
 pub(crate) fn parse_choice(text: &str) -> Result<Choice, String> {
     match text.parse() {
         Ok(id) => Ok(Choice::Named(id)),
@@ -88,7 +88,8 @@ pub(crate) fn parse_choice(text: &str) -> Result<Choice, String> {
     }
 }
 
-/// The chosen backup, or else all but the intact ones that are thinned. Fails if there is none.
+/// Returns the chosen backup. Without a choice, returns all backups except thinned ones whose manifest is intact. Fails
+/// if there is none.
 pub(super) async fn chosen(store: &BackupStore, choice: Option<Choice>) -> anyhow::Result<Vec<BackupId>> {
     let backups = match choice {
         Some(choice) => vec![store.find(choice).await?.id],

@@ -19,7 +19,8 @@ use crate::time::now_ms;
 
 const CONCURRENT_READS: usize = 4;
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
-/// What an older run has read says too little about today.
+/// An interrupted verification is resumed only within this time. What an older run has read says too little about the
+/// current state of the store.
 const RESUME_WITHIN_MS: u64 = 24 * 3_600_000;
 
 /// Flags of `quorate backup verify`.
@@ -120,7 +121,7 @@ async fn read_all(
 ) -> anyhow::Result<Vec<Problem>> {
     let name = format!("{}/verify", store.url());
     let state_file = StateFile::choose(None, [in_state_dir(Path::new(&name), ".quorate-backup")])?;
-    // A file of another version only costs the resumption.
+    // A state file of another version is ignored, which only means that the verification starts over.
     let saved: Option<State> = state_file.load("a verification").ok().flatten();
     let saved = saved.filter(|saved| now_ms().abs_diff(saved.began_ms) < RESUME_WITHIN_MS);
     let was_read = |object: &ObjectRef, needing: &BTreeSet<BackupId>| {

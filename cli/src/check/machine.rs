@@ -15,8 +15,8 @@ use rustix::fs::{Access, access};
 use crate::print;
 use crate::time::now_ms;
 
-/// Fails if the data directory belongs to another node, or to a cluster other than the given one. It is passed in,
-/// because this crate doesn't import the server's code.
+/// A function that fails if the data directory belongs to another node, or to a cluster other than the given one. The
+/// binary passes it in, because this crate doesn't import the server's code.
 pub type CheckData = fn(&Config, Option<&str>) -> anyhow::Result<()>;
 
 type Warnings = anyhow::Result<Vec<String>>;
@@ -25,7 +25,7 @@ type Warnings = anyhow::Result<Vec<String>>;
 pub(super) fn check(loaded: &Loaded, check_data: CheckData) -> anyhow::Result<()> {
     let config = &loaded.config;
     let tls = match &config.certificates_dir {
-        // It gets its certificate when it joins.
+        // A node that has yet to join gets its certificate when it joins.
         Some(folder) if !config.join.0.is_empty() && !NodeKey::is_certified(folder) => Ok(Tls::none()),
         _ => Tls::open(config),
     };
@@ -65,8 +65,8 @@ fn certificates(tls: &Tls, config: &Config) -> Warnings {
     tls.check(&hosts, now_ms())
 }
 
-/// A node creates the directory if it is missing. It may run as a different user, so missing permissions are only a
-/// warning.
+/// Checks the data directory. A node creates it if it is missing. The node may run as a different user, so missing
+/// permissions are only a warning.
 fn data_dir(dir: &Path) -> Warnings {
     let dir = std::path::absolute(dir).context("data_dir")?;
     let existing = dir.ancestors().find(|path| path.symlink_metadata().is_ok());

@@ -22,8 +22,8 @@ pub(super) struct DashboardFile {
     pub(super) report: Report,
 }
 
-/// Calls `visit` with each valid file at or below `paths`, and prints what is wrong with the others. Fails in the end if
-/// any file is invalid, or two have one uid.
+/// Calls `visit` with each valid file at or below `paths`, and prints what is wrong with the others. Fails at the end
+/// if any file is invalid, or if two have the same uid.
 pub(super) fn read_all(
     paths: &[PathBuf],
     mut visit: impl FnMut(DashboardFile) -> anyhow::Result<()>,
@@ -68,7 +68,7 @@ fn read(path: &Path) -> anyhow::Result<DashboardFile> {
         bail!(Error::TooLarge(length.max(bytes.len())));
     }
     let json = as_text(&bytes).map_err(|error| anyhow!(error.message))?;
-    // The error's own text has its cause already.
+    // The error's text already includes its cause.
     let dashboard = Dashboard::parse(json).map_err(|error| anyhow!("{error}"))?;
     Ok(DashboardFile {
         path: path.to_owned(),
@@ -77,7 +77,8 @@ fn read(path: &Path) -> anyhow::Result<DashboardFile> {
     })
 }
 
-/// The files that `paths` name, and those that end in `.json` below the directories among them. Each is found once.
+/// Returns the files that `paths` name, and the `.json` files below any directories among them. Each file is returned
+/// once.
 fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     let mut pending: Vec<PathBuf> = paths.iter().rev().cloned().collect();
     let (mut files, mut seen, mut entries) = (Vec::new(), BTreeSet::new(), 0);
@@ -98,7 +99,7 @@ fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
                 "the directories hold more than {MAX_ENTRIES} files"
             );
             let entry = entry.with_context(unlisted)?;
-            // These are `.git`, files of editors, and `..data`, where Kubernetes keeps the files a second time.
+            // Skip `.git`, editor files, and `..data`, where Kubernetes keeps the files a second time.
             let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
             let path = entry.path();
             let is_json = path

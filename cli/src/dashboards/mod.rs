@@ -94,7 +94,7 @@ pub async fn run(args: DashboardsArgs) -> anyhow::Result<()> {
                 .await
                 .map_err(explained)?
                 .json;
-            // On a terminal control characters are escaped, which would put an escape at the end of each such line.
+            // On a terminal, control characters are escaped, so each line that ends in CRLF would show an escaped CR.
             print::text(if io::stdout().is_terminal() {
                 json.replace("\r\n", "\n")
             } else {
@@ -152,13 +152,13 @@ async fn apply(paths: &[PathBuf], connect: &ConnectArgs) -> anyhow::Result<()> {
             )
         })?;
         let outcome = if saved.changed { "saved" } else { "unchanged" };
-        // The node's report counts, because it may run another version than this command.
+        // Show the node's report, because the node may run a different version than this command.
         print::line(describe(&file.path, outcome, &saved.report.unwrap_or_default()))?;
     }
     Ok(())
 }
 
-/// A line about the file, and one for each part of it that is not shown.
+/// Returns a line about the file, and one for each part of it that is not shown.
 fn describe(path: &Path, outcome: &str, report: &DashboardReport) -> String {
     let mut lines = vec![format!(
         "{}: {outcome} \"{}\" (uid {}), {} of {} shown",
@@ -205,7 +205,7 @@ fn as_table(dashboards: &[DashboardSummary]) -> String {
     rows.to_string()
 }
 
-/// The fields are those of the HTTP API.
+/// Formats the dashboards as JSON with the same fields as the HTTP API.
 fn as_json(dashboards: &[DashboardSummary]) -> String {
     let objects = dashboards.iter().map(|dashboard| {
         let updated_at = jiff::Timestamp::from_millisecond(dashboard.updated_at_ms).unwrap_or_default();

@@ -13,7 +13,8 @@ fn value_of(limits: &LimitsResponse, limit: &Limit) -> Option<u64> {
     found.map(|known| known.value)
 }
 
-/// Explains what follows if the changes turn a local retention on. In a terminal it asks for confirmation, unless `yes`.
+/// If the changes turn a local retention on, explains the consequences. In a terminal it also asks for confirmation,
+/// unless `yes` is set.
 pub(super) async fn confirm(
     client: &Client,
     changes: &[(String, Option<u64>)],
@@ -34,7 +35,7 @@ pub(super) async fn confirm(
     }
     let backups = client.backup_status(0).await?;
     let (store, has_schedule) = (&backups.store, backups.interval_ms > 0);
-    // The cluster refuses these with its own message.
+    // The cluster refuses such changes with its own message.
     let is_refused =
         |(local, ms): &(LocalRetention, u64)| local.refusal(*ms, !store.is_empty(), has_schedule).is_some();
     if wanted.iter().any(is_refused) {
@@ -61,7 +62,7 @@ pub(super) async fn confirm(
     Ok(())
 }
 
-/// What is unwise about the local retentions that the changes concern. `limits` are those after the changes.
+/// Returns warnings about the local retentions that the changes affect. `limits` are the limits after the changes.
 pub(super) fn warnings(changes: &[(String, Option<u64>)], limits: &LimitsResponse) -> Vec<String> {
     let is_concerned = |local: &LocalRetention| changes.iter().any(|(name, _)| local.depends_on(name));
     let of = |local: LocalRetention| {

@@ -98,7 +98,7 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
                 client
             };
             let limits = client.set_limits(tenant.as_deref(), &changes).await;
-            // This program knows each of the names, so the node that doesn't is older.
+            // This program has accepted each of the names, so a node that doesn't know one must be older.
             if let Err(error) = &limits
                 && error.to_string().contains("there is no limit")
             {
@@ -143,7 +143,7 @@ fn parse(change: &str) -> anyhow::Result<(String, Option<u64>)> {
     };
     let value = match (value, limit.is_time) {
         ("default", _) => None,
-        // `show` prints 0 like this.
+        // `show` prints 0 as "none".
         ("none", false) => Some(0),
         ("none", true) if is_off_at_zero(name) => Some(0),
         ("off", true) if LocalRetention::named(name).is_some() => Some(0),

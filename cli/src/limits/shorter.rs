@@ -18,10 +18,10 @@ const UNDO_LEVEL: u32 = 6;
 const MAX_COUNTED: usize = 10_000;
 const COUNT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Explains what is deleted if `wanted_ms` is shorter than the retention `before`. In a terminal it asks for
-/// confirmation, unless `yes`.
+/// Explains what is deleted if `wanted_ms` is shorter than the retention `before`. In a terminal it also asks for
+/// confirmation, unless `yes` is set.
 ///
-/// If the user declines, or a request fails.
+/// Fails if the user declines, or if a request fails.
 pub(super) async fn confirm(
     client: &Client,
     tenant: Option<&str>,
@@ -76,7 +76,7 @@ pub(super) async fn confirm(
     Ok(())
 }
 
-/// The number of a tenant's series in a time range, as text. `None` if counting is slow or not permitted.
+/// Returns the number of a tenant's series in a time range as text, or `None` if counting is slow or not permitted.
 async fn count_series(client: &Client, tenant: &str, start_ms: i64, end_ms: i64) -> Option<String> {
     let options = LabelOptions {
         matches: vec!["{__name__!=\"\"}".into()],

@@ -11,11 +11,11 @@ use super::pages::{Source, request};
 use crate::output_file::Output;
 use crate::time_range::show_time_ns;
 
-/// How far from a line the lines around it are looked for.
+/// How far in time from a line its context is searched for.
 const REACH_NS: u64 = 3_600_000_000_000;
-/// A page has this many more lines than are wanted, since other streams and equal times take some.
+/// How many extra lines a page asks for, because lines of other streams and lines with equal times use up part of it.
 const SPARE_LINES: usize = 50;
-/// The most lines of a stream that are held on one side of a line.
+/// The most lines of a stream that are held in memory on one side of a line.
 const MAX_HELD_LINES: usize = 100_000;
 
 /// The flags of `grep` for the lines around a line.
@@ -46,7 +46,7 @@ impl ContextArgs {
     }
 }
 
-/// Identifies a line in its stream: its time, and how many lines of that time have arrived before it.
+/// Identifies a line in its stream by its time, and by how many lines with that time arrived before it.
 type Place = (u64, usize);
 
 #[derive(Default)]
@@ -57,7 +57,7 @@ struct Shown {
     continues: bool,
 }
 
-/// Prints the lines around those in `found`, which are in the order of their times.
+/// Prints the lines in `found` with their context. `found` must be sorted by time.
 pub(super) async fn print(
     source: &impl Source,
     found: Vec<LogLine>,
@@ -89,7 +89,7 @@ pub(super) async fn print(
     Ok(())
 }
 
-/// The lines around some lines of one stream, each once.
+/// Returns the lines in `found`, which belong to one stream, with their context. Each line is returned once.
 async fn around(
     source: &impl Source,
     found: &[LogLine],
@@ -98,7 +98,7 @@ async fn around(
     let mut shown = BTreeMap::<Place, Shown>::new();
     for found in found.chunk_by(|a, b| a.time_ns == b.time_ns) {
         let (labels, time_ns) = (&found[0].labels, found[0].time_ns);
-        // One more line says whether these continue the lines that are shown.
+        // The extra line shows whether this context is contiguous with the lines that are already shown.
         let mut lines = beyond(source, labels, time_ns, false, before + 1).await?;
         lines.reverse();
         if after > 0 {
@@ -114,7 +114,7 @@ async fn around(
             "can't find the stream of the line at {}; a query with --context must neither drop nor change its labels",
             show_time_ns(time_ns)
         );
-        // If the query has changed the texts, any line of this time may be the one.
+        // If the query has changed the texts, any line with this time may be the match.
         let texts = BTreeSet::from_iter(found.iter().map(|line| &line.text));
         if hits.iter().any(|at| texts.contains(&lines[*at].text)) {
             hits.retain(|at| texts.contains(&lines[*at].text));
@@ -134,8 +134,8 @@ async fn around(
     Ok(shown.into_values().collect())
 }
 
-/// The lines of a stream at a time, and then at least `wanted` in one direction. Each time has all of its lines, so that
-/// their places are known.
+/// Returns the lines of a stream at `time_ns`, followed by at least `wanted` more in one direction. If a time is
+/// included, so are all of its lines, so that the `Place` of each is known.
 async fn beyond(
     source: &impl Source,
     labels: &[Label],
@@ -177,7 +177,7 @@ async fn beyond(
 }
 
 fn selector(labels: &[Label]) -> String {
-    // JSON's escapes are a part of LogQL's.
+    // JSON's string escapes are a subset of LogQL's.
     let matcher = |label: &Label| format!("{}={}", label.name, serde_json::Value::from(&*label.value));
     format!("{{{}}}", Vec::from_iter(labels.iter().map(matcher)).join(","))
 }

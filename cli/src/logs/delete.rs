@@ -44,7 +44,8 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
         start_ns,
         end_ns,
     };
-    // Nobody is asked about a query that the node would refuse. Syntax errors are left to the node, which may be newer.
+    // Don't ask for confirmation of a query that the node would refuse. Syntax errors are left to the node, which may
+    // be newer.
     if let Ok(query) = quorate_logql::parse_lines(&deletion.query, false) {
         query.exact_filter()?;
     }
@@ -75,7 +76,7 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     }
 }
 
-/// How many lines match, in parentheses. Only one page is counted, so that the question comes quickly.
+/// Returns the number of matching lines in parentheses. Only one page is counted, so that the prompt appears quickly.
 async fn count(client: &Client, deletion: &DeleteLinesRequest) -> anyhow::Result<String> {
     let search = request(&deletion.query, (deletion.start_ns, deletion.end_ns));
     match client.search_lines(&search, ReadLevel::Linearizable).await {
@@ -90,7 +91,7 @@ async fn count(client: &Client, deletion: &DeleteLinesRequest) -> anyhow::Result
                 print::counted(page.lines.len() as u64, "line")
             ))
         }
-        // The limits of queries don't apply to a deletion.
+        // The limits of queries don't apply to a deletion, so it can proceed without a count.
         Err(error) if error.is_retryable() || error.code() == Some(ErrorCode::QueryLimit) => {
             warn(format_args!("can't count the lines: {error}"));
             Ok(String::new())

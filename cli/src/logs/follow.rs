@@ -10,17 +10,17 @@ use crate::connect::needs_newer_node;
 use crate::output_file::Output;
 use crate::print;
 
-/// The pause after a response that has all lines which have arrived, and after a failure.
+/// The pause after a response that has caught up with all lines, and after a failure.
 const INTERVAL: Duration = Duration::from_millis(250);
 
-/// Prints the newest lines, and then those that arrive. It ends only with an error that a retry can't overcome.
+/// Prints the newest lines, and then the lines that arrive. Returns only with an error that a retry can't overcome.
 pub(super) async fn follow(
     reader: &Reader,
     search: &SearchLinesRequest,
     format: FormatArgs,
     out: &mut Output,
 ) -> anyhow::Result<()> {
-    // A second page could have lines that arrived after the position of the first.
+    // Read only one page. A second page could have lines that arrived after the position of the first.
     let page = reader.page(search).await?;
     let (mut lines, mut follower) = (page.lines, Follower::new(reader, &search.query, page.position));
     lines.reverse();
@@ -37,7 +37,7 @@ pub(super) async fn follow(
 pub(super) struct Follower<'a> {
     reader: &'a Reader,
     query: &'a str,
-    /// It is after the lines that have been returned.
+    /// The position after the lines that have been returned so far.
     pub(super) position: String,
     has_more: bool,
 }
@@ -52,7 +52,7 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// The lines that have arrived since the last call, which may be none.
+    /// Returns the lines that have arrived since the last call, which may be none.
     pub(super) async fn next(&mut self) -> Result<Vec<LogLine>, ClientError> {
         if !self.has_more {
             tokio::time::sleep(INTERVAL).await;
@@ -64,7 +64,7 @@ impl<'a> Follower<'a> {
     }
 }
 
-/// Searches that outlast a failure of the cluster, as following does.
+/// A `Source` whose searches are retried through a failure of the cluster, as a `Follower`'s requests are.
 pub(super) struct Retrying<'a>(pub(super) &'a Reader);
 
 impl Source for Retrying<'_> {

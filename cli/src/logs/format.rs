@@ -42,7 +42,7 @@ impl FormatArgs {
             let service = all.find(|(name, _)| *name == SERVICE_NAME);
             print::one_line(service.map_or("-", |(_, service)| service))
         };
-        // The rest of a text is indented, so that it can't pass for another line.
+        // Further lines of the text are indented, so that they can't be mistaken for another log line.
         let text = Vec::from_iter(line.text.lines()).join("\n    ");
         Ok(format!("{:<23} {source}  {text}", show_time_ns(line.time_ns)))
     }
@@ -79,7 +79,7 @@ impl JsonLine {
         })?)
     }
 
-    /// The line without its parsed labels, which are not stored.
+    /// Returns the line without its parsed labels, which are not stored.
     pub(super) fn into_stored(self) -> anyhow::Result<LogLine> {
         let time = self.time.parse::<Timestamp>().ok();
         let time_ns = time.and_then(|time| u64::try_from(time.as_nanosecond()).ok());

@@ -60,7 +60,7 @@ fn read(input: impl Read, store: &mut dyn FnMut(Together) -> bool) -> anyhow::Re
         let line = object?.into_stored().with_context(|| format!("line {number}"))?;
         if let Some(last) = simultaneous.last().filter(|last| last.time_ns != line.time_ns) {
             let is_newer = last.time_ns < line.time_ns;
-            // Otherwise equal lines could be in different requests, and be taken for one.
+            // Out of order, equal lines could end up in different requests, and would be stored only once.
             ensure!(
                 *is_oldest_first.get_or_insert(is_newer) == is_newer,
                 "line {number} is out of the order of times; sort the lines, or import each export by itself"

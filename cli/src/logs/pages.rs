@@ -4,10 +4,10 @@ use quorate_client::{Client, LogLine, ReadLevel, SearchLinesRequest, SearchLines
 
 use crate::connect::needs_newer_node;
 
-/// The most lines of one page.
+/// The maximum number of lines in a page.
 pub(super) const MAX_LINES: u32 = 10_000;
 
-/// Responds to searches. Tests have one without a cluster.
+/// A source of search results. Tests implement it without a cluster.
 pub(super) trait Source {
     async fn page(&self, search: &SearchLinesRequest) -> anyhow::Result<SearchLinesResponse>;
 
@@ -26,7 +26,7 @@ pub(super) trait Source {
         }
     }
 
-    /// The lines up to the limit of the search. They need several pages if they are long.
+    /// Returns the lines up to the limit of the search. Long lines may need several pages.
     async fn first_lines(&self, search: SearchLinesRequest) -> anyhow::Result<Vec<LogLine>> {
         let (limit, mut lines) = (search.limit as usize, Vec::new());
         let gather = |page| {
@@ -39,7 +39,7 @@ pub(super) trait Source {
     }
 }
 
-/// The lines of a cluster.
+/// A `Source` that searches the lines of a cluster.
 pub(super) struct Reader {
     pub(super) client: Client,
     pub(super) read: ReadLevel,
@@ -52,7 +52,7 @@ impl Source for Reader {
     }
 }
 
-/// A search for the newest lines within the bounds that are given, with the largest pages.
+/// Returns a search for the newest lines within the given bounds, with the largest page size.
 pub(super) fn request(query: &str, (start_ns, end_ns): (Option<u64>, Option<u64>)) -> SearchLinesRequest {
     SearchLinesRequest {
         query: query.to_owned(),

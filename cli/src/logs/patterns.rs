@@ -91,7 +91,7 @@ pub(super) async fn run(args: PatternsArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The pattern comes last and doesn't wrap, so that it can be copied into a filter.
+/// Formats the patterns as a table. The pattern comes last and doesn't wrap, so that it can be copied into a filter.
 fn listing(patterns: &[LinePattern], has_chart: bool) -> String {
     let services = |one: &LinePattern| match &one.services[..] {
         [] => "-".to_owned(),

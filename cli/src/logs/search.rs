@@ -68,7 +68,7 @@ pub(super) async fn run(args: SearchArgs) -> anyhow::Result<()> {
         Err(_) if !args.query.contains(['{', '(']) => bail!(
             r#"the argument must be LogQL; to find a text in all lines, give '{{service_name=~".+"}} |= anywhere("TEXT")'"#
         ),
-        // The node says what is wrong with it, or is newer and understands it.
+        // Send the query anyway. The node reports what is wrong with it, or is newer and understands it.
         Err(_) => {}
     }
     unless_closed(lines(&args, &reader).await)

@@ -57,7 +57,8 @@ pub(super) async fn run(args: &CanStopArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A cluster that doesn't respond leaves the verdict unknown. Only a refusal that waiting can't change is an error.
+/// Asks the cluster whether the nodes can be stopped. If it doesn't respond, the verdict is unknown. Fails only on a
+/// refusal that waiting can't change.
 async fn check(args: &CanStopArgs) -> anyhow::Result<CheckStopResponse> {
     let unknown = |why: String| CheckStopResponse {
         unknown: Some(why),

@@ -18,12 +18,12 @@ const RULES_GROUP: u32 = 0x1_0000;
 /// The status lists this many moves at most. A plan lists all.
 const MAX_STATUS_MOVES: usize = 20;
 
-/// Ids as a command line takes them: `4 5`.
+/// Formats ids as command line arguments, such as `4 5`.
 pub(super) fn words(ids: &[u64]) -> String {
     ids.iter().map(u64::to_string).collect::<Vec<_>>().join(" ")
 }
 
-/// `node 4`, or `nodes 4, 5`.
+/// Formats ids as `node 4` or `nodes 4, 5`.
 pub(super) fn name_nodes(ids: &[u64]) -> String {
     let noun = if ids.len() == 1 { "node" } else { "nodes" };
     format!("{noun} {}", words(ids).replace(' ', ", "))
@@ -33,7 +33,7 @@ pub(crate) fn show_bytes(bytes: u64) -> String {
     format!("{}B", show_rounded(bytes as f64))
 }
 
-/// A duration, rounded up to seconds.
+/// Formats a duration, rounded up to seconds.
 pub(crate) fn show_seconds(ms: u64) -> String {
     duration::format_ms(ms.div_ceil(1_000).saturating_mul(1_000))
 }
@@ -47,7 +47,8 @@ fn name_group(status: &MembershipStatus, group: u32) -> String {
     }
 }
 
-/// Corrects the status of a node that takes the running `up_nodes` for down because it can't connect to them.
+/// Marks `up_nodes` as up in `status`. They are running, but the responding node considers them down if it can't
+/// connect to them.
 pub(super) fn count_as_up(status: &mut MembershipStatus, up_nodes: &[u64]) {
     let mut corrected = Vec::new();
     let mut down = Vec::new();
@@ -71,7 +72,7 @@ pub(super) fn count_as_up(status: &mut MembershipStatus, up_nodes: &[u64]) {
     status.under_replicated.retain(|group| !whole.contains(group));
 }
 
-/// The part of `quorate cluster status`.
+/// Formats the membership section of `quorate cluster status`.
 pub(super) fn status(status: &MembershipStatus) -> String {
     let mut members = table::table(["node", "membership", "replicas", "size", "remarks"], &[2, 3]);
     for member in &status.members {
@@ -102,7 +103,7 @@ pub(super) fn status(status: &MembershipStatus) -> String {
         };
         let leader = match group.leader_node {
             Some(node) => format!(", and node {node} leads it"),
-            // Only a node with a replica hears of elections.
+            // Only a node with a replica of the group learns about its elections.
             None if !group.voters.contains(&status.node) => String::new(),
             None => format!(", and node {} knows no leader of it", status.node),
         };
@@ -118,7 +119,7 @@ pub(super) fn status(status: &MembershipStatus) -> String {
             lines.push(format!("Node {} is down: {message}", member.id));
         }
     }
-    // The line of a node that is down has its obstacle already.
+    // Skip an obstacle that the line about a down node already mentions.
     let is_reported = |blocked: &BlockedMove| {
         let member = status
             .members
@@ -162,7 +163,7 @@ pub(super) fn scrubs(status: &MembershipStatus) -> Vec<String> {
         .collect()
 }
 
-/// What is damaged in a replica, and how far its repair is.
+/// Describes what is damaged in a replica, and the progress of its repair.
 pub(super) fn damage(status: &MembershipStatus, scrub: &ReplicaScrub) -> String {
     let repair = print::one_line(scrub.repair.as_ref().map_or("", |repair| &repair.message));
     let (group, node, what) = (scrub.group, scrub.node, print::one_line(scrub.damage()));

@@ -1,7 +1,7 @@
 //! The commands that the Helm chart runs before and after it changes its StatefulSet.
 //!
-//! Nodes are drained before their pods go, and removed only afterwards. So an upgrade that is given up has changed nothing
-//! for good, and no pod sees its own removal and joins again.
+//! Nodes are drained before their pods are deleted, and removed from the cluster only afterwards. So an abandoned
+//! upgrade has made no permanent change, and no pod sees its own removal and joins again.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -20,20 +20,22 @@ use super::wait;
 use crate::connect::{ConnectArgs, parse_duration};
 use crate::{poll, print};
 
-/// The pods of a StatefulSet count from 1 to this. It is the maximum number of nodes of a cluster.
+/// The highest pod number of a StatefulSet, counting from 1. This is also the maximum number of nodes of a cluster.
 pub const MAX_PODS: u64 = 256;
-/// Ids are never used again, so a pod whose node was removed adds this to its id.
+/// Node ids are never reused, so a pod whose node was removed adds this to its id.
 pub const ID_STEP: u64 = 1_000;
-/// How long nodes must stay ready. It exceeds the chart's `preStop`, during which a deleted pod still says that it is ready.
+/// How long nodes must stay ready. This exceeds the chart's `preStop`, during which a deleted pod still reports that it
+/// is ready.
 const STEADY_FOR: Duration = Duration::from_secs(5);
 const READY_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The number of the pod that runs a node.
+/// Returns the number of the pod that runs a node.
 pub fn pod_of(node: u64) -> u64 {
     node % ID_STEP
 }
 
-/// Reads the file in which the chart keeps the number of pods. It is no argument, because changing one restarts all pods.
+/// Reads the file in which the chart keeps the number of pods. The number is not passed as an argument, because
+/// changing an argument restarts all pods.
 pub fn read_replicas(file: &Path) -> anyhow::Result<u64> {
     let text = std::fs::read_to_string(file).with_context(|| format!("can't read {}", file.display()))?;
     let replicas = text
@@ -156,8 +158,8 @@ async fn drain(client: &Client, members: &[Member], replicas: u64) -> anyhow::Re
     wait::until(client, &Goal::Drained(leaving), meta_index).await
 }
 
-/// The nodes that a rolling update wouldn't wait for: it begins with the last pod, and looks only at the pods that it has
-/// passed.
+/// Returns the nodes that a rolling update wouldn't wait for. The update begins with the last pod, and checks only the
+/// pods that it has already passed.
 fn unguarded(members: &[Member], replicas: u64) -> Vec<&Member> {
     let holding = members.iter().filter(|member| member.state() != State::Drained);
     let last = holding.clone().map(|member| pod_of(member.id)).max();
@@ -165,8 +167,9 @@ fn unguarded(members: &[Member], replicas: u64) -> Vec<&Member> {
     holding.filter(|member| pod_of(member.id) < last).collect()
 }
 
-/// Asks each node itself, because one that is up can't vote while it copies its data. A cluster that doesn't respond fails
-/// too: it may work well, and only shut the hook out. `CheckStop` won't do, because the nodes may still run 0.6.0.
+/// Fails unless all `unguarded` nodes are ready. Each node is asked directly, because a node that is up can't vote
+/// while it copies its data. A cluster that doesn't respond fails the check too, because it may be working and only be
+/// unreachable for the hook. `CheckStop` can't be used, because the nodes may still run 0.6.0.
 async fn check_ready(args: &HookArgs) -> anyhow::Result<()> {
     let (_, status) = connect(args).await?;
     let checks = unguarded(&status.members, args.replicas)
@@ -217,7 +220,8 @@ async fn settle(args: &HookArgs) -> anyhow::Result<()> {
     if !gone.is_empty() {
         super::remove_and_wait(&client, &gone).await?;
     }
-    // The first node placed the shards before it knew the zones of the others, and they stay so unless somebody asks.
+    // The first node placed the shards before it knew the zones of the others, and they don't move unless a rebalance
+    // is requested.
     if status.settings.is_some_and(|settings| settings.rebalance) {
         let change = SetSettingsRequest {
             rebalance: Some(true),
@@ -228,7 +232,8 @@ async fn settle(args: &HookArgs) -> anyhow::Result<()> {
     print::line(format_args!("The cluster is set up for {} pods.", args.replicas))
 }
 
-/// An installation over kept volumes, or a change without hooks, can leave out pods that nobody has asked to remove.
+/// Fails if a node beyond the first `replicas` pods is still active. Installing over kept volumes, or a change without
+/// hooks, can leave out pods that nobody has asked to remove.
 fn ensure_drained(members: &[Member], replicas: u64) -> anyhow::Result<()> {
     let active = ids(members, |member| {
         pod_of(member.id) > replicas && member.state() == State::Active
@@ -242,7 +247,8 @@ fn ensure_drained(members: &[Member], replicas: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Waits without a limit, because volumes and images can take any time. The hook's Job has a deadline.
+/// Waits for the cluster to respond. There is no time limit, because volumes and images can take arbitrarily long. The
+/// hook's Job has its own deadline.
 async fn await_cluster(args: &HookArgs) -> anyhow::Result<(Client, MembershipStatus)> {
     let mut shown = String::new();
     let attempt = async || {

@@ -4,20 +4,20 @@ use quorate_client::MembershipStatus;
 
 use crate::print;
 
-/// Nodes of 0.6.0 name no kinds. Their groups from this id on store spans.
+/// Nodes of 0.6.0 don't send the kinds of groups. Their groups from this id on store spans.
 const FIRST_UNNAMED_GROUP: u32 = 0x2_0000;
 
 /// What the groups of a signal are called.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct RecordKind {
-    /// Such as `span group`.
+    /// What a group is called, such as `span group`.
     pub(crate) name: String,
-    /// Such as `spans`.
+    /// What the group's records are called, such as `spans`.
     pub(crate) records: String,
 }
 
 impl RecordKind {
-    /// `None` unless the group stores records.
+    /// Returns the kind of a group, or `None` if the group doesn't store records.
     pub(crate) fn of(status: &MembershipStatus, group: u32) -> Option<RecordKind> {
         let mut named = status
             .groups
@@ -34,7 +34,7 @@ impl RecordKind {
         })
     }
 
-    /// Its name at the beginning of a sentence.
+    /// Returns `name` capitalized, for the beginning of a sentence.
     pub(super) fn capitalized(&self) -> String {
         let mut letters = self.name.chars();
         letters

@@ -28,7 +28,7 @@ use describe::name_nodes;
 use progress::Goal;
 use settings::{Assignment, Changes};
 
-/// From this format level on, nodes can change.
+/// From this format level on, the membership of a cluster can change.
 pub(crate) const MEMBERS_LEVEL: u32 = 6;
 
 #[derive(Debug, Subcommand)]
@@ -166,20 +166,22 @@ impl Session {
         print::text(describe::plan(&self.client.plan_moves(&change).await?))
     }
 
-    /// Begins to remove nodes, prints the warnings that hold without them, and returns the index of the change.
+    /// Prints the warnings that will apply once the nodes are gone, and begins to remove them. Returns the index of the
+    /// change.
     async fn remove(&self, nodes: &[u64]) -> anyhow::Result<u64> {
         let change = PlanMovesRequest {
             drain: nodes.to_vec(),
             ..PlanMovesRequest::default()
         };
-        // If there is no plan, the removal says why. Nodes that are removed already have none, and that is no error.
+        // If planning fails, the removal reports why. Nodes that are already removed have no plan either, and that is
+        // not an error.
         if let Ok(plan) = self.client.plan_moves(&change).await {
             describe::warnings(&plan).for_each(print::note);
         }
         Ok(self.client.remove_nodes(nodes).await?)
     }
 
-    /// For a change that takes effect only through balancing.
+    /// Prints a note if rebalancing is off. Call this for a change that takes effect only through rebalancing.
     fn note_if_unbalanced(&self) {
         if self.before.settings.is_some_and(|settings| !settings.rebalance) {
             print::note(
@@ -259,7 +261,7 @@ pub(crate) async fn run(command: MembershipCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Removes nodes, shows the progress, and returns when they are no members any more.
+/// Removes nodes, shows the progress, and returns when they are no longer members.
 pub(crate) async fn remove_and_wait(client: &Client, nodes: &[u64]) -> anyhow::Result<()> {
     let meta_index = client.remove_nodes(nodes).await?;
     wait::until(client, &Goal::Removed(nodes.to_vec()), meta_index).await
@@ -271,7 +273,7 @@ async fn resize(session: &Session, size: usize, dry_run: bool) -> anyhow::Result
         return session.show_plan(change).await;
     }
     if !change.undrain.is_empty() {
-        // These are two calls, and neither is made unless both can work.
+        // The change takes two calls, so plan it first. Neither call is made unless both can succeed.
         session.client.plan_moves(&change).await?;
         session.client.undrain_nodes(&change.undrain).await?;
         print::line(format_args!(
@@ -354,8 +356,8 @@ async fn rebalance(session: &Session, dry_run: bool) -> anyhow::Result<()> {
 pub(crate) struct MembershipSection(Option<MembershipStatus>);
 
 impl MembershipSection {
-    /// Asks the cluster that has responded with `status`. A failure is only a warning, as the rest of the status is
-    /// needed most when the cluster is unwell.
+    /// Fetches the membership of the cluster that has responded with `status`. A failure is only a warning, because the
+    /// rest of the status is needed most when the cluster is unhealthy.
     pub(crate) async fn fetch(client: &Client, status: &StatusResponse) -> MembershipSection {
         if status.format_level < MEMBERS_LEVEL {
             return MembershipSection(None);
@@ -368,7 +370,8 @@ impl MembershipSection {
         MembershipSection(found.ok())
     }
 
-    /// `up_nodes` are running, also if the responding node can't connect to them and so takes them for down.
+    /// Formats the section. `up_nodes` are shown as running, even if the responding node can't connect to them and so
+    /// considers them down.
     pub(crate) fn text(&self, up_nodes: &[u64]) -> String {
         let Some(mut status) = self.0.clone() else {
             return String::new();

@@ -10,15 +10,16 @@ use quorate_client::{MembershipStatus, ReplicaMove};
 use super::describe::{name_nodes, obstacles, remaining_bytes, show_bytes, show_seconds, words};
 use crate::print::counted;
 
-/// For the estimate, a move takes as long as copying this much more, because even an empty group needs several rounds.
+/// The fixed cost of a move in the estimate, expressed as extra bytes to copy. Even an empty group needs several rounds
+/// to move.
 const MOVE_COST_BYTES: u64 = 16 << 20;
 
 /// What a command waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// These nodes hold no replicas.
+    /// The given nodes hold no replicas.
     Drained(Vec<u64>),
-    /// These nodes are no members.
+    /// The given nodes are no longer members.
     Removed(Vec<u64>),
     /// No move is under way or planned.
     Settled,
@@ -59,7 +60,7 @@ impl Goal {
         status.moves.iter().filter(is_needed).collect()
     }
 
-    /// A sentence for each thing that holds the goal up.
+    /// Returns a sentence for each thing that blocks the goal.
     pub(super) fn obstacles(&self, status: &MembershipStatus) -> Vec<String> {
         let mut found = obstacles(
             status
@@ -89,7 +90,7 @@ impl Goal {
         found
     }
 
-    /// The sentence for when it is reached.
+    /// Returns the sentence to print when the goal is reached.
     pub(super) fn result(&self) -> String {
         match self {
             Goal::Drained(nodes) => format!("Drained {}.", name_nodes(nodes)),
@@ -98,7 +99,7 @@ impl Goal {
         }
     }
 
-    /// The advice for a user who no longer waits.
+    /// Returns the advice for a user who stops waiting.
     pub(super) fn advice(&self) -> String {
         let stop = match self {
             Goal::Drained(nodes) | Goal::Removed(nodes) => {

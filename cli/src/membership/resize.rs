@@ -7,7 +7,8 @@ use quorate_sorting::Order as _;
 
 use crate::print::counted;
 
-/// The change that leaves `size` of the members. Those that an operator has drained go first, then the highest ids.
+/// Returns the change that leaves `size` members. Nodes that an operator has drained are removed first, then those with
+/// the highest ids.
 pub(super) fn change(members: &[Member], size: usize) -> anyhow::Result<PlanMovesRequest> {
     ensure!(
         size <= members.len(),

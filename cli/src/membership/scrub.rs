@@ -40,7 +40,8 @@ pub(super) async fn follow(client: &Client, mut meta_index: u64) -> anyhow::Resu
     }
 }
 
-/// Whether nothing is left that ends without an operator. `found` has the groups and nodes that were seen damaged.
+/// Whether all work that can finish without an operator has finished. `found` has the group and node of each replica
+/// that was seen damaged.
 fn has_ended(status: &MembershipStatus, found: &BTreeSet<(u32, u64)>) -> bool {
     let is_up = |node: u64| status.members.iter().any(|member| member.id == node && member.up);
     let is_busy = |scrub: &ReplicaScrub| {

@@ -61,7 +61,7 @@ pub(super) fn parse(text: &str) -> Result<Assignment, String> {
     parsed.map_err(|expected| format!("expected {expected} for {key}"))
 }
 
-/// The error says what is expected.
+/// Parses the value of a setting. The error describes what is expected.
 fn parse_value(setting: &Setting, text: &str) -> Result<u64, String> {
     match setting.kind {
         SettingKind::Count(_) | SettingKind::Groups(_) => text

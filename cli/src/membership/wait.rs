@@ -61,7 +61,8 @@ async fn poll(
     }
 }
 
-/// A line that is rewritten on a terminal, and a line now and then elsewhere.
+/// The progress display. On a terminal it is one line that is rewritten, and elsewhere a new line is printed now and
+/// then.
 #[derive(Default)]
 struct Display {
     shown: Option<Instant>,
@@ -81,7 +82,7 @@ impl Display {
         self.shown = Some(Instant::now());
     }
 
-    /// Prints those that are new.
+    /// Prints the obstacles in `current` that have not been printed yet.
     fn obstacles(&mut self, current: Vec<String>) {
         for obstacle in current
             .iter()

@@ -57,7 +57,7 @@ pub(super) struct LanguageArgs {
 }
 
 impl LanguageArgs {
-    /// Empty without these flags.
+    /// Returns the names of the chosen languages. The list is empty if neither flag is given.
     fn names(&self) -> Vec<String> {
         let chosen = Language::ALL.into_iter();
         let chosen = chosen.filter(|language| self.all_languages || self.language == Some(*language));
@@ -65,7 +65,7 @@ impl LanguageArgs {
     }
 }
 
-/// Ends a count of rules by how many of them are in LogQL, if any is.
+/// Returns the suffix for a count of rules that says how many are in LogQL. It is empty if none is.
 pub(super) fn logql_share(groups: &[RuleGroup]) -> String {
     let in_logql = groups.iter().filter(|group| group.language == Language::LogQl);
     match in_logql.clone().count() {
@@ -87,7 +87,7 @@ fn awaits_finalization(error: &anyhow::Error) -> bool {
 
 pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
     let set = read(&args).context("nothing is applied")?;
-    // A file of Loki that is valid PromQL too would otherwise prune all rules in PromQL.
+    // Without this check, a Loki rule file that is also valid PromQL would prune all PromQL rules.
     let groups = set.namespaces.values().flat_map(|namespace| &namespace.groups);
     let languages: BTreeSet<Language> = groups.map(|group| group.language).collect();
     ensure!(
@@ -114,7 +114,8 @@ pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
         "nothing is applied: the rule files have {bytes} bytes, and the limit is {MAX_RULE_BYTES}"
     );
     let client = args.connect.client().await?;
-    // An older node refuses a group in LogQL by itself, and the check needs the role `read`.
+    // Skip the check if there is a LogQL group: an older node refuses that by itself, and the check needs the role
+    // `read`.
     if !languages.contains(&Language::LogQl) {
         refuse_logql_at_older_node(&client, &request.languages).await?;
     }
@@ -196,7 +197,8 @@ async fn send(client: &Client, request: ApplyRuleFilesRequest) -> anyhow::Result
     }
 }
 
-/// An older node ignores `languages`, and would delete groups in PromQL in place of those in LogQL.
+/// Fails if only LogQL is chosen and the node is too old for it. Such a node ignores `languages`, and would delete
+/// PromQL groups instead of LogQL groups.
 async fn refuse_logql_at_older_node(client: &Client, languages: &[String]) -> anyhow::Result<()> {
     if languages == [Language::LogQl.as_str()] {
         ensure!(
@@ -211,10 +213,11 @@ async fn refuse_logql_at_older_node(client: &Client, languages: &[String]) -> an
     Ok(())
 }
 
-/// The language of a namespace. It fails if the namespace has both, because they may come from different sources.
+/// Returns the language of a namespace. Fails if the namespace has both languages, because their groups may come from
+/// different sources.
 async fn only_language(client: &Client, namespace: &str) -> anyhow::Result<Vec<String>> {
     let groups = match client.rules().await {
-        // The role `rules` may delete what it can't read. Without a language, that is PromQL.
+        // The role `rules` may delete groups that it can't read. Without a language, the deletion applies to PromQL.
         Err(error) if error.code() == Some(quorate_proto::ErrorCode::Forbidden) => return Ok(Vec::new()),
         listed => listed?.into_iter(),
     };

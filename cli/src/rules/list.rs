@@ -93,7 +93,7 @@ fn as_file(groups: &[RuleGroupStatus]) -> String {
     text
 }
 
-/// An older node names none.
+/// Returns the language of a group, or the default if the node is too old to send one.
 fn language_of(group: &RuleGroupStatus) -> Language {
     group.language.parse().unwrap_or_default()
 }

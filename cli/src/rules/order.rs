@@ -8,7 +8,7 @@ use quorate_series::Matcher;
 
 type GroupRule<'a> = (&'a RuleGroup, &'a Rule);
 
-/// The rules in dependency order, and the names of those that are part of a cycle.
+/// Returns the rules in dependency order, and the names of those that are part of a cycle.
 pub(super) fn by_dependency<'a>(rules: &[GroupRule<'a>]) -> (Vec<GroupRule<'a>>, BTreeSet<&'a str>) {
     let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (at, (_, rule)) in rules.iter().enumerate() {
@@ -38,7 +38,7 @@ pub(super) fn by_dependency<'a>(rules: &[GroupRule<'a>]) -> (Vec<GroupRule<'a>>,
     (order, circular)
 }
 
-/// The rules whose series a rule may read.
+/// Returns the indexes of the rules whose series `rule` may read.
 fn inputs(rule: &Rule, rules: &[GroupRule<'_>], by_name: &BTreeMap<&str, Vec<usize>>) -> Vec<usize> {
     let Ok(expr) = parse_with(&rule.expr, Features::ALL) else {
         return Vec::new();

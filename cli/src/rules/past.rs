@@ -23,7 +23,7 @@ use crate::time::{millis, now_ms, parse_time, show_time};
 const MAX_PIECE_SAMPLES: usize = 1_000_000;
 /// The maximum number of ticks in a piece.
 const MAX_PIECE_TICKS: i64 = 2_000;
-/// How many times longer than the last one a piece may be.
+/// The factor by which a piece may be longer than the previous one.
 const GROWTH: i64 = 8;
 /// The maximum number of ticks of a rule: a little more than a year at an interval of 5 s.
 const MAX_TICKS: i64 = 10_000_000;
@@ -89,7 +89,7 @@ impl PastArgs {
         Ok(groups)
     }
 
-    /// The ticks of each group. They are multiples of its interval, so that a second run uses the same ones.
+    /// Returns the ticks of each group. They are multiples of its interval, so that a second run uses the same ones.
     pub(super) fn windows(&self, groups: &[RuleGroup]) -> anyhow::Result<Vec<RangeWindow>> {
         let now_ms = now_ms();
         let end_ms = self.end.unwrap_or(now_ms);
@@ -179,7 +179,7 @@ impl<'a> Pieces<'a> {
         }
     }
 
-    /// The next ticks in order, without those that fail. `None` after the last one.
+    /// Returns the next ticks in order, skipping those that fail. Returns `None` after the last one.
     pub(super) async fn next(&mut self) -> anyhow::Result<Option<Vec<Tick>>> {
         while self.left.start_ms <= self.left.end_ms {
             let RangeWindow {

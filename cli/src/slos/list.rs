@@ -40,7 +40,7 @@ struct Row {
 }
 
 impl Row {
-    /// The covered hours, if more than a short outage is missing.
+    /// Returns the number of covered hours if more of the window is missing than a short outage would explain.
     fn partial_hours(&self) -> Option<i64> {
         self.covered_hours
             .filter(|hours| *hours as f64 <= self.days as f64 * 24.0 * 0.98)
@@ -99,7 +99,7 @@ fn rows(samples: &[(LabelSet, f64)]) -> Vec<Row> {
     of_each.flatten().collect()
 }
 
-/// `None` if the SLO has no target, as just after its removal.
+/// Returns the rows of an SLO, or `None` if it has no target, as happens just after its removal.
 fn rows_of(id: &str, samples: &[&(LabelSet, f64)]) -> Option<Vec<Row>> {
     let named = |name: &'static str| {
         samples
@@ -163,7 +163,7 @@ async fn add_coverage(client: &Client, rows: &mut [Row]) -> Result<(), ClientErr
     Ok(())
 }
 
-/// Why the figures may not be what they seem, and what to do.
+/// Returns warnings about figures that may be misleading, with advice.
 fn doubts(rows: &[Row], retention_ms: Option<i64>) -> Vec<String> {
     let windows = rows
         .iter()

@@ -17,7 +17,8 @@ pub(super) async fn retention_ms(client: &Client, connect: &ConnectArgs) -> Opti
     i64::try_from(retention.value).ok()
 }
 
-/// Warns of windows beyond the retention, and of SLOs that another namespace has too, unless that one `is_pruned`.
+/// Warns about windows that exceed the retention, and about SLOs that another namespace has too. The second warning is
+/// skipped if `is_pruned` says that the other namespaces were pruned.
 pub(crate) async fn warn_after_apply(client: &Client, connect: &ConnectArgs, set: &RuleSet, is_pruned: bool) {
     let slos = set.slos.iter().map(|(_, slo)| (slo.id.as_str(), slo.window_ms));
     let Some(longest_ms) = slos.clone().map(|(_, window_ms)| window_ms).max() else {

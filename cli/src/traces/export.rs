@@ -22,7 +22,8 @@ use crate::span_batches;
 use crate::time::now_ms;
 use crate::time_range::show_time_ns;
 
-/// A line ends once its spans take this much memory, so that it stays below the 1 MiB that the Collector reads by default.
+/// A line of the output ends once its spans take this much memory, so that it stays below the 1 MiB that the Collector
+/// reads by default.
 const LINE_BYTES: usize = 256 << 10;
 /// How many traces are asked for at once.
 const CONCURRENT_TRACES: usize = 8;
@@ -108,7 +109,7 @@ impl Export {
             let page = self.client.list_trace_ids(&list, self.read).await;
             let mut page = page.map_err(|error| needs_newer_node(error, "export traces"))?;
             page.trace_ids.retain(|id| !at_edges.contains(id));
-            // Those that are unknown now were deleted or have expired since the search.
+            // Traces that are unknown now were deleted or have expired since the search.
             self.traces(&page.trace_ids).await?;
             is_truncated |= page.truncated_traces > 0;
             list.page_token = page.next_page_token;
@@ -116,7 +117,8 @@ impl Export {
                 break;
             }
         }
-        // Most such traces match by their first spans, or not at all.
+        // This is only a warning, because most traces that were truncated for the query match by their first spans or
+        // not at all.
         if is_truncated {
             warn("the query was evaluated on only the first spans of some traces, so matches may be missing");
         }
@@ -128,8 +130,8 @@ impl Export {
         Ok(())
     }
 
-    /// The matching traces that run across the start or the end of the range. The pages may lack them. Also an edge at which
-    /// there were too many to find all.
+    /// Returns the ids of the matching traces that cross the start or the end of the range, which the pages may lack.
+    /// Also returns the time of an edge at which there were too many traces to find all.
     async fn at_edges(&self, list: &ListTraceIdsRequest) -> anyhow::Result<(BTreeSet<String>, Option<u64>)> {
         let (mut ids, mut crowded_ns) = (BTreeSet::new(), None);
         for edge_ns in [list.start_ns, list.end_ns].into_iter().flatten() {
@@ -154,7 +156,7 @@ impl Export {
     /// Writes these traces whole, and returns the ids that are unknown.
     async fn traces(&mut self, ids: &[String]) -> anyhow::Result<Vec<String>> {
         let mut unknown = Vec::new();
-        // No call is left running while the output blocks, since it would time out.
+        // Fetch a chunk completely before writing it. A call that kept running while the output blocks would time out.
         for ids in ids.chunks(CONCURRENT_TRACES) {
             let firsts = try_join_all(ids.iter().map(|id| self.page(id, &[]))).await?;
             for (id, first) in ids.iter().zip(firsts) {

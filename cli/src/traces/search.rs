@@ -53,7 +53,7 @@ pub struct SearchArgs {
     connect: ConnectArgs,
 }
 
-/// Unlike other durations, those of spans need fractions and units below a millisecond.
+/// Parses the duration of a span. Unlike other durations, it may have fractions and units below a millisecond.
 fn parse_duration_ns(text: &str) -> Result<u64, String> {
     let duration = text.parse::<jiff::SignedDuration>().ok();
     let ns = duration.and_then(|duration| u64::try_from(duration.as_nanos()).ok());
@@ -120,7 +120,7 @@ pub(super) async fn run(args: SearchArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Says so if the search has not covered its time range.
+/// Returns a warning if the search has not covered its whole time range.
 fn warning(response: &SearchTracesResponse) -> Option<String> {
     let gap = match response.searched_back_to_ns? {
         u64::MAX => " before it covered any of its time range".to_owned(),
@@ -129,7 +129,7 @@ fn warning(response: &SearchTracesResponse) -> Option<String> {
             show_time_ns(time_ns)
         ),
     };
-    // A response doesn't say which limit has ended it, but an empty one can't have reached that of its size.
+    // A response doesn't say which limit ended the search, but an empty one can't have reached the size limit.
     let why = if response.traces.is_empty() {
         "ran out of time"
     } else {
@@ -138,7 +138,7 @@ fn warning(response: &SearchTracesResponse) -> Option<String> {
     Some(format!("the search {why}{gap}; narrow it, or raise --timeout"))
 }
 
-/// Names the time range that was searched in vain.
+/// Returns the message for an empty result, which names the time range that was searched.
 fn no_traces(request: &SearchTracesRequest, response: &SearchTracesResponse) -> String {
     if response.searched_back_to_ns >= Some(request.end_ns.unwrap_or(u64::MAX)) {
         return "no traces were searched".to_owned();
@@ -157,14 +157,14 @@ fn describe(request: &SearchTracesRequest, response: &SearchTracesResponse) -> S
     if response.traces.is_empty() {
         return no_traces(request, response);
     }
-    // Flags such as --failed name no attribute, but their spans tell apart the traces that have the same root.
+    // Flags such as `--failed` name no attribute, but the spans that they match distinguish traces with the same root.
     let has_flags =
         matches!(&request.query, Some(Query::Conditions(all)) if *all != SpanConditions::default());
     let mut rows = table::table(
         ["trace id", "start", "duration", "spans", "errors", "root span"],
         &[2, 3, 4],
     );
-    // An id that is wrapped can't be copied, so only the last column may be.
+    // A wrapped id can't be copied, so only the last column may wrap.
     for column in rows.column_iter_mut().take(5) {
         column.set_constraint(comfy_table::ColumnConstraint::ContentWidth);
     }
@@ -214,7 +214,7 @@ fn matches(set: &FoundSpanSet, all_spans: bool) -> impl Iterator<Item = String> 
     })
 }
 
-/// Nanoseconds are strings, as in OTLP, because many readers of JSON round large numbers.
+/// Converts a trace to JSON. Nanoseconds are strings, as in OTLP, because many JSON parsers round large numbers.
 fn as_json(trace: &FoundTrace) -> Value {
     let attributes = |labels: &[Label]| Value::from_iter(labels.iter().map(|one| (&one.name, &*one.value)));
     let services = trace.services.iter();

@@ -15,9 +15,9 @@ use serde_json::value::RawValue;
 
 use crate::span_batches::{MAX_MEMORY_BYTES, NO_LIMITS};
 
-/// The largest JSON value.
+/// The size limit of one JSON value.
 pub(super) const MAX_VALUE_BYTES: u64 = 256 << 20;
-/// The fields in which the APIs of Tempo and Jaeger return a trace, from the outside in.
+/// The fields in which the APIs of Tempo and Jaeger wrap a trace, from the outermost to the innermost.
 const WRAPPERS: [&str; 3] = ["trace", "result", "batches"];
 const ID_FIELDS: [&str; 3] = [r#""traceId""#, r#""spanId""#, r#""parentSpanId""#];
 const EXPECTED: &str =
@@ -26,7 +26,7 @@ const EXPECTED: &str =
 pub(super) struct SpanFile<R> {
     input: BufReader<TextInput<R>>,
     max_value_bytes: u64,
-    /// The line of the next byte, from 1.
+    /// The line number of the next byte, counting from 1.
     line: usize,
 }
 
@@ -39,7 +39,7 @@ impl<R: Read> SpanFile<R> {
         }
     }
 
-    /// The line at which the next value begins, and its spans.
+    /// Reads the next value. Returns the number of the line at which it begins, and its spans.
     pub(super) fn next(&mut self) -> anyhow::Result<Option<(usize, DecodedSpans)>> {
         if !self.skip_space()? {
             return Ok(None);
@@ -49,7 +49,7 @@ impl<R: Read> SpanFile<R> {
         Ok(Some((line, decoded.with_context(|| format!("line {line}"))?)))
     }
 
-    /// Returns whether anything follows.
+    /// Skips whitespace, and returns whether another value follows.
     fn skip_space(&mut self) -> anyhow::Result<bool> {
         loop {
             match self.input.fill_buf()?.first() {
@@ -108,14 +108,15 @@ fn decode(value: &str) -> anyhow::Result<DecodedSpans> {
     }
 }
 
-/// Whether the first id is in base64, as Tempo writes it. Only that form of 16 bytes ends with `==`.
+/// Whether the first trace id is in base64, as Tempo writes it. Only the base64 form of 16 bytes ends with `==`.
 fn has_base64_ids(value: &str) -> bool {
     let after_key = value.split_once("\"traceId\"").map(|(_, rest)| rest);
     let id = after_key.and_then(|rest| rest.split('"').nth(1));
     id.is_some_and(|id| id.ends_with("=="))
 }
 
-/// Turns a trace from the APIs of Tempo or Jaeger into OTLP's JSON. A tree of it would take many times its size.
+/// Turns a trace from the APIs of Tempo or Jaeger into OTLP's JSON. This works on the text, because a parsed tree would
+/// take many times its size.
 fn as_otlp(mut value: &str) -> anyhow::Result<String> {
     for wrapper in WRAPPERS {
         if value.starts_with('{') {
@@ -135,8 +136,8 @@ fn as_otlp(mut value: &str) -> anyhow::Result<String> {
     Ok(otlp + &value[copied..] + after)
 }
 
-/// The ids in base64, and where they are. No user's text is taken for a field, because the quotes in a text are escaped, and
-/// the keys of attributes are values in this format.
+/// Returns the base64 ids in `value`, each with its byte range. User text is never mistaken for an id field, because
+/// quotes in a text are escaped, and the keys of attributes are JSON values in this format.
 fn base64_ids(value: &str) -> impl Iterator<Item = (Range<usize>, Value)> {
     value.match_indices("Id\"").filter_map(|(at, end_of_key)| {
         let (before, rest) = value.split_at(at + end_of_key.len());
@@ -162,7 +163,7 @@ mod tests {
     const JAEGER: &str = "{\"data\": [{\n\"processes\": {\"p1\": {}},\n\"spans\": [{\"traceID\": \"1\", \"spanID\": \"4\", \
                           \"operationName\": \"jaeger\", \"processID\": \"p1\"}]}]}";
 
-    /// The line and the name of each span.
+    /// Returns the line number and the name of each span.
     fn read(text: &[u8], max_value_bytes: usize) -> Result<Vec<String>, String> {
         let (mut file, mut found) = (SpanFile::new(text, max_value_bytes as u64), Vec::new());
         while let Some((line, decoded)) = file.next().map_err(|error| format!("{error:#}"))? {

@@ -9,19 +9,19 @@ use quorate_span::{Span, Status};
 /// Why a span is at the top of the tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Root {
-    /// It has no parent.
+    /// The span has no parent.
     Real,
     MissingParent,
-    /// It is its own ancestor.
+    /// The span is its own ancestor.
     Cycle,
 }
 
-/// The relations of spans, which are named by their positions.
+/// The relations between spans, which are identified by their indexes.
 pub(super) struct Tree {
-    /// Real roots come first, and each kind is ordered by start.
+    /// The spans at the top of the tree. Real roots come first, and each kind is ordered by start time.
     pub(super) roots: Vec<usize>,
     pub(super) root_kind: Vec<Option<Root>>,
-    /// The children of each span, by start.
+    /// The children of each span, ordered by start time.
     pub(super) children: Vec<Vec<usize>>,
     /// Whether a span or any of its descendants has failed.
     pub(super) has_error: Vec<bool>,
@@ -61,7 +61,7 @@ impl Tree {
     }
 }
 
-/// The parent of each span, with each cycle cut once, and why the others have none.
+/// Returns the parent of each span, with each cycle cut once, and for each span without a parent the reason.
 fn parents(spans: &[Span], by_start: &[usize]) -> (Vec<Option<usize>>, Vec<Option<Root>>) {
     let by_id: HashMap<_, _> = spans
         .iter()
@@ -74,7 +74,7 @@ fn parents(spans: &[Span], by_start: &[usize]) -> (Vec<Option<usize>>, Vec<Optio
         Some(Some(parent)) => (Some(*parent), None),
     };
     let (mut parents, mut kinds): (Vec<_>, Vec<_>) = spans.iter().map(link).unzip();
-    // A walk towards the root has found a cycle when it meets a span that it has visited itself.
+    // A walk towards the root has found a cycle when it reaches a span that the same walk has visited.
     let mut visited_from = vec![None; spans.len()];
     for &first in by_start {
         let mut next = Some(first);
@@ -92,8 +92,9 @@ fn parents(spans: &[Span], by_start: &[usize]) -> (Vec<Option<usize>>, Vec<Optio
     (parents, kinds)
 }
 
-/// As in Jaeger, a span has waited for the child that ends last, before that for the last one that ended before that child
-/// began, and so on. A child counts only while its parent runs. The web UI computes the same.
+/// Marks the spans on the critical path. As in Jaeger, a span has waited for the child that ends last, before that for
+/// the last one that ended before that child began, and so on. A child counts only while its parent runs. The web UI
+/// computes the same path.
 fn critical_path(spans: &[Span], children: &[Vec<usize>], root: Option<usize>) -> Vec<bool> {
     let mut is_critical = vec![false; spans.len()];
     let mut open = Vec::from_iter(root.map(|root| (root, spans[root].start_ns..spans[root].end_ns())));

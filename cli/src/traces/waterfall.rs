@@ -27,7 +27,7 @@ const MARK_WIDTH: usize = 3;
 /// How a trace is drawn.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Style {
-    /// The characters of a line.
+    /// The width of a line, in characters.
     pub(super) width: usize,
     pub(super) color: bool,
     /// Whether nothing is folded or shortened.
@@ -50,7 +50,7 @@ struct Waterfall<'a> {
     bar_width: usize,
 }
 
-/// The lines of a trace. Users' text is escaped.
+/// Draws the lines of a trace. Text from users is escaped.
 pub(super) fn draw(spans: &[Span], style: Style) -> String {
     let Some(first) = spans.iter().min_by_key(|span| span.start_ns) else {
         return "no spans\n".to_owned();
@@ -96,7 +96,7 @@ impl Waterfall<'_> {
         format!("0 {end:─>width$} {:>DURATION_WIDTH$}   service: span", "duration")
     }
 
-    /// The rows of siblings. Those with errors below them are folded apart from the others.
+    /// Returns the rows for a list of siblings. Spans with errors below them are folded separately from the others.
     fn rows(&self, siblings: &[usize]) -> Vec<Row> {
         if self.style.all || siblings.len() < MIN_FOLDED {
             return siblings.iter().copied().map(Row::Span).collect();
@@ -131,7 +131,7 @@ impl Waterfall<'_> {
         rows
     }
 
-    /// Returns whether any row is folded.
+    /// Appends all rows to `out`, and returns whether any row is folded.
     fn push_rows(&self, out: &mut String) -> bool {
         let mut has_folded = false;
         // For each level, the rows that are still to come.
@@ -168,7 +168,7 @@ impl Waterfall<'_> {
         has_folded
     }
 
-    /// The row of one span, or of several with the longest of their durations.
+    /// Formats the row of one span, or of several folded spans with the longest of their durations.
     fn line(&self, members: &[usize], prefix: &str) -> String {
         let at = members[0];
         let span = &self.spans[at];
@@ -205,7 +205,7 @@ impl Waterfall<'_> {
         }
     }
 
-    /// Each span covers at least one cell.
+    /// Draws the bar of the spans in `members`. Each span covers at least one cell.
     fn bar(&self, members: &[usize]) -> String {
         let (width, all_ns) = (self.bar_width as u128, u128::from(self.duration_ns.max(1)));
         let scaled = |time_ns: u64| u128::from(time_ns - self.start_ns) * width;
@@ -264,7 +264,8 @@ impl Waterfall<'_> {
     }
 }
 
-/// Why a span has failed: its status message, or else its last exception, or else its HTTP status. It may be empty.
+/// Returns why a span has failed: its status message, or else its last exception, or else its HTTP status. The result
+/// may be empty.
 fn reason(span: &Span) -> String {
     if !span.status_message.is_empty() {
         return span.status_message.to_string();
@@ -295,7 +296,7 @@ mod tests {
         all: false,
     };
 
-    /// A span of `service: name`. The parent 0 is none.
+    /// Builds a span from a text of the form `service: name`. A `parent` of 0 means no parent.
     fn span(id: u64, parent: u64, text: &str, start_ms: u64, duration_ms: u64) -> Span {
         let (service, name) = text.split_once(": ").unwrap();
         Span {
@@ -392,7 +393,7 @@ Errors, by the end of their spans:
             text.contains("4 more × b: call") && text.contains("✗   └ c: cause"),
             "{text}"
         );
-        // Four alike siblings keep their rows.
+        // Four similar siblings are not folded.
         assert!(!draw(&spans[..7], STYLE).contains("more ×"));
     }
 

@@ -42,7 +42,7 @@ pub struct DeleteArgs {
 
 pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     for (text, matchers) in args.matches.iter().zip(parse_selectors(&args.matches)?) {
-        // An unset variable of the shell must not select everything.
+        // An unset shell variable must not select everything.
         ensure!(
             !matchers.iter().all(Matcher::matches_empty),
             "--match {text} would match series that lack its labels; if you mean that, add the matcher __name__=~\".+\""
@@ -64,7 +64,8 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     let mut is_empty = false;
     let count = match client.series(&options).await {
         Ok((series, _)) if series.is_empty() => {
-            // The deletion also takes samples that only the retention hides, and no query finds those.
+            // Continue, because the deletion also removes samples that are merely hidden by the retention, which no
+            // query finds.
             print::warnings(&["no series matches within the retention".to_owned()]);
             is_empty = true;
             None
@@ -73,7 +74,8 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
             series.iter().take(MAX_LISTED).for_each(print::note);
             Some(series.len())
         }
-        // Series must be deletable even if they exceed the limits of a query. Other errors fail the deletion too.
+        // Series must be deletable even if they exceed the limits of a query. Any other error will make the deletion
+        // itself fail.
         Err(error) => {
             print::warnings(&[format!("the series can't be counted: {error}")]);
             None

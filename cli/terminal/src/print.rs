@@ -14,7 +14,7 @@ pub fn text(text: impl Display) -> anyhow::Result<()> {
     styled(text)
 }
 
-/// Prints a text with its colours. What users wrote in it must have gone through [`one_line`].
+/// Prints a text with its colours. Any user-supplied parts must have gone through [`one_line`].
 pub fn styled(text: impl Display) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
     printed(write!(out, "{text}").and_then(|()| out.flush()))

@@ -17,11 +17,12 @@ pub fn warn(warning: impl Display) {
     print::note(format_args!("warning: {warning}"));
 }
 
-/// Progress on stderr: a line that is rewritten on a terminal, a line now and then elsewhere.
+/// Progress on stderr. On a terminal it is one line that is rewritten, and elsewhere a new line is printed now and
+/// then.
 pub struct Progress {
     /// The total number of samples, or 0 if it is unknown.
     pub all: u64,
-    /// How many of them were skipped, for example because an earlier run imported them.
+    /// How many of the samples were skipped, for example because an earlier run imported them.
     pub left_out: u64,
     started: Instant,
     shown: Instant,

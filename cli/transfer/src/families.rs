@@ -62,7 +62,7 @@ impl Families {
         }
     }
 
-    /// How many are complete.
+    /// Returns the number of complete families.
     pub(crate) fn len(&self) -> usize {
         self.complete.len()
     }

@@ -82,7 +82,7 @@ impl StateFile {
     /// Removes the file once the work is done.
     pub fn forget(&self) {
         if let Some(path) = &self.path {
-            // It may never have been written. If it stays, the next run repeats the last step.
+            // The file may never have been written. If its removal fails, the next run repeats the last step.
             let _gone = std::fs::remove_file(path);
         }
     }
@@ -95,14 +95,14 @@ fn unwritable(path: &Path) -> String {
     )
 }
 
-/// The path of `source` with a suffix.
+/// Returns the path of `source` with `suffix` appended.
 pub(crate) fn beside(source: &Path, suffix: &str) -> PathBuf {
     let mut name = source.file_name().unwrap_or_default().to_owned();
     name.push(suffix);
     source.with_file_name(name)
 }
 
-/// A path in the user's state directory. It includes a hash of `source`, so that files with the same name don't
+/// Returns a path in the user's state directory. It includes a hash of `source`, so that files with the same name don't
 /// collide.
 pub fn in_state_dir(source: &Path, suffix: &str) -> Option<PathBuf> {
     let folder = |name: &str| {

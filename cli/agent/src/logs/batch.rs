@@ -11,7 +11,7 @@ use super::clock::Clock;
 const FULL_BYTES: usize = 1 << 20;
 /// The default of `max_line_bytes` on a node. A longer text is split.
 pub(super) const MAX_LINE_BYTES: usize = 256 << 10;
-/// The keys of the fields 1, 2 and 3 with a length.
+/// The protobuf keys of the length-delimited fields 1, 2 and 3.
 const FIRST: u8 = 0x0a;
 const SECOND: u8 = 0x12;
 const THIRD: u8 = 0x1a;
@@ -19,15 +19,15 @@ const THIRD: u8 = 0x1a;
 /// A request that is being filled.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
-    /// The streams before the last one.
+    /// The encoded streams before the last one.
     closed: Vec<u8>,
-    /// The content of the last stream, and where its labels are in that.
+    /// The encoded content of the last stream. `labels` is the range of its labels within these bytes.
     stream: Vec<u8>,
     labels: Range<usize>,
     pub lines: u64,
     /// The number of texts that were split.
     pub split: u64,
-    /// The number of texts whose own time is implausible.
+    /// The number of texts that got the time of reading because the time they state is implausible.
     pub retimed: u64,
 }
 
@@ -106,7 +106,7 @@ impl Batch {
         &self.closed
     }
 
-    /// The body of a request.
+    /// Returns the body of the request, compressed with Snappy.
     pub(super) fn compressed(&mut self) -> Vec<u8> {
         let packed = snap::raw::Encoder::new().compress_vec(self.encoded());
         packed.expect("snappy takes 4 GiB, and a batch has a few MiB")
@@ -118,7 +118,8 @@ impl Batch {
         (self.lines, self.split, self.retimed) = (0, 0, 0);
     }
 
-    /// Divides the lines of a body that [`Batch::compressed`] has made. The second half is empty if there is one line.
+    /// Splits the lines of a body from [`Batch::compressed`] into two batches. The second is empty if there is only one
+    /// line.
     pub(super) fn halves(body: &[u8]) -> [Batch; 2] {
         let request = snap::raw::Decoder::new().decompress_vec(body).unwrap_or_default();
         let entries = || {
@@ -145,7 +146,7 @@ pub(super) fn metadata(out: &mut Vec<u8>, name: &str, value: &[u8]) {
     field(out, SECOND, value);
 }
 
-/// Labels as Loki's push has them. Those with an empty value are left out.
+/// Formats labels as the string that Loki's push API expects. Labels with an empty value are left out.
 pub(super) fn label_string(labels: &BTreeMap<String, String>) -> String {
     let pair = |(name, value): (&String, &String)| {
         (!value.is_empty()).then(|| format!("{name}={}", quorate_series::quote::quote(value.as_bytes())))
@@ -162,7 +163,7 @@ fn field(out: &mut Vec<u8>, key: u8, content: &[u8]) {
     varint::put_bytes(out, content);
 }
 
-/// The contents of the fields of a message in which all have a length.
+/// Returns the content of each field of a protobuf message. All of its fields must be length-delimited.
 fn fields(message: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut reader = Reader::new(message);
     std::iter::from_fn(move || reader.u8().and_then(|_| reader.bytes()))

@@ -1,25 +1,26 @@
-//! Gives the lines of one stream different times, so that a node never takes two equal lines for one that was resent.
+//! Gives the lines of one stream distinct times, so that a node never mistakes two equal lines for one line that was
+//! resent.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-/// A line that is older than an earlier one is moved by at most this much.
+/// The largest shift that is applied to the time of a line that arrives out of order.
 const MAX_SHIFT_NS: u64 = 999_999;
 
 /// The times that a stream has used.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Clock {
-    /// The latest time that a line has had, before any shift.
+    /// The latest original time of any line, before any shift.
     pub latest_ns: u64,
-    /// The latest time that was given out.
+    /// The latest time that was assigned to a line.
     pub given_ns: u64,
     /// The number of lines that were shifted.
     pub shifted: u64,
 }
 
 impl Clock {
-    /// The time to store for a line that has `time_ns`.
+    /// Returns the time to store for a line whose original time is `time_ns`.
     #[inline]
     pub(super) fn distinct(&mut self, time_ns: u64) -> u64 {
         if time_ns > self.given_ns {
@@ -31,11 +32,12 @@ impl Clock {
             (self.latest_ns, self.given_ns) = (time_ns, self.given_ns + 1);
             return self.given_ns;
         }
-        // Moving it behind the latest line could falsify its time by hours. No earlier line has this shift.
+        // The line is out of order. Moving it after the latest line could falsify its time by hours, so it gets a small
+        // shift that no earlier line has had.
         time_ns + 1 + self.shifted % MAX_SHIFT_NS
     }
 
-    /// A clock that has seen what both have.
+    /// Returns a clock that accounts for the times that either clock has used.
     pub(super) fn merged(self, other: Clock) -> Clock {
         Clock {
             latest_ns: self.latest_ns.max(other.latest_ns),
@@ -45,7 +47,7 @@ impl Clock {
     }
 }
 
-/// Nanoseconds since the Unix epoch, or 0 for an earlier time.
+/// Converts `time` to nanoseconds since the Unix epoch. Returns 0 for a time before the epoch.
 pub(super) fn unix_ns(time: SystemTime) -> u64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)

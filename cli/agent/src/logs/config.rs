@@ -10,13 +10,13 @@ use quorate_series::go_duration;
 use quorate_series::regex::Search;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 
-/// As in a shell, `*` matches no `/`.
+/// Glob options under which `*` doesn't match `/`, as in a shell.
 pub(super) const AS_A_SHELL: MatchOptions = MatchOptions {
     case_sensitive: true,
     require_literal_separator: true,
     require_literal_leading_dot: false,
 };
-/// A node takes 64 labels, and the agent and the node add some.
+/// The limit on configured labels. A node accepts 64 labels, and both the agent and the node add some of their own.
 const MAX_LABELS: usize = 50;
 
 /// The files and the journal that an agent reads.
@@ -49,13 +49,13 @@ pub(super) struct Source {
 #[derive(Debug)]
 pub(super) struct Reading {
     pub format: Format,
-    /// `None` means that it is detected.
+    /// The encoding of the files, or `None` to detect it.
     pub encoding: Option<Encoding>,
     pub multiline: Multiline,
     pub max_lines: usize,
-    /// How long the last line waits for one that continues it.
+    /// How long the last line is held back in case a continuation line follows.
     pub multiline_timeout: Duration,
-    /// How long a line waits for its end.
+    /// How long an unterminated line is held back in case its line ending follows.
     pub line_end_timeout: Duration,
     pub time_format: TimeFormat,
     pub time_zone: TimeZone,
@@ -69,7 +69,7 @@ pub(super) struct JournalSource {
     pub start: Start,
 }
 
-/// Where reading begins in what exists when a source is first used.
+/// Where to begin reading the content that already exists when a source is first used.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Start {
     #[default]
@@ -123,7 +123,8 @@ impl Default for Reading {
 }
 
 impl LogsConfig {
-    /// Reads the text of a YAML file. Relative paths begin in `folder`. Fails with all errors of the text.
+    /// Parses the text of a YAML file. Relative paths are resolved against `folder`. Fails with all the errors in the
+    /// text.
     pub fn read(text: &str, folder: &Path) -> Result<LogsConfig, Vec<Diagnostic>> {
         Diagnostics::gather(text, |root, diagnostics| {
             let mut fields = Fields::of(root, diagnostics);
@@ -330,7 +331,8 @@ fn duration(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// A format is valid if it reads what it writes, and that has a time of day.
+/// Parses the `time_format` setting. A strftime format is valid if it can parse its own output, and the result has a
+/// day and a time of day.
 fn time_format(text: &str) -> Result<TimeFormat, String> {
     match text {
         "auto" => return Ok(TimeFormat::Auto),

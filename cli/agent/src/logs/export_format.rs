@@ -11,9 +11,9 @@ pub(super) const FIELDS: [&str; 8] = [
     "_COMM",
     "_PID",
 ];
-/// The rest of a longer value is dropped.
+/// The size limit of a value. The rest of a longer value is dropped.
 const MAX_VALUE_BYTES: usize = 2 << 20;
-/// systemd's limit is 64.
+/// The size limit of a field name. systemd's own limit is 64 bytes.
 const MAX_NAME_BYTES: usize = 256;
 
 /// The values of [`FIELDS`] in one entry.
@@ -28,9 +28,9 @@ enum Within {
     #[default]
     Name,
     Text,
-    /// The length of a binary value, of which this many bytes are known.
+    /// Within the length prefix of a binary value. Holds the length so far, and how many of its bytes have been read.
     Length(u64, u32),
-    /// A binary value of which this many bytes are left. A newline follows it.
+    /// Within a binary value, with this many bytes left. A newline follows the value.
     Binary(u64),
 }
 
@@ -43,7 +43,7 @@ pub(super) struct Decoder {
 }
 
 impl Decoder {
-    /// Passes each entry that `bytes` complete to `emit`.
+    /// Decodes `bytes`, and calls `emit` for each entry that is now complete.
     pub(super) fn feed(&mut self, mut bytes: &[u8], mut emit: impl FnMut(&Entry)) {
         while let Some(&first) = bytes.first() {
             let used = match self.within {
@@ -89,7 +89,7 @@ impl Decoder {
         self.name.extend_from_slice(&bytes[..end.unwrap_or(bytes.len())]);
         self.name.truncate(MAX_NAME_BYTES);
         let Some(end) = end else { return bytes.len() };
-        // Of a field that is repeated, the first value counts.
+        // If a field is repeated, its first value is used.
         let field = FIELDS.iter().position(|name| name.as_bytes() == self.name);
         self.field = field.filter(|field| self.entry.values[*field].is_empty());
         self.within = if bytes[end] == b'=' {

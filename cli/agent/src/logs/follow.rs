@@ -12,10 +12,12 @@ use super::queue::{Queue, Stall};
 
 /// How often a batch that isn't full is stored.
 const COMMIT: Duration = Duration::from_secs(1);
-/// Each request takes a file, so there are fewer once this many wait.
+/// Each request takes up a file, so once this many are waiting, a batch that isn't full is stored only every
+/// `BACKLOG_COMMIT`.
 const BACKLOG_REQUESTS: usize = 30;
 const BACKLOG_COMMIT: Duration = Duration::from_secs(10);
-/// A cluster that is slower than the files stops the reading again and again. That is reported only this often.
+/// How often a stall is reported at most. If the cluster accepts lines more slowly than the files grow, reading stalls
+/// again and again.
 const STALL_REPORT: Duration = Duration::from_secs(60);
 
 struct Follower<'a> {
@@ -79,7 +81,7 @@ pub(super) fn follow(options: &LogsOptions, queue: &Queue, places: Places, stop:
 }
 
 impl Follower<'_> {
-    /// Returns whether there is more to read at once.
+    /// Reads from the journal and the files. Returns whether there is more to read right away.
     fn read(&mut self, now: Instant) -> bool {
         let batch = &mut self.batch;
         let journal_has_more = self

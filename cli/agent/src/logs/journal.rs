@@ -18,7 +18,7 @@ use super::places::{Change, JournalPlace};
 use super::stats::Stats;
 
 const RESTARTS: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
-/// The size of a pipe.
+/// The size of the read buffer, which matches the capacity of a pipe.
 const READ_BYTES: usize = 64 << 10;
 /// After a read of this size, `journalctl` probably has more, and is given a moment to write it.
 const BUSY_BYTES: usize = 4 << 10;
@@ -48,7 +48,8 @@ pub(super) struct Journal<'a> {
     since_s: u64,
     /// The cursor of the last entry, or empty.
     cursor: Vec<u8>,
-    /// Whether the next entry should be the one at the cursor. If it isn't, the journal has dropped that.
+    /// Whether the next entry should be the one at the cursor. If another entry arrives, the journal has dropped the
+    /// one at the cursor.
     is_resuming: bool,
     clock: Clock,
     is_saved: bool,
@@ -56,7 +57,7 @@ pub(super) struct Journal<'a> {
     retries: Retries,
     next_start: Instant,
     last_complaint: String,
-    /// The unit and the program of the last entry, and the labels for these.
+    /// The unit and the program of the last entry, and the label string that was built for them.
     labels: (Vec<u8>, Vec<u8>, String),
     metadata: Vec<u8>,
     buffer: Vec<u8>,
@@ -122,7 +123,8 @@ impl<'a> Journal<'a> {
 
     fn start(&mut self) -> io::Result<Reader> {
         let mut command = Command::new("journalctl");
-        // --follow implies the current boot. Some versions need --merge against that, and others --boot=all after it.
+        // `--follow` implies the current boot only. To read all boots, some versions need `--merge`, and others need
+        // `--boot=all` after `--follow`.
         command.args([
             "--output=export",
             "--follow",
@@ -257,7 +259,7 @@ impl<'a> Journal<'a> {
         }
     }
 
-    /// How the place differs from the stored one.
+    /// Returns the current place in the journal if it has not been stored yet.
     pub(super) fn change(&self) -> Option<Change> {
         (!self.is_saved).then(|| {
             Change::Journal(match &self.cursor[..] {

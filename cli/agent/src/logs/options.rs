@@ -9,11 +9,11 @@ use crate::pods::Pods;
 /// The settings for logs.
 #[derive(Debug)]
 pub struct LogsOptions {
-    /// What is read.
+    /// The files and the journal to read.
     pub config: LogsConfig,
     /// The labels of all streams.
     pub labels: BTreeMap<String, String>,
-    /// The pods whose labels their lines get.
+    /// The pods whose labels are added to the lines of their log files.
     pub pods: Option<Arc<Pods>>,
     /// The size limit of the buffer of lines.
     pub max_buffer_bytes: u64,

@@ -11,7 +11,7 @@ use super::clock::Clock;
 
 /// Magic and version.
 const HEAD: &[u8] = b"QAGP\x01";
-/// The file is written anew when its changes exceed this size, and four times that of its first record.
+/// The file is rewritten when the appended changes exceed both this size and four times the size of its first record.
 const MIN_REWRITE_BYTES: usize = 1 << 20;
 
 /// What identifies a file as long as it exists.
@@ -19,7 +19,8 @@ const MIN_REWRITE_BYTES: usize = 1 << 20;
 pub(super) struct FileKey {
     pub device: u64,
     pub inode: u64,
-    /// It differs when an inode is reused. It is 0 if the file system doesn't have it.
+    /// The creation time of the file, which tells files apart when an inode is reused. It is 0 if the file system
+    /// doesn't record it.
     pub born_ns: u64,
 }
 
@@ -30,33 +31,33 @@ pub(super) struct Mark {
     pub checksum: u32,
 }
 
-/// How far a file has been read, and what it had up to there.
+/// How far a file has been read, with checksums of its content up to there.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Position {
-    /// The first byte that is in no request.
+    /// The offset of the first byte that is not in any request yet.
     pub offset: u64,
-    /// The first byte after the NULs with which a file may begin.
+    /// The offset of the first byte after any leading NULs.
     pub start: u64,
-    /// The bytes from `start` on.
+    /// The checksum of the first bytes from `start` on.
     pub head: Mark,
-    /// The bytes before `offset`.
+    /// The checksum of the last bytes before `offset`.
     pub tail: Mark,
-    /// The size of the file when it was last read, and the time of that.
+    /// The size of the file when it was last read. `read_ns` is the time of that read.
     pub size: u64,
     pub read_ns: u64,
     pub clock: Clock,
 }
 
-/// The place of the agent in one file.
+/// The identity of one followed file, and the agent's position in it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Place {
     /// The path that a glob has matched, from which the labels come.
     #[serde(with = "path_bytes")]
     pub path: PathBuf,
-    /// The same after symbolic links. Rotated files are beside it.
+    /// `path` after resolving symbolic links. Rotated files are in the same directory as this path.
     #[serde(with = "path_bytes")]
     pub origin: PathBuf,
-    /// `None` if the file was truncated, and its copy is being looked for.
+    /// The identity of the file, or `None` if the file was truncated and its copy has not been found yet.
     pub key: Option<FileKey>,
     pub is_rotated: bool,
     pub position: Position,
@@ -65,12 +66,12 @@ pub(super) struct Place {
 /// Where the journal is read from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum JournalPlace {
-    /// No entry has been read. This is the first second to read, since the Unix epoch.
+    /// No entry has been read yet. Reading begins at this time, in Unix seconds.
     Since(u64),
     After(String, Clock),
 }
 
-/// The order of the variants is a part of the format.
+/// A change to the stored state. The order of the variants is part of the file format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Change {
     Placed(u64, Place),
@@ -80,10 +81,10 @@ pub(super) enum Change {
     Journal(JournalPlace),
 }
 
-/// All that the file says.
+/// The state that results from applying all records of the file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct State {
-    /// The requests below this number have the lines up to these places.
+    /// The requests with sequence numbers below this one contain all lines up to the stored places.
     pub next_request: u64,
     pub files: BTreeMap<u64, Place>,
     /// The globs that have been expanded before.
@@ -117,7 +118,8 @@ impl State {
         [HEAD, &record(self.next_request, &changes)].concat()
     }
 
-    /// Reads up to the first record that a crash has torn. The first one can't be torn, because it is renamed into place.
+    /// Decodes the records up to the first one that a crash has torn. The file's first record can't be torn, because it
+    /// is written to a temporary file that is then renamed.
     fn decoded(content: &[u8]) -> Option<State> {
         let mut rest = content.strip_prefix(HEAD)?;
         let mut state = None::<State>;
@@ -148,7 +150,8 @@ fn next_record(rest: &mut &[u8]) -> Option<(u64, Vec<Change>)> {
 pub(super) struct Places {
     folder: PathBuf,
     pub state: State,
-    /// The file, and how many bytes may still be appended. It is `None` if its end may be torn.
+    /// The file, and how many bytes may still be appended before it is rewritten. `None` if the end of the file may be
+    /// torn.
     appending: Option<(File, usize)>,
 }
 
@@ -171,7 +174,7 @@ impl Places {
         })
     }
 
-    /// Makes the changes durable. After an error, they must be part of the next call.
+    /// Makes the changes durable. After an error, the caller must pass them again in the next call.
     pub(super) fn commit(&mut self, next_request: u64, changes: &[Change]) -> io::Result<()> {
         let record = record(next_request, changes);
         self.state.apply(next_request, changes.to_vec());
@@ -197,7 +200,7 @@ impl Places {
     }
 }
 
-/// A path need not be UTF-8.
+/// Serializes a path as bytes, because it need not be UTF-8.
 mod path_bytes {
     use std::ffi::OsString;
     use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
@@ -223,7 +226,7 @@ mod tests {
 
     use super::*;
 
-    /// Each field has another value, so that the golden file notices if two are swapped.
+    /// Builds a change in which each field has a different value, so that the golden file reveals if two are swapped.
     fn change(kind: u8, id: u64, number: u64) -> Change {
         let at = |step: u64| number.wrapping_add(step);
         let mark = |step| Mark {

@@ -33,7 +33,7 @@ pub fn preview_logs<E>(
     }
 }
 
-/// The lines of a request that a [`Batch`] has encoded.
+/// Returns the lines of a request that a [`Batch`] has encoded.
 pub(super) fn decoded(request: &[u8]) -> Vec<Line> {
     let context = LineContext {
         limits: LineLimits::DEFAULT,

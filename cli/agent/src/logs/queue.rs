@@ -1,6 +1,8 @@
-//! The buffer of requests with lines, and how a request and the places after it become durable together.
+//! The buffer of log requests. A request becomes durable atomically with the read positions (places) that follow its
+//! lines.
 //!
-//! The request is synced first. The record of the places, which names it, commits both. Only then is it sent.
+//! The request is synced first. Then the record of the places, which refers to the request, is written and commits
+//! both. Only then is the request sent.
 
 use std::fs::DirBuilder;
 use std::io;
@@ -18,8 +20,9 @@ use super::places::{Change, Places};
 use super::stats::Stats;
 use crate::buffer::Buffer;
 
-/// The removals of requests are synced after this many. So after a power cut, only this many of the oldest requests may
-/// have been sent, and the rest of a long backlog needs no costly check.
+/// The directory is synced after this many requests have been removed. After a power cut, at most this many of the
+/// oldest requests may therefore have been sent already, and the rest of a long backlog needs no costly check for
+/// duplicates.
 const UNSYNCED_REMOVALS: usize = 16;
 
 /// Why a batch was not stored.
@@ -35,7 +38,7 @@ pub(super) enum Stall {
 pub(super) struct Waiting {
     pub number: u64,
     pub body: Vec<u8>,
-    /// When it was written, if that was in an earlier run that may have sent it.
+    /// When the request was written, if an earlier run wrote it and may have sent it.
     pub written_earlier: Option<SystemTime>,
 }
 
@@ -60,7 +63,8 @@ impl Queue {
                 "the stored places are damaged or missing, so lines may be sent twice"
             );
         } else if !mutant!("agent_sends_uncommitted") {
-            // Its lines are read again. The next request overwrites its file, in case that can't be removed.
+            // The lines of an uncommitted request are read again. If its file can't be removed, the next request
+            // overwrites it.
             buffer.remove(uncommitted);
             buffer.next = uncommitted;
         }
@@ -75,7 +79,7 @@ impl Queue {
         Ok((queue, places))
     }
 
-    /// Stores the lines of `batch` with the places after them, and empties it.
+    /// Stores the lines of `batch` together with the places that follow them, and empties the batch.
     pub(super) fn commit(
         &self,
         batch: &mut Batch,

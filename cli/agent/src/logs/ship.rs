@@ -1,8 +1,9 @@
 //! Sends the buffered requests so that each line is stored once.
 //!
-//! A node knows a request that comes again by its fingerprint, even while the first one is still being replicated, but
-//! forgets that after a while. `only_missing` has no limit in time, but doesn't see a request that has yet to reach the leader.
-//! So a request that may have been stored is first repeated as it was, and later with `only_missing`, after a pause.
+//! A node recognizes a repeated request by its fingerprint, even while the first copy is still being replicated, but it
+//! forgets fingerprints after a while. `only_missing` has no time limit, but doesn't see a request that has yet to
+//! reach the leader. So a request that may have been stored is first retried unchanged. Later retries use
+//! `only_missing`, after a pause.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -15,9 +16,10 @@ use super::queue::Queue;
 use super::stats::Stats;
 use crate::send::{Attempt, Sender};
 
-/// How long a fingerprint is relied on. It lasts an hour, but less in a group that stores many requests.
+/// How long the agent relies on a node remembering a fingerprint. A node keeps it for an hour, but for less in a group
+/// that stores many requests.
 const FINGERPRINT: Duration = Duration::from_secs(60);
-/// The time that a request whose outcome is unknown gets to reach the leader.
+/// How long to wait for a request whose outcome is unknown to reach the leader.
 const SETTLE: Duration = Duration::from_secs(2);
 /// How often a buffer that seems empty is looked at again.
 const RECHECK: Duration = Duration::from_secs(10);
@@ -25,7 +27,7 @@ const RECHECK: Duration = Duration::from_secs(10);
 pub(super) struct Shipper {
     sender: Sender,
     stats: Arc<Stats>,
-    /// Whether no request without `only_missing` may still be on its way.
+    /// Whether it is certain that no request without `only_missing` is still in flight.
     is_settled: bool,
 }
 
@@ -59,7 +61,7 @@ impl Shipper {
             };
             let [mut first, mut second] = Batch::halves(&body);
             if is_too_large && second.lines > 0 {
-                // A fingerprint would not outlast a crash between the halves.
+                // A fingerprint would not survive a crash between the two halves, so both are sent with `only_missing`.
                 let long_ago = Some(SystemTime::UNIX_EPOCH);
                 parts.extend([(second.compressed(), long_ago), (first.compressed(), long_ago)]);
             } else {
@@ -106,7 +108,8 @@ mod tests {
 
     type Stored = Vec<(String, bool)>;
 
-    /// Delivers lines to a node that responds with `status` to the texts of a request and its `only_missing`.
+    /// Delivers lines to a mock node. `status` chooses the response from the texts of a request and its `only_missing`
+    /// flag.
     async fn deliver(
         texts: &[&str],
         first_sent: Option<SystemTime>,

@@ -27,7 +27,8 @@ pub(crate) struct Shipping {
 }
 
 impl Shipping {
-    /// Returns `None` if there is nothing to read, and no earlier run has left lines in `folder`.
+    /// Starts reading and sending lines. Returns `None` if there is nothing to read and no earlier run has left lines
+    /// in `folder`.
     pub(crate) fn start(
         options: LogsOptions,
         folder: &Path,
@@ -55,7 +56,7 @@ impl Shipping {
         Ok(Some(Shipping { stats, stop, stopped }))
     }
 
-    /// Stores what has been read.
+    /// Stops reading, and waits for the lines that have been read to be stored in the buffer.
     pub(crate) async fn stop(self) {
         drop(self.stop);
         let _in_time = tokio::time::timeout(STOP_TIMEOUT, self.stopped).await;

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A counter or a gauge. It has no lock, so a slow disk of logs can't delay the collection of metrics.
+/// A counter or a gauge. It has no lock, so a slow disk under the logs can't delay the collection of metrics.
 #[derive(Debug, Default)]
 pub(super) struct Figure(AtomicU64);
 
@@ -20,7 +20,7 @@ impl Figure {
     }
 }
 
-/// `node/tests/reference/agent_metrics.txt` describes each figure.
+/// The agent's metrics about logs. `node/tests/reference/agent_metrics.txt` describes each of them.
 #[derive(Debug, Default)]
 pub(crate) struct Stats {
     pub(super) lines: Figure,
@@ -36,7 +36,7 @@ pub(crate) struct Stats {
 }
 
 impl Stats {
-    /// The name and value of each metric.
+    /// Returns the name and value of each metric.
     pub(crate) fn metrics(&self) -> [(&'static str, u64); 10] {
         [
             ("quorate_agent_log_lines_total", &self.lines),

@@ -78,13 +78,13 @@ pub(super) async fn run(args: RestoreArgs, reader: TenantReader) -> anyhow::Resu
     let (store, _) = args.store.open().await?;
     let manifest = store.find(args.at.unwrap_or_default()).await?;
     let backup = manifest.id;
-    // This changes nothing. It fails at once without the role admin, and for a cluster that has no revisions yet.
+    // This probe changes nothing. It fails early without the role `admin`, or if the cluster has no revisions yet.
     let probe = client.compare_notify_files("", Vec::new()).await;
     probe.map_err(|error| needs_newer_node(error, "restore a tenant"))?;
     print::note(format_args!(
         "reading tenant {tenant} of backup {backup}, for tenant {target}"
     ));
-    // A later run of the same command removes what an interrupted one has left.
+    // The name is deterministic, so that a later run of the same command removes what an interrupted one has left.
     let name = xxh3_64(format!("{} {backup} {tenant} {target}", store.url()).as_bytes());
     let scratch_dir = args.scratch_dir.clone().unwrap_or_else(std::env::temp_dir);
     let selection = TenantSelection {

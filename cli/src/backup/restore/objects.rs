@@ -36,7 +36,8 @@ impl<T: prost::Message> Batch<T> {
         self.messages.push(message);
     }
 
-    /// Takes the messages, unless there are none or `more_bytes` still fit.
+    /// Takes the messages out for sending. Returns `None` if there are none, or if `more_bytes` still fit into the
+    /// batch.
     fn take_before(&mut self, more_bytes: usize) -> Option<Vec<T>> {
         let is_due = !self.messages.is_empty() && self.bytes.saturating_add(more_bytes) > BATCH_BYTES;
         is_due.then(|| std::mem::replace(self, Batch::new()).messages)

@@ -1,4 +1,4 @@
-//! Restores spans or lines in batches. The cluster leaves out those that it has.
+//! Restores spans or lines in batches. The cluster skips the ones that it already has.
 
 use anyhow::ensure;
 use quorate_client::Client;
@@ -40,7 +40,8 @@ pub(super) async fn lines(
     .await
 }
 
-/// `read` visits the records that arrived from a time on.
+/// Restores the records that are within the tenant's retention. `read` visits the records that arrived at or after a
+/// given time.
 async fn restore<R: Record>(
     client: &Client,
     target: &str,

@@ -7,17 +7,17 @@ use quorate_fault::mutant;
 use crate::print::counted;
 use crate::print::{self, one_line};
 
-/// What the tenant has in the place of an object of the backup.
+/// How the tenant's current object compares with the corresponding object in the backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Current {
     Missing,
     Equal,
-    /// Another object, with this revision.
+    /// The tenant has a different object, with this revision.
     Different(u64),
 }
 
 impl Current {
-    /// For objects whose revision is a hash of their content.
+    /// Compares two objects whose revisions are hashes of their content.
     pub(super) fn by_revision(stored: Option<u64>, restored: u64) -> Current {
         match stored {
             None => Current::Missing,
@@ -42,15 +42,15 @@ pub(super) struct Report {
     pub(super) is_dry_run: bool,
     replaces: bool,
     only: Vec<String>,
-    /// Those of `only` that have selected something.
+    /// The names in `only` that have matched an object.
     used: BTreeSet<String>,
     /// Lines about changes that the cluster has not confirmed yet.
     pending: Vec<String>,
-    /// Of the current kind.
+    /// The counts for the kind of object that is being restored.
     counts: Counts,
-    /// How many objects, spans and lines of the tenant the backup has, of the kinds so far.
+    /// How many objects, spans and lines of the tenant have been found in the backup so far, over all kinds.
     pub(super) found: u64,
-    /// How many objects differ and were not replaced, of the kinds so far.
+    /// How many objects differ from the backup and were not replaced so far, over all kinds.
     pub(super) kept: u64,
 }
 
@@ -74,12 +74,13 @@ impl Report {
         is_selected
     }
 
-    /// The first name of `--only` that no object has.
+    /// Returns the first name in `--only` that has matched no object.
     pub(super) fn unused_name(&self) -> Option<&String> {
         self.only.iter().find(|name| !self.used.contains(*name))
     }
 
-    /// The revision at which the object has to be stored, or `None` if nothing is to be stored.
+    /// Decides whether to store an object, and counts the decision. Returns the revision at which to store it, or
+    /// `None` if it is not to be stored.
     pub(super) fn decide(&mut self, object: &str, current: Current) -> anyhow::Result<Option<u64>> {
         let object = one_line(object);
         let (revision, verb, past) = match current {
@@ -116,12 +117,12 @@ impl Report {
         print::line(one_line(&format!("{verb} {object}: {reason}")))
     }
 
-    /// The cluster has stored all that was decided so far.
+    /// Prints the pending lines. Call this once the cluster has stored everything that was decided so far.
     pub(super) fn confirm(&mut self) -> anyhow::Result<()> {
         self.pending.drain(..).try_for_each(print::line)
     }
 
-    /// Prints the summary of a kind.
+    /// Prints the summary for one kind of object, and resets the counts.
     pub(super) fn end_kind(&mut self, noun: &str) -> anyhow::Result<()> {
         let Counts {
             added,
@@ -141,7 +142,7 @@ impl Report {
         print::line(summary(noun, &counts))
     }
 
-    /// How a summary describes added and replaced objects.
+    /// Returns the words with which a summary describes added and replaced objects.
     pub(super) fn verbs(&self) -> (&'static str, &'static str) {
         if self.is_dry_run {
             ("to add", "to replace")
@@ -151,7 +152,7 @@ impl Report {
     }
 }
 
-/// Such as `3 silences in the backup: 2 added, 1 unchanged`.
+/// Formats a summary such as `3 silences in the backup: 2 added, 1 unchanged`.
 pub(super) fn summary(noun: &str, counts: &[(u64, &str)]) -> String {
     let total = counted(counts.iter().map(|(count, _)| count).sum(), noun);
     let parts = counts.iter().filter(|(count, _)| *count > 0);

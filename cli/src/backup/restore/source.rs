@@ -1,4 +1,5 @@
-//! What a restore reads from a backup. The program does the reading, because this crate doesn't know how groups are stored.
+//! What a restore reads from a backup. The binary does the reading, because this crate doesn't know how groups are
+//! stored.
 
 use std::path::PathBuf;
 
@@ -24,32 +25,32 @@ pub struct TenantSelection {
 /// What a tenant has in the rules group.
 #[derive(Default)]
 pub struct TenantRows {
-    /// Its rules, silences and notification configuration.
+    /// The tenant's rules, silences and notification configuration.
     pub definitions: Definitions,
-    /// Its dashboards.
+    /// The tenant's dashboards.
     pub dashboards: Vec<StoredDashboard>,
 }
 
 /// A dashboard in a backup.
 pub struct StoredDashboard {
-    /// Its uid.
+    /// The uid of the dashboard.
     pub uid: String,
-    /// Who changed it last.
+    /// Who changed the dashboard last.
     pub updated_by: String,
-    /// Decompresses its text. All texts together could take gigabytes.
+    /// Decompresses the dashboard's text. This is done on demand, because all texts together could take gigabytes.
     pub text: Box<dyn Fn() -> Result<String, ApiError> + Send>,
 }
 
-/// The spans or lines of a tenant that were not read.
+/// The numbers of a tenant's spans or lines that were not read.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct OmittedRecords {
-    /// These had been deleted or had expired when the backup was made.
+    /// The number of records that had been deleted or had expired when the backup was made.
     pub deleted: u64,
-    /// These arrived before the requested time.
+    /// The number of records that arrived before the requested time.
     pub too_old: u64,
 }
 
-/// Takes something that was read, and returns whether to go on.
+/// A callback that receives an item that was read, and returns whether to continue.
 type Visit<'a, T> = dyn FnMut(T) -> bool + 'a;
 
 /// The functions that read a tenant from a backup. They block.
@@ -57,8 +58,8 @@ type Visit<'a, T> = dyn FnMut(T) -> bool + 'a;
 pub struct TenantReader {
     /// Reads the rules group.
     pub rows: fn(&TenantSelection) -> anyhow::Result<TenantRows>,
-    /// Visits the spans that arrived from a time on, in Unix milliseconds.
+    /// Visits the spans that arrived at or after a time in Unix milliseconds.
     pub spans: fn(&TenantSelection, i64, &mut Visit<'_, Span>) -> anyhow::Result<OmittedRecords>,
-    /// Visits lines likewise. All lines of one stream and time are in one call.
+    /// Like `spans`, but visits lines. All lines with the same stream and time are passed in one call.
     pub lines: fn(&TenantSelection, i64, &mut Visit<'_, Vec<Line>>) -> anyhow::Result<OmittedRecords>,
 }

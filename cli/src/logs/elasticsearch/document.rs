@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use xxhash_rust::xxh3::Xxh3;
 
 const ECS_VERSION: &str = "8.11.0";
-/// The fields that Kibana knows, each with the labels that can fill it. The first that a line has counts.
+/// The fields that Kibana knows, each with the labels that can fill it. The first of these labels that a line has is
+/// used.
 const FIELDS: [(&[&str], &[&str]); 8] = [
     (&["service", "name"], &[SERVICE_NAME]),
     (&["log", "level"], &[DETECTED_LEVEL]),
@@ -24,14 +25,15 @@ const FIELDS: [(&[&str], &[&str]); 8] = [
     (&["trace", "id"], &["trace_id"]),
     (&["span", "id"], &["span_id"]),
 ];
-/// The most different lines of one time. Each takes about 50 bytes while that time is exported.
+/// The limit on distinct lines with the same time. Each takes about 50 bytes of memory while that time is exported.
 const MAX_SIMULTANEOUS: usize = 5_000_000;
 
 pub(super) fn time_of(line: &LogLine) -> anyhow::Result<Timestamp> {
     Ok(Timestamp::from_nanosecond(line.time_ns.into())?)
 }
 
-/// The JSON of a line. Every value is a string and no name has a dot, because an index refuses a second type for a field.
+/// Returns the JSON document of a line. Every value is a string and no name has a dot, because an index refuses a
+/// second type for a field.
 pub(super) fn source(line: &LogLine) -> anyhow::Result<String> {
     let mut labels = BTreeMap::new();
     for label in [&line.labels, &line.metadata, &line.parsed].into_iter().flatten() {
@@ -83,28 +85,28 @@ impl IndexPattern {
     }
 }
 
-/// Tells lines apart. It depends on nothing but the line, so every run of an export gives the same.
+/// The document id of a line. It depends only on the line, so every run of an export produces the same id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Id {
     pub(super) time_ns: u64,
-    /// A hash of all that the line has.
+    /// A hash of the line's whole content.
     pub(super) content: u128,
-    /// The number of equal lines before it.
+    /// The number of equal lines before this one.
     pub(super) copy: u32,
 }
 
 impl std::fmt::Display for Id {
-    /// The time comes first, because Lucene looks up ascending ids faster.
+    /// Writes the id with the time first, because Lucene looks up ascending ids faster.
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(out, "{:016x}{:032x}-{}", self.time_ns, self.content, self.copy)
     }
 }
 
-/// Gives ids to lines that come in the order of their times.
+/// Assigns ids to lines, which must come in time order.
 #[derive(Default)]
 pub(super) struct Ids {
     time_ns: u64,
-    /// How often each content has come at that time.
+    /// How often each content hash has occurred at `time_ns`.
     copies: HashMap<u128, u32>,
 }
 
@@ -129,11 +131,11 @@ impl Ids {
     }
 }
 
-/// A change of this hash would make every export store its lines again.
+/// Hashes the content of a line. Changing this hash would make every export store its lines again.
 fn content(line: &LogLine) -> u128 {
     let mut hash = Xxh3::new();
     hash.update(&line.time_ns.to_le_bytes());
-    // The bytes 0xfe and 0xff are not in UTF-8.
+    // The separators 0xfe and 0xff never occur in UTF-8.
     for labels in [&line.labels, &line.metadata, &line.parsed] {
         let mut pairs = Vec::from_iter(labels.iter().map(|label| [&label.name, &label.value]));
         pairs.sort_unstable();

@@ -1,4 +1,4 @@
-//! Exports lines as they arrive, and saves how far it has come.
+//! Exports lines as they arrive, and saves its progress.
 
 use std::collections::{HashMap, HashSet};
 use std::time::{Duration, Instant};
@@ -18,12 +18,12 @@ use crate::logs::pages::{Reader, Source as _};
 use crate::print;
 
 const STATE_VERSION: u32 = 1;
-/// The position also moves without lines, and is then saved this often.
+/// How often the position is saved while it advances without any lines.
 const IDLE_SAVE_INTERVAL: Duration = Duration::from_secs(10);
-/// Times that are at most this far apart are read again by one search.
+/// When lines are read again, times that are at most this far apart share one search.
 const MAX_GAP_NS: u64 = 1_000_000_000;
 
-/// The content of the state file. All lines before it are in the index.
+/// The content of the state file. All lines that the state covers are in the index.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct State {
@@ -32,11 +32,12 @@ struct State {
     export: u64,
     /// The lines that arrive after this position are followed.
     position: String,
-    /// Those that had arrived before it are exported up to this time. It is `None` once all of them are.
+    /// The time up to which the lines that arrived before `position` have been exported. `None` once all of them have
+    /// been.
     earlier_from_ns: Option<u64>,
 }
 
-/// Exports the lines of `search` and then those that arrive, or resumes that. It ends only with an error.
+/// Exports the lines of `search` and then the lines that arrive, or resumes such an export. Returns only with an error.
 pub(super) async fn follow(
     reader: &Reader,
     search: &SearchLinesRequest,
@@ -79,7 +80,7 @@ pub(super) async fn follow(
         );
         while let Some(lines) = pages.next().await? {
             writer.write(&lines).await?;
-            // The last time is read again from its start, so that its equal lines get the same numbers.
+            // A resumed run reads all lines with the last time again, so that equal lines get the same copy numbers.
             state.earlier_from_ns = lines.last().map(|(id, _)| id.time_ns).or(state.earlier_from_ns);
             file.save(&state)?;
             progress.show_text(None, &writer.done());
@@ -106,8 +107,9 @@ pub(super) async fn follow(
     }
 }
 
-/// An id that exists is either that of the same line, or that of an equal line which has arrived earlier. Only the cluster
-/// knows how many such lines there are, so it is asked, and the further copies are sent.
+/// Writes lines that have just arrived. If an id already exists in the index, it belongs either to the same line or to
+/// an equal line that arrived earlier. Only the cluster knows how many equal lines there are, so it is searched, and
+/// the additional copies are sent.
 async fn write_arrived(
     source: &Retrying<'_>,
     search: &SearchLinesRequest,

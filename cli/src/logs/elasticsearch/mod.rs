@@ -22,7 +22,8 @@ use super::pages::Reader;
 use crate::export_args::RecordExportArgs;
 use crate::print;
 
-/// Elasticsearch's own template makes a data stream of this name, which Kibana lists among its logs.
+/// The default index. Elasticsearch's built-in template turns this name into a data stream, which Kibana lists among
+/// its logs.
 const DEFAULT_INDEX: &str = "logs-quorate-default";
 
 /// The flags of an export to Elasticsearch.
@@ -56,7 +57,7 @@ pub(super) struct ElasticsearchArgs {
     state_file: Option<PathBuf>,
 }
 
-/// Exports the lines of `search`, which goes forward, to the server at `url`.
+/// Exports the lines of `search`, which must be a forward search, to the server at `url`.
 pub(super) async fn export(
     url: &str,
     args: &ElasticsearchArgs,
@@ -109,7 +110,7 @@ async fn once(
     Ok(())
 }
 
-/// Without a file, a restart would leave a gap, so following doesn't begin.
+/// Chooses the state file. Fails if none can be written, because a restart without one would leave a gap.
 fn state_file(given: Option<&Path>, id: u64) -> anyhow::Result<StateFile> {
     let default = in_state_dir(Path::new(&format!("elasticsearch-{id:016x}")), ".quorate-export");
     let file = StateFile::choose(given, [default])?;

@@ -5,7 +5,7 @@ use quorate_client::{LogLine, SearchLinesRequest};
 use super::document::{Id, Ids};
 use crate::logs::pages::Source;
 
-/// `lines` are in the order of their times.
+/// Pairs each line with its id. `lines` must be in time order.
 pub(super) fn numbered(lines: Vec<LogLine>, ids: &mut Ids) -> anyhow::Result<Vec<(Id, LogLine)>> {
     lines
         .into_iter()
@@ -21,7 +21,7 @@ pub(super) struct NumberedPages<'a, S> {
 }
 
 impl<'a, S: Source> NumberedPages<'a, S> {
-    /// `search` goes forward.
+    /// Starts reading the pages of `search`, which must be a forward search.
     pub(super) fn new(source: &'a S, search: SearchLinesRequest) -> Self {
         NumberedPages {
             source,

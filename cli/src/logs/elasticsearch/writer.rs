@@ -1,4 +1,4 @@
-//! Sends lines as documents, and keeps count of what becomes of them.
+//! Sends lines as documents, and counts the outcomes.
 
 use anyhow::{bail, ensure};
 use quorate_client::LogLine;
@@ -8,7 +8,7 @@ use quorate_transfer::export::bulk::{BulkReceiver, Document, Outcome};
 use super::document::{self, Id, IndexPattern};
 use crate::print::counted;
 
-/// The totals of one run.
+/// Sends the lines of one run, and keeps its totals.
 pub(super) struct Writer {
     receiver: BulkReceiver,
     index: IndexPattern,
@@ -30,7 +30,7 @@ impl Writer {
         }
     }
 
-    /// Returns the ids that the index had already.
+    /// Sends the lines, and returns the ids that the index already had.
     pub(super) async fn write(&mut self, lines: &[(Id, LogLine)]) -> anyhow::Result<Vec<Id>> {
         let mut documents = Vec::with_capacity(lines.len());
         for (id, line) in lines {
@@ -61,7 +61,7 @@ impl Writer {
         Ok(existing)
     }
 
-    /// What has been done, to follow "exported".
+    /// Describes the totals so far, as a phrase to follow the word "exported".
     pub(super) fn done(&self) -> String {
         match (counted(self.created, "line"), self.existing) {
             (created, 0) => created,

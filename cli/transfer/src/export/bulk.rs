@@ -1,4 +1,4 @@
-//! Creates documents in Elasticsearch or OpenSearch by `_bulk`.
+//! Creates documents in Elasticsearch or OpenSearch through the `_bulk` API.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -12,10 +12,10 @@ use serde_json::json;
 
 use super::endpoint::{Attempts, Endpoint, MAX_ATTEMPTS, REQUEST_TIMEOUT, retry_after};
 
-/// The size of a request, unless one document is larger. Hosted services take 10 MiB or more.
+/// The size limit of a request, unless a single document is larger. Hosted services accept 10 MiB or more.
 const REQUEST_BYTES: usize = 4 << 20;
 const REQUEST_DOCUMENTS: usize = 2_000;
-/// Enough for an error of several kilobytes in each item.
+/// The size limit of a response. It leaves room for an error of several kilobytes in each item.
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
 const PATH: &str = "/_bulk?filter_path=items.*.status,items.*.error";
 
@@ -24,21 +24,22 @@ const PATH: &str = "/_bulk?filter_path=items.*.status,items.*.error";
 pub struct Document(String);
 
 impl Document {
-    /// `source` is JSON on one line. The action is `create`, which is the only one that a data stream takes.
+    /// Builds a document from `source`, which is JSON on one line. The action is `create`, which is the only one that a
+    /// data stream accepts.
     pub fn new(index: &str, id: &str, source: &str) -> Document {
         let action = json!({"create": {"_index": index, "_id": id}});
         Document(format!("{action}\n{source}\n"))
     }
 }
 
-/// What has become of a document.
+/// The outcome of sending a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// It is stored.
+    /// The document was stored.
     Created,
-    /// The index has a document with its id.
+    /// The index already has a document with the same id.
     Exists,
-    /// It is not stored, for this reason, and sending it again wouldn't change that.
+    /// The document was not stored, for this reason, and a retry wouldn't change that.
     Refused(String),
 }
 
@@ -75,11 +76,11 @@ impl ItemResult {
     }
 }
 
-/// What a request has brought.
+/// The result of one bulk request.
 enum Reply {
     Items(Vec<ItemResult>),
     TooLarge(String),
-    /// It may succeed later, after the given time if there is one.
+    /// The request failed. It may succeed later, after the given time if there is one.
     Failed(anyhow::Error, Option<Duration>),
 }
 
@@ -89,13 +90,13 @@ pub struct BulkReceiver {
     max_attempts: Option<u32>,
     /// Whether connection errors are retried. Before the first response, they more likely mean a wrong URL.
     known: bool,
-    /// It shrinks when the server refuses a request for its size.
+    /// The current size limit of a request. It shrinks when the server refuses a request as too large.
     request_bytes: usize,
 }
 
 impl BulkReceiver {
-    /// A receiver at `url`, which is without `/_bulk`. `config` is a file in the format of Prometheus's `http_config`. With
-    /// `never_gives_up`, it waits for a server that is down or overloaded however long that takes.
+    /// Creates a receiver for `url`, which is given without `/_bulk`. `config` is a file in the format of Prometheus's
+    /// `http_config`. With `never_gives_up`, the receiver waits indefinitely for a server that is down or overloaded.
     ///
     /// # Errors
     /// If the URL or the file is invalid.
@@ -122,10 +123,10 @@ impl BulkReceiver {
         })
     }
 
-    /// Sends documents, in as many requests as they need, and returns the outcome of each.
+    /// Sends documents in as many requests as they need, and returns the outcome of each.
     ///
     /// # Errors
-    /// If a whole request is refused for good, or the attempts are used up. Some documents may be stored.
+    /// If a whole request is refused permanently, or the attempts are used up. Some documents may be stored.
     pub async fn create(&mut self, documents: &[Document]) -> anyhow::Result<Vec<Outcome>> {
         let mut outcomes = vec![None; documents.len()];
         let mut pending = VecDeque::from_iter(0..documents.len());
@@ -193,7 +194,7 @@ impl BulkReceiver {
             401 | 403 => bail!("{}; check the credentials in --http-config-file", summary()),
             _ => bail!(summary()),
         }
-        // A proxy may answer 200 with a page for logging in.
+        // A proxy may respond with 200 and a login page.
         let parsed = serde_json::from_slice::<BulkResponse>(&response.body).ok();
         let items = parsed.map(|parsed| parsed.items);
         let items = items.filter(|items| items.len() == documents).with_context(|| {

@@ -1,4 +1,4 @@
-//! A server of another product that a command sends requests to, and the pauses before it tries one again.
+//! A server of another product that a command sends requests to, and the backoff between retries.
 
 use std::path::Path;
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// `config` is a file in the format of Prometheus's `http_config`.
+    /// Creates the endpoint for `url`. `config` is a file in the format of Prometheus's `http_config`.
     pub fn new(url: &str, config: Option<&Path>, timeout: Duration) -> anyhow::Result<Endpoint> {
         let (config, folder) = match config {
             None => (HttpConfig::default(), Path::new("")),
@@ -104,7 +104,7 @@ pub(super) struct Attempts {
 }
 
 impl Attempts {
-    /// Without `max`, a request is tried until it succeeds.
+    /// Allows up to `max` attempts. Without `max`, a request is retried until it succeeds.
     pub(super) fn new(max: Option<u32>) -> Attempts {
         Attempts {
             retries: BACKOFF.retries(),
@@ -112,7 +112,7 @@ impl Attempts {
         }
     }
 
-    /// Reports a failure and waits, at least for `wait`. After the last attempt, it returns the error.
+    /// Reports a failure and waits, at least for `wait`. After the last attempt, returns the error instead.
     pub(super) async fn pause(&mut self, error: anyhow::Error, wait: Option<Duration>) -> anyhow::Result<()> {
         let pause = self.retries.next_pause();
         if let Some(max) = self.max.filter(|max| self.retries.failures() == *max) {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use quorate_client::MetricMetadata;
 use quorate_ingest::METRIC_TYPES;
 
-/// Positions in [`METRIC_TYPES`].
+/// Indexes into [`METRIC_TYPES`].
 const UNKNOWN: i32 = 0;
 const COUNTER: i32 = 1;
 const INFO: i32 = 6;
@@ -25,16 +25,16 @@ const SUFFIXES: [&[&str]; 8] = [
 /// A family of metrics.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Family {
-    /// The name in OpenMetrics: that of a counter is without `_total`.
+    /// The family's name in OpenMetrics. The name of a counter lacks `_total`.
     pub(super) name: String,
-    /// Its metadata, if there is any.
+    /// The family's metadata, if there is any.
     pub(super) meta: Option<MetricMetadata>,
-    /// The names of its metrics.
+    /// The names of the family's metrics.
     pub(super) metrics: Vec<String>,
 }
 
 impl Family {
-    /// The name of its type.
+    /// Returns the name of the family's type.
     pub(super) fn type_name(&self) -> Option<&'static str> {
         let meta = self.meta.as_ref()?;
         let position = usize::try_from(meta.r#type).ok()?;

@@ -28,23 +28,24 @@ pub struct Checkpoint {
 pub struct Destination(Sink);
 
 enum Sink {
-    /// With the path that the file gets when it is complete.
+    /// A text file, with the path that it gets when it is complete.
     Text(Writer<BufWriter<File>>, File, PathBuf),
     Cluster(Box<Sender>),
 }
 
-/// Where a file is written until it is complete, so that a failed export destroys no earlier one.
+/// Returns the path at which a file is written until it is complete, so that a failed export doesn't destroy an earlier
+/// one.
 pub fn partial(path: &Path) -> PathBuf {
     path.with_added_extension("partial")
 }
 
 impl Destination {
-    /// The cluster and tenant of `client`.
+    /// Returns a destination that writes to the cluster and tenant of `client`.
     pub fn cluster(client: &Client) -> Destination {
         Destination(Sink::Cluster(Box::new(Sender::new(client))))
     }
 
-    /// A file of OpenMetrics text, which is continued at `checkpoint`.
+    /// Returns a destination that writes a file of OpenMetrics text, continuing at `checkpoint`.
     pub fn text(path: &Path, checkpoint: &Checkpoint) -> anyhow::Result<Destination> {
         let is_special = path == "-" || path.symlink_metadata().is_ok_and(|found| !found.is_file());
         ensure!(!is_special, "--openmetrics must name a regular file");
@@ -100,7 +101,8 @@ impl Destination {
         Ok(())
     }
 
-    /// Makes all that was added durable. Returns whether a later run may leave it out.
+    /// Makes everything that was added durable. Returns whether a resumed run may skip it, which is not so if samples
+    /// were refused.
     pub async fn sync(&mut self, checkpoint: &mut Checkpoint) -> anyhow::Result<bool> {
         match &mut self.0 {
             Sink::Text(writer, file, _) => {

@@ -35,7 +35,7 @@ pub(super) struct Job<P> {
     pub(super) source: Source,
     pub(super) state: State<P>,
     state_file: StateFile,
-    /// `None` if progress would be mixed with the output.
+    /// The progress display, or `None` if it would be mixed with the output.
     progress: Option<Progress>,
     /// Samples that earlier runs have exported.
     pub(super) samples_before: u64,
@@ -89,7 +89,7 @@ impl<P: Serialize> Job<P> {
         }
     }
 
-    /// `share` is between 0 and 1.
+    /// Shows the progress. `share` is between 0 and 1, and `place` describes the current position.
     pub(super) fn show(&mut self, share: f64, place: &str) {
         if let Some(progress) = &mut self.progress {
             progress.show_at(self.state.samples - self.samples_before, Some(share), place);

@@ -37,13 +37,13 @@ const STATE_SUFFIX: &str = ".quorate-export";
 
 /// An export that has not begun.
 pub struct Export<'a> {
-    /// The same for every run of the same command.
+    /// An id that is the same for every run of the same command.
     pub id: u64,
     /// The series to export.
     pub source: Source,
     /// The time of the first sample to export, in Unix milliseconds.
     pub start_ms: i64,
-    /// The time of the last one.
+    /// The time of the last sample to export, in Unix milliseconds.
     pub end_ms: i64,
     /// Where progress is saved, if not at a default path.
     pub state_path: Option<&'a Path>,
@@ -176,7 +176,7 @@ async fn note_start_timestamps<P: Serialize>(job: &Job<P>, form: &str) {
     }
 }
 
-/// Reports what the text format could not represent. The flag `lossless` would have sent it.
+/// Reports what the text format could not represent. `lossless` is the name of a flag that would have exported it.
 fn report(
     left_out: Skipped,
     exemplars: u64,

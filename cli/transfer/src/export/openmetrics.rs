@@ -49,7 +49,7 @@ impl<W: Write> Writer<W> {
         }
     }
 
-    /// Returns how many samples it wrote.
+    /// Writes a series, and returns how many samples it wrote.
     pub(super) fn series(&mut self, family: &Family, series: &SeriesData) -> std::io::Result<u64> {
         let left_out = &mut self.written.left_out;
         left_out.histograms += series.histograms.len() as u64;
@@ -187,7 +187,7 @@ fn escaped(text: &str) -> String {
     out
 }
 
-/// The shortest form that gives the same value.
+/// Formats a number in the shortest form that parses back to the same value.
 fn number(value: f64) -> String {
     if value.is_nan() {
         return "NaN".into();

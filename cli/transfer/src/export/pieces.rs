@@ -22,10 +22,10 @@ const DECAY: f64 = 0.75;
 /// The samples of some metrics in a time range.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Piece {
-    /// Never empty.
+    /// The names of the metrics. There is always at least one.
     pub(super) metrics: Vec<String>,
     pub(super) start_ms: i64,
-    /// Inclusive.
+    /// The inclusive end of the time range.
     pub(super) end_ms: i64,
 }
 
@@ -35,7 +35,7 @@ impl Piece {
         self.metrics.len() > 1 || self.start_ms < self.end_ms
     }
 
-    /// The memory of a series that a smaller piece would save.
+    /// Returns how much of the memory of a series a smaller piece would save.
     pub(super) fn bytes_of(&self, series: &SeriesData) -> f64 {
         let cells = |histogram: &quorate_client::Histogram| {
             let spans = histogram.positive_spans.len() + histogram.negative_spans.len();
@@ -117,7 +117,7 @@ impl Plan {
         Some(piece)
     }
 
-    /// Makes the next piece half as large at most.
+    /// Makes the next piece at most half as large as `piece`.
     pub(super) fn too_large(&mut self, piece: &Piece) {
         let min_bytes = PIECE_BYTES / piece.metrics.len() as f64 / self.share_of(piece);
         for metric in &piece.metrics {

@@ -9,7 +9,7 @@ use quorate_outgoing::Error;
 
 use super::endpoint::{Attempts, Endpoint, MAX_ATTEMPTS, REQUEST_TIMEOUT, retry_after};
 
-/// Enough for any error message.
+/// The size limit of a response, which is enough for any error message.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 const BEHIND: &str = "the receiver has newer samples. Prometheus accepts older ones if it is empty and scrapes nothing, \
@@ -30,7 +30,7 @@ enum Failure {
     Throttled(anyhow::Error, Option<Duration>),
     /// Like `Throttled`, but the request may have been accepted.
     Transient(anyhow::Error, Option<Duration>),
-    /// The receiver has these or newer samples of a series.
+    /// The receiver already has these or newer samples of a series.
     OutOfOrder(anyhow::Error),
     Permanent(anyhow::Error),
 }

@@ -7,9 +7,9 @@ use prost::encoding::{WireType, encode_key, encode_varint};
 use quorate_client::histogram::Count;
 use quorate_client::{Exemplar, Histogram, LabelSet, MetricMetadata, SeriesData};
 
-/// Samples after which a request is sent.
+/// A request is sent once it has this many samples.
 const REQUEST_SAMPLES: u64 = 10_000;
-/// Bytes after which a request is sent however few samples it has.
+/// A request is sent once it has this many bytes, however few samples it has.
 const REQUEST_BYTES: usize = 1 << 20;
 /// The maximum number of floats in a run. Runs of native histograms are shorter, because one may have thousands of buckets.
 const RUN_NUMBERS: usize = 5_000;
@@ -70,8 +70,8 @@ impl Body {
         }
     }
 
-    /// Requests with only the first or the last series. Prometheus rejects them if it has already accepted the whole
-    /// request.
+    /// Returns requests with only the first or the last series. Prometheus rejects them if it has already accepted the
+    /// whole request.
     pub(super) fn probes(&self) -> impl Iterator<Item = &[u8]> {
         let mut series = self.long_series.iter();
         let ends = series.next().into_iter().chain(series.next_back());
@@ -82,7 +82,7 @@ impl Body {
         push_bytes(&mut self.bytes, 3, &metadata.encode_to_vec());
     }
 
-    /// Whether it has enough samples or bytes.
+    /// Whether the request has enough samples or bytes to be sent.
     pub(super) fn is_full(&self) -> bool {
         self.samples >= REQUEST_SAMPLES || self.bytes.len() >= REQUEST_BYTES
     }
@@ -96,7 +96,7 @@ pub(super) enum Run<'a> {
 }
 
 impl Run<'_> {
-    /// The time of its last sample.
+    /// Returns the time of the run's last sample.
     pub(super) fn last_ms(&self) -> i64 {
         let last_ms = match self {
             Run::Numbers(timestamps_ms, _) => timestamps_ms.last(),

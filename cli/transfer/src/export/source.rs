@@ -14,7 +14,7 @@ use quorate_terminal::progress::warn;
 use super::openmetrics::{Exemplars, quoted};
 use super::pieces::{PIECE_BYTES, Piece, Plan};
 
-/// Prometheus rejects samples that are more than this older than its newest one.
+/// One hour. Prometheus rejects samples that are older than its newest one by more than this.
 const HOUR_MS: i64 = 3_600_000;
 /// The number of consecutive failed queries after which the export fails.
 const MAX_ATTEMPTS: u32 = 8;
@@ -35,13 +35,14 @@ pub(super) fn hour_around(time_ms: i64) -> RangeInclusive<i64> {
     hours_from(time_ms - time_ms.rem_euclid(HOUR_MS), 1, i64::MAX)
 }
 
-/// The range from `start_ms` to the end of `hours` whole hours, counting its own, but at most to `end_ms`.
+/// Returns the range from `start_ms` to the end of `hours` clock hours, counting the hour that contains `start_ms`. The
+/// range ends at `end_ms` at the latest.
 fn hours_from(start_ms: i64, hours: i64, end_ms: i64) -> RangeInclusive<i64> {
     start_ms..=end_ms.min((start_ms.div_euclid(HOUR_MS) + hours) * HOUR_MS - 1)
 }
 
 impl Source {
-    /// No selector means all series.
+    /// Creates a source of the series that match any of `selectors`, or of all series if there are no selectors.
     pub fn new(client: Client, selectors: &[String], read: ReadLevel) -> anyhow::Result<Source> {
         let all = ["{__name__!=\"\"}".to_owned()];
         let selectors = if selectors.is_empty() { &all } else { selectors };
@@ -83,7 +84,8 @@ impl Source {
         Ok(None)
     }
 
-    /// The metrics that may have samples at these times, sorted. `more` is another matcher, or empty.
+    /// Returns the sorted names of the metrics that may have samples at these times. `more` is an additional matcher,
+    /// or empty.
     pub(super) async fn metrics(
         &self,
         times_ms: RangeInclusive<i64>,
@@ -148,7 +150,7 @@ impl Source {
         Ok(None)
     }
 
-    /// Reads a piece again that an earlier run has read.
+    /// Rereads a piece that an earlier run has read.
     pub(super) async fn again(&self, piece: &Piece) -> anyhow::Result<Vec<SeriesData>> {
         let mut failures = Failures::default();
         loop {
@@ -162,7 +164,7 @@ impl Source {
         }
     }
 
-    /// `None` if it takes more than `max_bytes`.
+    /// Reads a piece. Returns `None` if it takes more than `max_bytes`.
     async fn read(&self, piece: &Piece, max_bytes: f64) -> Result<Option<Vec<SeriesData>>, ClientError> {
         let (mut all, mut bytes) = (Vec::new(), 0.0);
         for selector in self.selectors(&any_of(&piece.metrics)) {
@@ -199,7 +201,7 @@ impl Source {
         Ok(Some(all))
     }
 
-    /// All exemplars at these times. `max_exemplars_per_shard` bounds them.
+    /// Returns all exemplars at these times. Their number is bounded by `max_exemplars_per_shard`.
     pub(super) async fn exemplars(&self, times_ms: &RangeInclusive<i64>) -> anyhow::Result<Exemplars> {
         let failure = "can't read the exemplars";
         match self.query_exemplars(times_ms, "").await {
@@ -248,7 +250,7 @@ impl Source {
             .any(|matchers| matchers.contains("\"__start_timestamp__\""))
     }
 
-    /// The selectors, each with `more` matchers.
+    /// Returns the selectors, each extended by the matchers in `more`.
     fn selectors<'a>(&'a self, more: &'a str) -> impl Iterator<Item = String> + 'a {
         self.selectors
             .iter()
@@ -256,7 +258,7 @@ impl Source {
     }
 }
 
-/// A node treats an end of 0 as unbounded.
+/// Returns the end to send in a query. An end of 0 becomes 1, because a node treats 0 as unbounded.
 fn query_end(end_ms: i64) -> i64 {
     if end_ms == 0 { 1 } else { end_ms }
 }

@@ -114,7 +114,7 @@ impl Export<'_> {
         }
     }
 
-    /// The whole hour of a piece, as far as it is exported.
+    /// Returns the whole hour that contains a piece, limited to the time range of the export.
     fn hour_of(&self, piece: &Piece) -> RangeInclusive<i64> {
         let (start_ms, end_ms) = self.job.times_ms().into_inner();
         let (first_ms, last_ms) = hour_around(piece.start_ms).into_inner();
@@ -226,7 +226,7 @@ impl Export<'_> {
         self.send_extras(body).await.context("can't send metadata")
     }
 
-    /// Sends the exemplars that no sample follows.
+    /// Sends the remaining exemplars, which have no later sample to be sent with.
     async fn last_exemplars(&mut self) -> anyhow::Result<()> {
         let mut body = Body::default();
         for (labels, exemplars) in std::mem::take(&mut self.exemplars) {

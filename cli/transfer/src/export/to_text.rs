@@ -32,7 +32,7 @@ pub(super) struct Position {
 }
 
 impl Position {
-    /// Whether a file holds what was written up to here.
+    /// Whether `file` holds what was written up to this position.
     pub(super) fn is_in(&self, file: &File) -> bool {
         tail_of(file, self.bytes).is_ok_and(|tail| tail == self.tail)
     }

@@ -18,9 +18,9 @@ use super::bytes::{Cursor, check};
 const INDEX_MAGIC: u32 = 0xBAAA_D700;
 const CHUNKS_MAGIC: u32 = 0x85BD_40DD;
 const TOMBSTONES_MAGIC: u32 = 0x0130_BA30;
-/// The table of contents at the end of the index: six offsets and a checksum.
+/// The size of the table of contents at the end of the index: six offsets and a checksum.
 const TOC_BYTES: u64 = 6 * 8 + 4;
-/// Series entries begin at multiples of it, and are referred to by the multiple.
+/// Series entries begin at multiples of this. A series is referred to by its offset divided by this.
 const SERIES_ALIGNMENT: u64 = 16;
 /// The size limit of a series entry or chunk, far above any real one.
 const MAX_ENTRY_BYTES: u64 = 64 << 20;
@@ -39,7 +39,7 @@ pub(super) struct BlockMeta {
     thanos: ThanosMeta,
 }
 
-/// What Thanos and Mimir add to it.
+/// The part of `meta.json` that Thanos and Mimir add.
 #[derive(Debug, Clone, Default, Deserialize)]
 struct ThanosMeta {
     /// The external labels of the server that wrote the block.
@@ -50,7 +50,7 @@ struct ThanosMeta {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct Downsample {
-    /// It is 0 for raw samples.
+    /// The resolution of downsampled data, or 0 for raw samples.
     resolution: i64,
 }
 
@@ -84,7 +84,7 @@ pub(super) struct BlockStats {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct BlockSeries {
     pub(super) labels: Vec<(String, String)>,
-    /// In time order: milliseconds and exact bits.
+    /// The float samples in time order, each as its time in milliseconds and the exact bits of its value.
     pub(super) samples: Vec<(i64, u64)>,
     /// Native histograms, in time order.
     pub(super) histograms: Vec<Histogram>,
@@ -93,15 +93,15 @@ pub(super) struct BlockSeries {
 /// The blocks of a data directory.
 #[derive(Debug, Default)]
 pub(super) struct BlockListing {
-    /// In order of time.
+    /// The readable blocks, in time order.
     pub(super) blocks: Vec<(PathBuf, BlockMeta)>,
     /// Blocks whose `meta.json` can't be read, with the error.
     pub(super) damaged: Vec<(PathBuf, anyhow::Error)>,
-    /// Blocks of Thanos and Mimir that are not for an import, with the reason.
+    /// Blocks of Thanos and Mimir that must not be imported, with the reason.
     pub(super) left_out: Vec<(PathBuf, &'static str)>,
 }
 
-/// The blocks below a data directory. A directory that is a block itself counts as well.
+/// Finds the blocks below a data directory. A directory that is a block itself counts as well.
 pub(super) fn find(directory: &Path) -> anyhow::Result<BlockListing> {
     let mut found = BlockListing::default();
     if directory.join("meta.json").is_file() {
@@ -192,7 +192,7 @@ impl Block {
         })
     }
 
-    /// Replaces `out` by the next series; `false` at the end.
+    /// Reads the next series into `out`. Returns `false` at the end.
     pub(super) fn next(&mut self, out: &mut BlockSeries) -> anyhow::Result<bool> {
         let position = self.at;
         self.next_entry(out)
@@ -298,7 +298,7 @@ fn open_index(file: File) -> anyhow::Result<(File, Symbols, u64, u64)> {
 /// The strings that labels are made of.
 struct Symbols {
     bytes: Vec<u8>,
-    /// Where each begins and ends.
+    /// The start and end offset of each symbol in `bytes`.
     places: Vec<(u32, u32)>,
 }
 

@@ -11,7 +11,8 @@ use super::block::{self, Block, BlockMeta, BlockSeries};
 use super::{Import, SAVE_SAMPLES};
 
 impl Import {
-    /// An unreadable block doesn't stop the import of the others, but makes it fail at the end.
+    /// Imports the blocks in `directory`. An unreadable block doesn't stop the import of the others, but makes it fail
+    /// at the end.
     pub(super) async fn blocks(&mut self, directory: &Path) -> anyhow::Result<()> {
         let block::BlockListing {
             blocks,

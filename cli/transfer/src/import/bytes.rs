@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 
-/// A position in bytes that came from a file. Running over the end is an error.
+/// A cursor over bytes that came from a file. Reading past the end is an error.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cursor<'a>(pub(super) &'a [u8]);
 

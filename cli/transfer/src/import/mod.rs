@@ -23,7 +23,7 @@ use self::send::{Sender, Totals};
 use self::state::State;
 use crate::state_file::StateFile;
 
-/// Samples after which the state is saved.
+/// The state is saved after every this many samples.
 const SAVE_SAMPLES: u64 = 500_000;
 
 /// How many samples and metadata entries are read from a text before they are sent.

@@ -32,9 +32,9 @@ pub(super) struct Line {
 /// A position in a text, with a checksum of everything before it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Position {
-    /// Lines before it, those without a sample included.
+    /// The number of lines before the position, including lines without a sample.
     pub(super) lines: u64,
-    /// XXH3 of their text.
+    /// The XXH3 hash of the text before the position.
     pub(super) checksum: u64,
 }
 
@@ -44,7 +44,7 @@ pub(super) struct Reader<R> {
     line: Vec<u8>,
     lines: u64,
     read: Xxh3,
-    /// Nothing has followed the last `# EOF`.
+    /// Whether nothing has followed the last `# EOF`.
     complete: bool,
     /// Whether the last line contains carriage returns.
     old_mac: bool,
@@ -232,7 +232,7 @@ mod tests {
             known.then(|| reader.next().unwrap().unwrap().timestamp_ms)
         };
         assert_eq!(skip(text), Some(2_000));
-        // The same text with more behind it.
+        // The same text, with more appended to it.
         assert_eq!(skip("a 1 1\na 3 3\n# EOF\n"), Some(3_000));
         assert_eq!(skip("a 1 2\n# x\na 2 2\n# EOF\n"), None);
         assert_eq!(skip(""), None);

@@ -8,7 +8,7 @@ use quorate_client::{Client, Exemplar, Histogram, PendingWrite, Series, WriteRes
 
 /// Samples in one message.
 const MESSAGE_SAMPLES: usize = 10_000;
-/// Native histograms in one message: they are larger.
+/// The number of native histograms in one message. It is lower than for floats, because histograms are larger.
 const MESSAGE_HISTOGRAMS: usize = 200;
 /// The maximum number of unacknowledged messages.
 const IN_FLIGHT: usize = 8;
@@ -78,8 +78,8 @@ impl Totals {
     }
 }
 
-/// Sends a backfill. Two messages with the same series are never in flight at once: retried messages may be applied in
-/// any order, but samples are cheapest in time order, and exemplars are accepted in no other.
+/// Sends a backfill. Two messages with the same series are never in flight at once, because retried messages may be
+/// applied in any order. Samples are cheapest to store in time order, and exemplars are accepted only in time order.
 pub struct Sender {
     stream: WriteStream,
     message: Vec<Series>,
@@ -113,7 +113,7 @@ impl Sender {
         self.add_all(labels, samples, MESSAGE_SAMPLES, push).await
     }
 
-    /// Adds native histograms of a series, under the same rule.
+    /// Adds native histograms of a series, in time order and later than the samples added before.
     pub async fn add_histograms(
         &mut self,
         labels: &[(String, String)],

@@ -9,7 +9,8 @@ use std::time::SystemTime;
 use crate::logs::clock::unix_ns;
 use crate::logs::places::{FileKey, Mark, Position};
 
-/// The most bytes that the marks at the start and before the offset cover.
+/// The most bytes that the checksum of a file's start covers. `TAIL_BYTES` is the limit for the checksum of the bytes
+/// before the offset.
 pub(super) const HEAD_BYTES: usize = 1_024;
 const TAIL_BYTES: usize = 256;
 
@@ -21,9 +22,9 @@ pub(super) fn key_of(metadata: &Metadata) -> FileKey {
     }
 }
 
-/// Opens the file with this key. It is `NotFound` if the path has another one by now.
+/// Opens the file at `path`. Fails with `NotFound` if the path now leads to a file with a key other than `key`.
 pub(super) fn open(path: &Path, key: FileKey) -> io::Result<File> {
-    // Opening a pipe that has taken the file's place must not block.
+    // If a pipe has replaced the file, opening it must not block.
     let file = File::options()
         .read(true)
         .custom_flags(libc::O_NONBLOCK)
@@ -35,7 +36,8 @@ pub(super) fn open(path: &Path, key: FileKey) -> io::Result<File> {
     }
 }
 
-/// Fills `buffer` from `offset` on, and returns the part for which the file was long enough.
+/// Reads into `buffer` from `offset` on. Returns the filled part, which is shorter than the buffer if the file ends
+/// first.
 pub(super) fn read<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Result<&'a [u8]> {
     let mut filled = 0;
     while filled < buffer.len() {
@@ -49,7 +51,7 @@ pub(super) fn read<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Re
     Ok(&buffer[..filled])
 }
 
-/// Whether `whole` begins with all of `part`, as far as the start and the end of `part` show.
+/// Whether `whole` begins with the content of `part`. Only the start and the end of `part` are compared.
 pub(super) fn is_prefix(part: &File, whole: &File) -> io::Result<bool> {
     let size = part.metadata()?.len();
     let length = size.min(HEAD_BYTES as u64);
@@ -77,7 +79,7 @@ impl Mark {
 }
 
 impl Position {
-    /// The position after all that a file has now.
+    /// Returns the position at the current end of `file`.
     pub(super) fn at_end(file: &File) -> io::Result<Position> {
         let (size, mut buffer) = (file.metadata()?.len(), [0; HEAD_BYTES]);
         let mut mark = |offset, length: u64| read(file, offset, &mut buffer[..length as usize]).map(Mark::of);
@@ -96,12 +98,12 @@ impl Position {
         self.offset.saturating_sub(self.tail.bytes.into())
     }
 
-    /// Whether `file` has the bytes that were read.
+    /// Whether `file` contains the bytes that were read up to this position, judging by the checksums.
     pub(super) fn is_in(&self, file: &File) -> io::Result<bool> {
         Ok(self.head.is_in(file, self.start)? && self.tail.is_in(file, self.tail_offset())?)
     }
 
-    /// Moves to the end of `bytes`, which begin with the old tail.
+    /// Moves the position to the end of `bytes`, which must begin with the bytes that the old `tail` covers.
     pub(super) fn advance(&mut self, bytes: &[u8]) {
         let new = &bytes[self.tail.bytes as usize..];
         let head = &new[..new.len().min(HEAD_BYTES.saturating_sub(self.head.bytes as usize))];

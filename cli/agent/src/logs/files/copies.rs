@@ -11,16 +11,16 @@ use super::listing::age;
 use super::survey::Met;
 use crate::logs::clock::unix_ns;
 
-/// A file with a merely similar name may be another program's, with the same first lines. It counts as a copy only while
-/// it has changed this recently.
+/// A file whose name is merely similar may belong to another program and have the same first lines. Such a file counts
+/// as a copy only if it has changed within this time.
 const SIMILAR_COPY: Duration = Duration::from_secs(60);
 
-/// How a file continues one that is lost.
+/// How a file can be the continuation of a lost file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Succession {
-    /// It has all that was read, and maybe more.
+    /// The file has everything that was read from the lost one, and maybe more.
     Whole,
-    /// It was copied before the last lines were written and read.
+    /// The file was copied before the last lines of the lost one were written and read.
     Short,
 }
 
@@ -28,7 +28,7 @@ pub(super) fn open(met: &Met) -> io::Result<File> {
     content::open(&met.path, key_of(&met.metadata))
 }
 
-/// Whether `met` is a copy of `original` that may still be in the making.
+/// Whether `met` is a copy of `original`. The copy may still be incomplete.
 pub(super) fn is_copy(met: &Met, original: &Followed) -> io::Result<bool> {
     let is_younger = |born_ns| key_of(&met.metadata).born_ns >= born_ns;
     if !original.place.key.is_some_and(|key| is_younger(key.born_ns))
@@ -41,7 +41,8 @@ pub(super) fn is_copy(met: &Met, original: &Followed) -> io::Result<bool> {
     original.with_file(|file| content::is_prefix(&copy, file))
 }
 
-/// Notices whether `original` was truncated. This must follow [`is_copy`]: if a truncation has made that false, this sees it.
+/// Checks whether `original` was truncated, and marks it as lost if so. Call this after [`is_copy`], so that a
+/// truncation that made `is_copy` return false is always detected.
 pub(super) fn verify(original: &mut Followed, now: Instant) -> io::Result<()> {
     if original.lost.is_some() && original.handle.is_none() {
         return Ok(());
@@ -49,10 +50,10 @@ pub(super) fn verify(original: &mut Followed, now: Instant) -> io::Result<()> {
     original.verify(now)
 }
 
-/// Whether `met` continues `lost` in this way.
+/// Whether `met` is the continuation of `lost` in the way that `how` describes.
 pub(super) fn succeeds(met: &Met, lost: &Followed, how: Succession) -> io::Result<bool> {
     let (position, key) = (&lost.place.position, key_of(&met.metadata));
-    // Numbers of devices can change at a reboot.
+    // Device numbers can change at a reboot.
     let is_same_inode =
         (lost.place.key).is_some_and(|old| (old.inode, old.born_ns) == (key.inode, key.born_ns));
     let has_evidence = position.head.bytes > 0 || !lost.held.is_empty();

@@ -1,4 +1,4 @@
-//! Reads what one file has gained, and notices when it has lost what was read.
+//! Reads the new content of one file, and detects when the file no longer has the content that was already read.
 
 use std::cell::{Cell, RefCell};
 use std::fs::{self, File, Metadata};
@@ -18,45 +18,48 @@ use crate::logs::config::{Encoding, Reading};
 use crate::logs::places::{Mark, Place, Position};
 use crate::logs::text::{Chunk, Flush, LineTime, Notice, Parser, Past, encoding};
 
-/// How often a file that changes is looked at.
+/// How often a changing file is polled.
 pub(in crate::logs) const POLL: Duration = Duration::from_millis(500);
-/// An idle file is looked at less often, but at least this often.
+/// An idle file is polled less often, but at least this often.
 const IDLE_POLL: Duration = Duration::from_secs(2);
 const IDLE_ROTATED_POLL: Duration = Duration::from_secs(10);
-/// A rotated file stays open while it has changed this recently.
+/// A rotated file is closed once it has not changed for this long.
 const ROTATED_OPEN: Duration = Duration::from_secs(60);
-/// What is read at once, and what is read if that holds no complete line.
+/// How many bytes are read at once. If they hold no complete line, `LONG_CHUNK_BYTES` are read instead.
 const CHUNK_BYTES: u64 = 256 << 10;
 const LONG_CHUNK_BYTES: u64 = 2 << 20;
 /// The most bytes of a waiting line that are kept in memory, in case the file is truncated.
 const MAX_HELD_BYTES: usize = 4 << 10;
-/// The buffers of C's stdio and its like are multiples of this. A full one is written wherever in a line it ends.
+/// The buffer sizes of C's stdio and similar libraries are multiples of this. A full buffer is written even if it ends
+/// in the middle of a line.
 const BUFFER_UNIT_BYTES: u64 = 512;
-/// How long a line waits for the rest that is in such a buffer. The size may be chance, and the writer may have died.
+/// How long an unterminated line is held back if its rest seems to be in the writer's buffer. The wait is limited
+/// because the file size may be a coincidence, and the writer may have died.
 const BUFFER_TIMEOUT: Duration = Duration::from_hours(1);
-/// The metadata of a line of a backlog whose own time is not read. It says where the stored time is from.
+/// The name of the metadata that says where a line's stored time comes from. It is added to lines of a backlog whose
+/// own time can't be parsed.
 const TIME_FROM: &str = "time_from";
 
-/// What a file shares with those that were rotated from its path.
+/// The state that a file shares with the files that were rotated from its path.
 pub(super) struct Stream {
     pub source: usize,
-    /// The labels, with `stream` as in `container::STREAMS`.
+    /// The label string for each value of the label `stream`, in the order of `container::STREAMS`.
     pub labels: RefCell<[String; 3]>,
     pub clock: Cell<Clock>,
 }
 
-/// What the reading of any file uses.
+/// The state and buffers that are shared by the reads of all files.
 #[derive(Default)]
 pub(super) struct Shared {
     parser: Parser,
     buffer: Vec<u8>,
     /// How many further files may stay open.
     pub free_descriptors: usize,
-    /// Whether no file is expected to grow, so that no line waits.
+    /// Whether no file is expected to grow any more. In that case, no line is held back.
     pub is_final: bool,
 }
 
-/// How the place differs from the stored one.
+/// How the file's `Place` differs from the one that is stored on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Unsaved {
     Nothing,
@@ -79,22 +82,22 @@ pub(super) struct Followed {
     pub unsaved: Unsaved,
     /// Where the file was last seen.
     pub location: PathBuf,
-    /// Since when, and in how many scans, its content has been at no known path.
+    /// Set while the file's content is at no known path: since when, and for how many scans.
     pub lost: Option<(Instant, u32)>,
     pub handle: Option<File>,
-    /// Why it can't be read.
+    /// Why the file can't be read, if it can't.
     pub refusal: Option<String>,
-    /// The bytes after the offset that wait for a continuation.
+    /// The bytes after the offset, which are held back in case a continuation follows.
     pub held: Vec<u8>,
     pub due: Instant,
     /// Whether the last poll has left bytes unread.
     pub is_behind: bool,
-    /// The last stamp, when it was first seen, and how old it was then.
+    /// The file's latest stamp, when that stamp was first seen, and how long the file had been unchanged by then.
     seen: Option<(Stamp, Instant, Duration)>,
-    /// With what flush the file was read to its end while it had that stamp.
+    /// The flush mode with which the file was read to its end, if that happened since its stamp last changed.
     finished: Option<Flush>,
     encoding: Option<Encoding>,
-    /// Whether it has last grown by whole buffers.
+    /// Whether the file's last growth was a multiple of `BUFFER_UNIT_BYTES`.
     has_grown_by_buffers: bool,
     past: Past,
     noticed: Vec<Notice>,
@@ -122,7 +125,7 @@ impl Followed {
         }
     }
 
-    /// Notes that a scan has met the file at `path`.
+    /// Records that a scan has found the file at `path`.
     pub(super) fn found(&mut self, path: PathBuf, metadata: &Metadata, now: Instant) {
         if self.seen.is_none_or(|(stamp, ..)| stamp != Stamp::of(metadata)) {
             self.due = now;
@@ -133,8 +136,8 @@ impl Followed {
         (self.location, self.lost) = (path, None);
     }
 
-    /// Notes that the content is at the location. A renamed file counts as rotated only then, because it may have been
-    /// truncated before.
+    /// Records that the content was verified to be at `location`. Only then does a renamed file count as rotated,
+    /// because it may have been truncated before the rename.
     fn confirm(&mut self) {
         let is_rotated = self.location.as_os_str() != self.place.origin.as_os_str();
         if is_rotated != self.place.is_rotated {
@@ -142,7 +145,7 @@ impl Followed {
         }
     }
 
-    /// Goes on in a file that is known to have the content up to the position.
+    /// Continues reading in the file at `path`, which is known to have the content up to the current position.
     pub(super) fn continue_in(&mut self, path: PathBuf, metadata: &Metadata, now: Instant) {
         (self.place.key, self.place.position.size) = (Some(key_of(metadata)), 0);
         (self.handle, self.seen, self.unsaved) = (None, None, Unsaved::Place);
@@ -151,14 +154,14 @@ impl Followed {
         self.found(path, metadata, now);
     }
 
-    /// How long the file has not changed.
+    /// Returns how long the file has been unchanged.
     pub(super) fn idle(&self, now: Instant) -> Duration {
         (self.seen).map_or(Duration::ZERO, |(_, since, age)| {
             now.saturating_duration_since(since) + age
         })
     }
 
-    /// The bytes that the file is known to have had, and that are in no request.
+    /// Returns the number of bytes that the file is known to have had and that are not in any request yet.
     pub(super) fn unread_bytes(&self) -> u64 {
         self.place
             .position
@@ -175,7 +178,7 @@ impl Followed {
         }
     }
 
-    /// Notices each truncation that a poll would, without reading lines.
+    /// Checks for a truncation as thoroughly as a poll would, but without reading lines.
     pub(super) fn verify(&mut self, now: Instant) -> io::Result<()> {
         let position = &self.place.position;
         let is_intact = self.with_file(|file| {
@@ -199,7 +202,7 @@ impl Followed {
     /// Opens a file that has to wait for its turn, so that it can be read even if it is deleted meanwhile.
     pub(super) fn keep_open(&mut self, shared: &mut Shared) {
         if let (None, Some(key), 1..) = (&self.handle, self.place.key, shared.free_descriptors) {
-            // Its next poll reports why it can't be opened.
+            // If this fails, the next poll of the file reports why.
             self.handle = content::open(&self.location, key).ok();
             shared.free_descriptors -= usize::from(self.handle.is_some());
         }
@@ -257,7 +260,8 @@ impl Followed {
         }
         let stamp = Stamp::of(&metadata);
         if self.seen.is_none_or(|(seen, ..)| seen != stamp) {
-            // The time of the file counts only at first sight, because the clock of a file server may be wrong.
+            // The modification time is used only when the file is first seen, because the clock of a file server may be
+            // wrong.
             let age = self.seen.map_or_else(|| age(&metadata), |_| Duration::ZERO);
             (self.seen, self.finished) = (Some((stamp, now, age)), None);
         }
@@ -298,13 +302,14 @@ impl Followed {
         Ok(polled.unwrap_or(Polled::More))
     }
 
-    /// What may no longer wait at the end of the file.
+    /// Decides how much of the end of the file must be emitted now instead of being held back.
     fn flush(&self, size: u64, reading: &Reading, now: Instant) -> Flush {
         let is_rotated = self.location != self.place.origin;
         let ends_with_buffer = size.is_multiple_of(BUFFER_UNIT_BYTES) || self.has_grown_by_buffers;
         let may_be_buffered = ends_with_buffer && !is_rotated && self.lost.is_none();
         match self.idle(now) {
-            // The last line of a rotated file doesn't wait, because the first lines of the next file would overtake it.
+            // The last line of a rotated file isn't held back, because the first lines of the next file would overtake
+            // it.
             idle if idle < reading.multiline_timeout && !is_rotated => Flush::Nothing,
             idle if idle < reading.line_end_timeout => Flush::Ended,
             idle if idle < BUFFER_TIMEOUT && may_be_buffered => Flush::Ended,
@@ -312,7 +317,8 @@ impl Followed {
         }
     }
 
-    /// Notes that all of the file is known. That says nothing of one without a line so far, which may be about to get history.
+    /// Records that the file has been read to its end. This is skipped for a file that has had no line so far, because
+    /// old lines may be about to be copied into it.
     fn catch_up(&mut self) {
         if self.place.position.offset > 0 {
             let has_waiting_line = self.unread_bytes() > 0;
@@ -320,7 +326,8 @@ impl Followed {
         }
     }
 
-    /// Returns `None` if `max_bytes` hold no complete line, and the file has more.
+    /// Reads up to `max_bytes`, and adds the lines to `batch`. Returns `None` if these bytes hold no complete line and
+    /// the file has more.
     fn read(
         &mut self,
         file: &File,
@@ -335,7 +342,7 @@ impl Followed {
         shared.buffer.resize(shared.buffer.len().max(wanted), 0);
         let bytes = content::read(file, position.tail_offset(), &mut shared.buffer[..wanted])?;
         let now_ns = unix_ns(SystemTime::now());
-        // The head is read last. If it is unchanged, no truncation has come before the lines.
+        // The head is read last. If it is unchanged, the file was not truncated before the lines were read.
         let mut head = [0; HEAD_BYTES];
         let head = content::read(
             file,
@@ -400,9 +407,10 @@ impl Followed {
         Ok(Some(Polled::Done))
     }
 
-    /// A writer that doesn't append goes on at its old offset after a truncation, so the file begins with NULs.
+    /// Skips the NULs at the start of the file, and returns whether it did. A writer that isn't in append mode
+    /// continues at its old offset after a truncation, which leaves NULs before that offset.
     fn skip_padding(&mut self, bytes: &[u8]) -> bool {
-        // Fewer may belong to a character, and UTF-16 must stay aligned.
+        // Fewer than four NULs may be part of a character. The count is made even to keep UTF-16 aligned.
         let padding = bytes.iter().take_while(|byte| **byte == 0).count() & !1;
         if padding >= 4 {
             let position = &mut self.place.position;
@@ -413,7 +421,7 @@ impl Followed {
         padding >= 4
     }
 
-    /// Sends the waiting bytes from `offset` on, which no file has any more.
+    /// Adds the held-back bytes from `offset` on to `batch`, because no file has them any more.
     pub(super) fn salvage(&mut self, offset: u64, reading: &Reading, shared: &mut Shared, batch: &mut Batch) {
         let held = std::mem::take(&mut self.held);
         let skipped =
@@ -475,7 +483,7 @@ impl Followed {
         self.refusal = Some(why);
     }
 
-    /// The position with the clock of the stream, as it is stored.
+    /// Returns the position in its stored form, which includes the clock of the stream.
     pub(super) fn stored_position(&self) -> Position {
         Position {
             clock: self.stream.clock.get(),

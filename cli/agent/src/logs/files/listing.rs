@@ -1,4 +1,5 @@
-//! Expands globs, and remembers what it has looked at, so that one `stat` of each directory shows whether to do it again.
+//! Expands globs and remembers the directories it has listed, so that one `stat` of each shows whether to list them
+//! again.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
@@ -14,10 +15,10 @@ use quorate_sorting::Order as _;
 
 use crate::logs::config::AS_A_SHELL;
 
-/// Times of files are coarse. A directory that changed this recently may change again and keep its time.
+/// File timestamps are coarse. A directory that changed this recently may change again without getting a new timestamp.
 const RACY: Duration = Duration::from_millis(50);
 
-/// What differs after a file or directory has changed.
+/// The metadata that reveals whether a file or directory has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Stamp {
     inode: u64,
@@ -35,7 +36,7 @@ impl Stamp {
     }
 }
 
-/// How long ago the content was last changed.
+/// Returns how long ago the content was last changed.
 pub(super) fn age(metadata: &Metadata) -> Duration {
     let since = |time| SystemTime::now().duration_since(time).ok();
     metadata.modified().ok().and_then(since).unwrap_or_default()
@@ -68,7 +69,7 @@ impl Watched {
     }
 }
 
-/// One look at the directories.
+/// One pass over the directories, with the entries that it has read.
 #[derive(Default)]
 pub(super) struct Listing {
     directories: HashMap<PathBuf, Rc<[Entry]>>,
@@ -78,7 +79,7 @@ pub(super) struct Listing {
 }
 
 impl Listing {
-    /// The entries of a directory, which is read only once.
+    /// Returns the entries of a directory. Each directory is read only once per listing.
     pub(super) fn entries(&mut self, directory: &Path) -> Rc<[Entry]> {
         if let Some(entries) = self.directories.get(directory) {
             return entries.clone();
@@ -99,7 +100,8 @@ impl Listing {
         entries
     }
 
-    /// Records an error, unless it only means that nothing is there.
+    /// Returns the value of `result`. An error is recorded in `failures`, unless it only means that the path doesn't
+    /// exist.
     pub(super) fn unless_failed<T>(&mut self, path: &Path, result: io::Result<T>) -> Option<T> {
         if let Err(error) = &result
             && !matches!(
@@ -112,7 +114,7 @@ impl Listing {
         result.ok()
     }
 
-    /// The paths that a glob matches, each with what it is after symbolic links.
+    /// Returns the paths that a glob matches, each paired with the same path after resolving symbolic links.
     pub(super) fn expand(&mut self, glob: &Pattern) -> Vec<(PathBuf, PathBuf)> {
         let mut parts = Vec::from_iter(glob.as_str().split('/').filter(|part| !part.is_empty()));
         if parts.last() == Some(&"**") {
@@ -150,13 +152,13 @@ impl Listing {
         found
     }
 
-    /// The directories in `parents` that one part of a glob matches.
+    /// Returns the directories in `parents` that one component of a glob matches.
     fn below(&mut self, mut parents: Vec<PathBuf>, part: &str) -> Vec<PathBuf> {
         if Pattern::escape(part) == part {
             return parents.iter().map(|parent| parent.join(part)).collect();
         }
         if part == "**" {
-            // It follows no symbolic links, which could form a cycle.
+            // `**` doesn't follow symbolic links, because they could form a cycle.
             let mut next = 0;
             while let Some(parent) = parents.get(next).cloned() {
                 let entries = self.entries(&parent);
@@ -185,7 +187,7 @@ fn matches(pattern: &Pattern, entry: &Entry) -> bool {
     pattern.matches_with(&entry.name.to_string_lossy(), AS_A_SHELL)
 }
 
-/// An error, with its remedy if there is a usual one.
+/// Describes an error, and adds the usual remedy if there is one.
 pub(super) fn explain(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::PermissionDenied => {
@@ -196,8 +198,8 @@ pub(super) fn explain(error: &io::Error) -> String {
     }
 }
 
-/// The metadata of a file, or of the target of a link. The agent may read more than whoever has made the link, so it follows
-/// only those that give nobody a file of another user.
+/// Returns the metadata of a file, or of the target of a symbolic link. The agent may be allowed to read more than the
+/// owner of the link, so this fails unless the link belongs to root, the agent's user or the owner of the target.
 pub(super) fn followed(path: &Path) -> io::Result<Metadata> {
     let own = fs::symlink_metadata(path)?;
     if !own.is_symlink() {

@@ -1,4 +1,4 @@
-//! Reports lines that could not be read before their file lost them.
+//! Reports lines that disappeared from their file before they could be read.
 
 use std::os::unix::ffi::OsStrExt as _;
 
@@ -6,7 +6,7 @@ use super::file::Followed;
 use super::names;
 use super::survey::Survey;
 
-/// Says what may be missing of a file whose content is gone. Returns whether anything may be.
+/// Logs which lines may have been lost from a file whose content is gone. Returns whether any may have been lost.
 pub(super) fn report(file: &Followed, survey: &Survey) -> bool {
     let unread_bytes = file.unread_bytes().saturating_sub(file.held.len() as u64);
     let is_refused =

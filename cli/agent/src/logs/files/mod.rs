@@ -1,7 +1,8 @@
 //! Follows files through rotation.
 //!
-//! A file is known by its inode and time of birth, and before each read by checksums of its start and of the bytes before
-//! the offset. The inode distinguishes files with equal beginnings. The checksums notice a truncation, and find the copy.
+//! A file is identified by its inode and its creation time. Before each read, it is also verified by checksums of its
+//! start and of the bytes before the offset. The inode distinguishes files with equal beginnings. The checksums detect
+//! a truncation, and identify the copy of the truncated file.
 
 mod content;
 mod copies;

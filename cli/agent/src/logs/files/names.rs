@@ -1,21 +1,22 @@
-//! What the path of a file says: its labels, and of which file it may be a rotated one.
+//! Derives labels from the path of a file, and the names of the files that it may have been rotated from.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
 const COMPRESSED: [&[u8]; 6] = [b".gz", b".zst", b".xz", b".bz2", b".lz4", b".zip"];
-/// After `-` or `_`, fewer digits are more likely a port or the number of a worker than a date.
+/// The fewest digits after `-` or `_` that count as a date. Fewer are more likely a port or the number of a worker.
 const DATE_DIGITS: usize = 6;
 
-/// The name without the extension of a compressed file, if it has one.
+/// Returns the name without its compression extension, or `None` if it has no such extension.
 pub(super) fn decompressed(name: &[u8]) -> Option<&[u8]> {
     COMPRESSED
         .iter()
         .find_map(|extension| name.strip_suffix(*extension))
 }
 
-/// The names from which a rotation may have made this one, as `a.log.1` and `a.log-20240305` from `a.log`.
+/// Returns the names that a file called `name` may have been rotated from. For example, `a.log.1` and `a.log-20240305`
+/// both yield `a.log`.
 pub(super) fn rotated_from(name: &[u8]) -> impl Iterator<Item = &[u8]> {
     let in_suffix = |byte: &&u8| byte.is_ascii_digit() || b".-_:T".contains(byte);
     let first = name.len() - name.iter().rev().take_while(in_suffix).count();
@@ -31,20 +32,22 @@ pub(super) fn rotated_from(name: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// The same for a suffix before the extension, as `a.1.log` and `a-2024-03-05.log` from `a.log`.
+/// Like `rotated_from`, but for a suffix before the extension. For example, `a.1.log` and `a-2024-03-05.log` both yield
+/// `a.log`.
 pub(super) fn rotated_within(name: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     let (stem, extension) = name.split_at(stem(name).len());
     rotated_from(stem).map(move |stem| [stem, extension].concat())
 }
 
-/// The name without its extension.
+/// Returns the name without its extension.
 pub(super) fn stem(name: &[u8]) -> &[u8] {
     &name[..memchr::memrchr(b'.', name)
         .filter(|at| *at > 0)
         .unwrap_or(name.len())]
 }
 
-/// The stems of the names that this one resembles, as `a.1.log` and `a.log.old` resemble `a.log`. The longest is first.
+/// Returns the stems of the names that `name` resembles, longest first. For example, `a.1.log` and `a.log.old` resemble
+/// `a.log`.
 pub(super) fn resembled_stems(name: &[u8]) -> impl Iterator<Item = &[u8]> {
     let ends = (1..name.len())
         .rev()
@@ -52,7 +55,7 @@ pub(super) fn resembled_stems(name: &[u8]) -> impl Iterator<Item = &[u8]> {
     ends.map(move |at| &name[..at])
 }
 
-/// The labels that a path gives.
+/// Returns the labels that are derived from a path.
 pub(super) fn labels(path: &Path) -> BTreeMap<String, String> {
     let path = path.to_string_lossy();
     let parts = Vec::from_iter(path.split('/'));
@@ -83,7 +86,8 @@ pub(super) fn labels(path: &Path) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The name of a file without its extensions, and without a date or a number. The name of a host keeps its dots.
+/// Returns the `job` label for a file: its name without extensions, and without a date or a number. A host name keeps
+/// its dots.
 fn job_of(name: &str) -> &str {
     let is_address = |text: &str| text.parse::<Ipv4Addr>().is_ok();
     if is_address(name) {

@@ -24,22 +24,26 @@ use crate::logs::stats::Stats;
 use crate::logs::text::container::STREAMS;
 use crate::pods::Pods;
 
-/// The most files, with the rotated ones.
+/// The limit on the number of followed files, including rotated ones.
 pub(super) const MAX_FILES: usize = 50_000;
 /// Directories are listed at least this often, even if none seems to have changed.
 const SCAN: Duration = Duration::from_secs(30);
-/// The pause after a scan is this many times as long as the scan, within the bounds.
+/// The pause after a scan is this many times as long as the scan took, but between `POLL` and `MAX_SCAN_PAUSE`.
 const SCAN_PAUSES: u32 = 50;
 const MAX_SCAN_PAUSE: Duration = Duration::from_secs(3);
-/// A listing can miss a file that is being renamed, so a lost file is looked for this often and this long.
+/// A listing can miss a file that is being renamed, so a lost file is searched for in at least this many scans, and for
+/// at least `LOST_TIMEOUT`.
 const LOST_SCANS: u32 = 3;
 const LOST_TIMEOUT: Duration = Duration::from_secs(2);
-/// The same if its directory is missing or empty, which may be mounted later.
+/// How long a lost file is searched for if its directory is missing or empty, because the directory may be mounted
+/// later.
 const UNMOUNTED_TIMEOUT: Duration = Duration::from_secs(600);
-/// How long an open file is read after its last change, if it was deleted or moved to another directory.
+/// How long an open file that was deleted is still read after its last change. `MOVED_TIMEOUT` applies to one that was
+/// moved to another directory.
 const DELETED_TIMEOUT: Duration = Duration::from_secs(10);
 const MOVED_TIMEOUT: Duration = Duration::from_secs(300);
-/// A pod's labels are left out beyond this. A node takes 64 labels, and adds some.
+/// A pod's labels are added only until a stream has this many labels. A node accepts 64 labels, and adds some of its
+/// own.
 const MAX_STREAM_LABELS: usize = 60;
 
 pub(in crate::logs) struct Files<'a> {
@@ -47,20 +51,20 @@ pub(in crate::logs) struct Files<'a> {
     /// The labels of all streams.
     labels: &'a BTreeMap<String, String>,
     pods: Option<&'a Pods>,
-    /// The version of the pods that the streams have the labels of.
+    /// The version of `pods` from which the streams got their labels.
     pods_version: u64,
     stats: &'a Stats,
     max_files: usize,
     max_open: usize,
-    /// A later file has a higher id, so rotated files are read first.
+    /// The followed files by id. A newer file has a higher id, so rotated files are read first.
     files: BTreeMap<u64, Followed>,
     next_id: u64,
-    /// Where a round of polls goes on that a full batch has interrupted.
+    /// The id at which polling resumes after a full batch has interrupted a round.
     next_polled: u64,
     streams: HashMap<PathBuf, Weak<Stream>>,
     shared: Shared,
     expanded: BTreeSet<String>,
-    /// The changes that belong to no file of `files`.
+    /// The unsaved changes that don't belong to any file in `files`.
     unsaved: Vec<Change>,
     watched: Watched,
     failures: BTreeMap<PathBuf, String>,
@@ -112,7 +116,7 @@ impl<'a> Files<'a> {
         files
     }
 
-    /// Lets no line wait for a continuation.
+    /// Declares that no file will grow, so that no line is held back for a continuation.
     pub(in crate::logs) fn expect_no_growth(&mut self) {
         self.shared.is_final = true;
     }
@@ -137,7 +141,7 @@ impl<'a> Files<'a> {
         stream
     }
 
-    /// The labels of a file's streams, and whether they include those of a pod.
+    /// Returns the labels of a file's streams, and whether they include the labels of a pod.
     fn labels_of(&self, path: &Path, source: usize) -> ([String; 3], bool) {
         let of_path = names::labels(path);
         let of_pod = self.pods.and_then(|pods| pods.labels(&of_path));
@@ -156,12 +160,13 @@ impl<'a> Files<'a> {
         (labels, of_pod.is_some())
     }
 
-    /// Gives the lines of pods their labels.
+    /// Sets the pods whose labels are added to the lines of their log files.
     pub(in crate::logs) fn label_by(&mut self, pods: Option<&'a Pods>) {
         self.pods = pods;
     }
 
-    /// A pod may become known, or get other labels, after its file is found.
+    /// Updates the labels of the streams if the pods have changed. A pod may become known, or get other labels, after
+    /// its file is found.
     fn relabel(&mut self) {
         let version = self.pods.map_or(0, Pods::version);
         if std::mem::replace(&mut self.pods_version, version) == version {
@@ -183,7 +188,8 @@ impl<'a> Files<'a> {
         self.shared.free_descriptors = self.max_open.saturating_sub(open);
         let first = std::mem::take(&mut self.next_polled);
         let mut has_more = first > 0;
-        // A file waits for those that were rotated from its path, because lines without a time are stored as they are read.
+        // A file waits until the files that were rotated from its path have been read, because lines without a time get
+        // the time of reading.
         let earlier = self.files.range(..first).filter(|(_, file)| file.is_behind);
         let mut behind: HashSet<*const Stream> = earlier.map(|(_, file)| Rc::as_ptr(&file.stream)).collect();
         for (id, file) in self.files.range_mut(first..).filter(|(_, file)| file.due <= now) {
@@ -269,7 +275,8 @@ impl<'a> Files<'a> {
         }
     }
 
-    /// Numbers the files from `first_id` on again, which are not stored yet. The rotated ones stay in the order of their birth.
+    /// Renumbers the files from `first_id` on, which are not stored yet, so that the rotated ones come first. The
+    /// rotated files stay in the order of their creation.
     fn put_rotated_first(&mut self, first_id: u64) {
         let new = self.files.split_off(&first_id).into_values();
         let (rotated, live): (Vec<Followed>, Vec<Followed>) = new.partition(|file| file.place.is_rotated);
@@ -277,14 +284,14 @@ impl<'a> Files<'a> {
             .extend((first_id..).zip(rotated.into_iter().chain(live)));
     }
 
-    /// Updates where each followed file is, and returns the others.
+    /// Updates the location of each followed file, and returns the files in `all` that are not followed yet.
     fn recognize(&mut self, mut all: Vec<Met>, listing: &Listing, now: Instant) -> Vec<Met> {
         let ids = self
             .files
             .iter()
             .filter_map(|(id, file)| Some((file.place.key?, *id)));
         let ids: HashMap<_, _> = ids.collect();
-        // Of several links to one file, one that a glob matches counts.
+        // If there are several links to one file, prefer one that a glob matches.
         all.order_by_key(|met| (met.own.is_none(), met.relative.is_some()));
         let (mut seen, mut unknown) = (HashSet::new(), Vec::new());
         for met in all.into_iter().filter(|met| seen.insert(key_of(&met.metadata))) {
@@ -316,7 +323,8 @@ impl<'a> Files<'a> {
         unknown
     }
 
-    /// Lets copies succeed the files that are lost, and returns the files that have lines of their own.
+    /// Continues each lost file in its copy, if `unknown` has one. Returns the files that are not copies and so have
+    /// lines of their own.
     fn without_copies(
         &mut self,
         unknown: Vec<Met>,
@@ -335,7 +343,7 @@ impl<'a> Files<'a> {
             let ids = root.as_ref().and_then(|root| families.get(&root.origin));
             ids.map_or(&[][..], Vec::as_slice)
         };
-        // Each has its verdict so far: whether it has to wait, or the error that has prevented a verdict.
+        // Pair each file with its verdict so far: whether it has to wait, or the error that prevented a verdict.
         let judged = unknown
             .into_iter()
             .map(|met| (self.has_to_wait(&met, family(&met.relative), now), met));
@@ -357,7 +365,7 @@ impl<'a> Files<'a> {
             .into_iter()
             .filter(|(_, met)| met.own.is_some() || met.has_rotated_name)
         {
-            // A file that was renamed meanwhile is met again.
+            // If a file was renamed in the meantime, another scan finds it again.
             self.needs_scan |= verdict
                 .as_ref()
                 .is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
@@ -369,7 +377,8 @@ impl<'a> Files<'a> {
         own
     }
 
-    /// Whether `met` may be a copy of a file of `family` that has not been truncated yet.
+    /// Whether `met` must not be read yet, because it may be a copy of a file in `family` that has not been truncated
+    /// yet.
     fn has_to_wait(&mut self, met: &Met, family: &[u64], now: Instant) -> io::Result<bool> {
         if met.own.is_none() && !met.has_rotated_name {
             return Ok(true);
@@ -383,7 +392,8 @@ impl<'a> Files<'a> {
             if !is_copy && !file.place.is_rotated {
                 is_copy = copies::is_copy(met, file)?;
                 copies::verify(file, now)?;
-                // It may be a copy of what was written after the truncation, which only the next scan follows.
+                // `met` may be a copy of what was written after the truncation, and that content is only followed from
+                // the next scan on.
                 is_copy |= file.place.key.is_none();
                 self.needs_scan |= file.place.key.is_none();
             }
@@ -429,7 +439,7 @@ impl<'a> Files<'a> {
         Ok(true)
     }
 
-    /// Begins to follow a file. `origins` are those that were followed before this scan.
+    /// Begins to follow a file. `origins` has the origins of the files that were followed before this scan.
     fn follow(&mut self, met: Met, origins: &HashSet<PathBuf>, listing: &mut Listing, now: Instant) {
         let Some(root) = (if met.has_rotated_name {
             &met.relative
@@ -514,7 +524,7 @@ impl<'a> Files<'a> {
         self.streams.retain(|_, stream| stream.strong_count() > 0);
     }
 
-    /// How the places differ from the stored ones.
+    /// Returns the changes to the places that have not been stored yet.
     pub(in crate::logs) fn changes(&self) -> Vec<Change> {
         let of_files = self.files.iter().filter_map(|(id, file)| match file.unsaved {
             Unsaved::Nothing => None,
@@ -542,7 +552,8 @@ impl<'a> Files<'a> {
     }
 }
 
-/// A mount point exists without its file system. It is then on another device, or empty if a directory is bound to it.
+/// Whether the file system of a file may be unmounted. The mount point still exists in that case, but it is on another
+/// device, or it is empty if it is the target of a bind mount.
 fn may_be_unmounted(place: &Place) -> bool {
     let is_elsewhere = |directory: Metadata| place.key.is_some_and(|key| key.device != directory.dev());
     place.origin.parent().is_some_and(|directory| {

@@ -13,23 +13,23 @@ use crate::logs::config::Source;
 /// A path to which a program writes.
 #[derive(Debug)]
 pub(super) struct Root {
-    /// As a glob has matched it, and after symbolic links.
+    /// The path as a glob matched it. `origin` is the same path after resolving symbolic links.
     pub path: PathBuf,
     pub origin: PathBuf,
     pub source: usize,
-    /// Whether its glob is expanded for the first time.
+    /// Whether the glob that matched the path is being expanded for the first time.
     pub is_first: bool,
 }
 
-/// A regular file.
+/// A regular file that the survey has found.
 pub(super) struct Met {
     pub path: PathBuf,
     pub metadata: Metadata,
-    /// Itself, if a glob matches it.
+    /// The root at this file's own path, if a glob matches the file.
     pub own: Option<Rc<Root>>,
-    /// The root that has a similar name.
+    /// The root whose name is similar to this file's name.
     pub relative: Option<Rc<Root>>,
-    /// Whether its name is that of `relative` with the suffix of a rotation.
+    /// Whether the file's name is the name of `relative` plus a rotation suffix.
     pub has_rotated_name: bool,
 }
 
@@ -41,11 +41,12 @@ pub(super) struct Survey {
     pub compressed: HashMap<PathBuf, Vec<PathBuf>>,
 }
 
-/// The roots of a directory by their names, and whether a glob matches each now.
+/// The roots of a directory by name, each with whether a glob currently matches it.
 type Roots = BTreeMap<Vec<u8>, (Rc<Root>, bool)>;
 
 impl Survey {
-    /// `known` are the roots of the files that are followed, and `inodes` find those that were renamed to any name.
+    /// Finds the files of `sources`. `known` has the roots of the files that are already followed. `inodes` has their
+    /// inodes, by which a file is found even if it was renamed to an unrelated name.
     pub(super) fn take(
         sources: &[Source],
         expanded: &BTreeSet<String>,
@@ -95,7 +96,8 @@ impl Survey {
             let decompressed = names::decompressed(name);
             let plain = decompressed.unwrap_or(name);
             let mut rotated = names::rotated_from(plain).find_map(|name| roots.get(name));
-            // Another program may write to such a name, so one that a glob matches is a file of its own.
+            // Another program may write to a name like `a.1.log`, so if a glob matches it, it counts as a separate file
+            // and not as a rotated one.
             if rotated.is_none() && own.is_none() {
                 rotated = names::rotated_within(plain).find_map(|name| roots.get(&name));
             }

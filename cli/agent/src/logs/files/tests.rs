@@ -30,7 +30,7 @@ struct Host {
 static NO_LABELS: BTreeMap<String, String> = BTreeMap::new();
 
 impl Host {
-    /// Nothing is read before the first round.
+    /// Sets up the directory and the agent's files. Nothing is read before the first round.
     fn new(source: &str, max_open: usize) -> Host {
         let (folder, now) = (tempfile::tempdir().unwrap(), Instant::now());
         let config = LogsConfig::read(&format!("files: [{{{source}}}]"), folder.path()).unwrap();
@@ -101,7 +101,7 @@ impl Host {
         );
     }
 
-    /// The lines since the last call, when every timeout of a few seconds has passed.
+    /// Lets every timeout of a few seconds pass, and returns the lines that were read since the last call.
     fn settled(&mut self) -> Vec<Line> {
         (0..16).for_each(|_| self.round());
         std::mem::take(&mut self.lines)

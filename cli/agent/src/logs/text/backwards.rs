@@ -1,4 +1,4 @@
-//! Reads the date that stands before a time of day.
+//! Parses the date that precedes a time of day.
 
 use quorate_ingest::lines::calendar;
 
@@ -9,7 +9,7 @@ pub(super) type Date = (i16, i8, i8);
 pub(super) struct Backwards<'a>(pub &'a [u8]);
 
 impl Backwards<'_> {
-    /// `None` means that no date is there, and `Some(None)` that it is ambiguous.
+    /// Parses the date at the end of the text. Returns `None` if there is no date, and `Some(None)` if it is ambiguous.
     #[inline]
     pub(super) fn date(&mut self) -> Option<Option<Date>> {
         self.byte(b"T :_-")?;
@@ -48,7 +48,7 @@ impl Backwards<'_> {
         Some(Some((year as i16, month as i8, day as i8)))
     }
 
-    /// The month and day that stand before a year.
+    /// Parses the month and day that precede a year. Returns `Some(None)` if their order is ambiguous.
     fn before_year(&mut self) -> Option<Option<(u32, u32)>> {
         let separator = self.byte(b" -/.")?;
         if let Some(month) = self.month() {
@@ -74,7 +74,7 @@ impl Backwards<'_> {
         Some(*last)
     }
 
-    /// A run of digits whose length is within the bounds.
+    /// Parses the run of digits at the end of the text, if it has between `min` and `max` digits.
     #[inline]
     pub(super) fn number(&mut self, min: usize, max: usize) -> Option<u32> {
         let length = self

@@ -4,7 +4,7 @@ use quorate_line::quoted;
 
 use crate::logs::config::Format;
 
-/// The values of the label `stream`, by the number that a [`Record`] has.
+/// The values of the label `stream`, indexed by the `stream` field of a [`Record`].
 pub(in crate::logs) const STREAMS: [&str; 3] = ["", "stdout", "stderr"];
 
 /// One line of a file.
@@ -17,7 +17,7 @@ pub(super) struct Record<'a> {
     pub is_partial: bool,
 }
 
-/// The format of a file that has these lines. The first one may be broken, so the second counts too.
+/// Detects the format of a file from the lines in `bytes`. The first line may be broken, so the second is tried too.
 pub(super) fn detect(bytes: &[u8]) -> Format {
     let mut start = 0;
     for end in memchr::memchr_iter(b'\n', bytes).chain([bytes.len()]).take(2) {
@@ -32,7 +32,7 @@ pub(super) fn detect(bytes: &[u8]) -> Format {
     Format::Plain
 }
 
-/// `TIME STREAM TAGS TEXT`, where the first tag is `P` for a partial text and `F` for a full one.
+/// Parses a CRI record, `TIME STREAM TAGS TEXT`. The first tag is `P` for a partial text and `F` for a full one.
 #[inline]
 pub(super) fn cri(line: &[u8]) -> Option<Record<'_>> {
     let mut parts = line.splitn(4, |byte| *byte == b' ');
@@ -51,8 +51,8 @@ pub(super) fn cri(line: &[u8]) -> Option<Record<'_>> {
     })
 }
 
-/// `{"log":"TEXT\n","stream":"STREAM","time":"TIME"}`, with `attrs` before the time if there are any. A partial text lacks
-/// its `\n`.
+/// Parses a Docker record, `{"log":"TEXT\n","stream":"STREAM","time":"TIME"}`, which may have `attrs` before the time.
+/// A partial text lacks its `\n`.
 #[inline]
 pub(super) fn docker<'a>(line: &'a [u8], buffer: &'a mut Vec<u8>) -> Option<Record<'a>> {
     let (text, rest) = quoted::split(line.strip_prefix(b"{\"log\":\"")?, b'"')?;
@@ -73,7 +73,7 @@ fn stream(name: &[u8]) -> Option<usize> {
     (1..STREAMS.len()).find(|number| STREAMS[*number].as_bytes() == name)
 }
 
-/// A container with a terminal writes CRLF.
+/// Strips a trailing CR, because a container with a terminal writes CRLF.
 fn without_cr(text: &[u8]) -> &[u8] {
     text.strip_suffix(b"\r").unwrap_or(text)
 }

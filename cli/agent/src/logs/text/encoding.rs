@@ -15,7 +15,7 @@ const COMPRESSIONS: [(&[u8], &str); 6] = [
     (b"PK\x03\x04", "zip"),
     (b"BZh91AY&SY", "bzip2"),
 ];
-/// A start with this many control characters, or runs of NULs, is no text.
+/// A file counts as binary if its start has this many control characters or runs of NULs.
 const BINARY_CONTROLS: usize = 6;
 
 /// Why the content of a file can't be read as lines.
@@ -29,7 +29,7 @@ pub(crate) enum NotText {
     Binary,
 }
 
-/// The encoding of a file that begins with `head`. A byte order mark overrides the setting.
+/// Detects the encoding of a file that begins with `head`. A byte order mark overrides the setting.
 pub(in crate::logs) fn detect(head: &[u8], setting: Option<Encoding>) -> Result<Encoding, NotText> {
     if let Some((_, name)) = COMPRESSIONS.iter().find(|(magic, _)| head.starts_with(magic)) {
         return Err(NotText::Compressed(name));
@@ -42,11 +42,11 @@ pub(in crate::logs) fn detect(head: &[u8], setting: Option<Encoding>) -> Result<
         ([0xfe, 0xff, ..], _) => Encoding::Utf16Be,
         ([0xef, 0xbb, 0xbf, ..], _) => Encoding::Utf8,
         (_, Some(encoding)) => encoding,
-        // A file that was truncated has lost its mark, but lines begin with ASCII.
+        // A truncated file has lost its byte order mark, but its lines begin with ASCII, which reveals UTF-16.
         ([9..=126, 0, 9..=126, 0, ..], _) => Encoding::Utf16Le,
         ([0, 9..=126, 0, 9..=126, ..], _) => Encoding::Utf16Be,
         _ => {
-            // 15 is left out, because `tput sgr0` ends a colour with it.
+            // The byte 15 doesn't count, because `tput sgr0` ends a colour with it.
             let is_control = |pair: &&[u8]| matches!(pair, [_, 2..=6 | 14 | 16..=26] | [1..=255, 0]);
             if head.windows(2).filter(is_control).count() >= BINARY_CONTROLS {
                 return Err(NotText::Binary);
@@ -67,7 +67,8 @@ fn is_wide(encoding: Encoding) -> bool {
     matches!(encoding, Encoding::Utf16Le | Encoding::Utf16Be)
 }
 
-/// The length of the first line without and with its end, which is LF, CRLF or, if `ends_at_cr`, CR.
+/// Returns the length of the first line, both without and with its line ending. The ending is LF, CRLF or, if
+/// `ends_at_cr` is set, CR.
 #[inline]
 pub(super) fn line_end(bytes: &[u8], encoding: Encoding, ends_at_cr: bool) -> Option<(usize, usize)> {
     if is_wide(encoding) {
@@ -77,12 +78,12 @@ pub(super) fn line_end(bytes: &[u8], encoding: Encoding, ends_at_cr: bool) -> Op
         return Some((at, at + if is_pair { 4 } else { 2 }));
     }
     let at = memchr::memchr2(b'\n', if ends_at_cr { b'\r' } else { b'\n' }, bytes)?;
-    // What follows a CR has to be known, because it may be LF.
+    // The byte after a CR must be available, because it may be LF.
     let is_pair = bytes[at] == b'\r' && *bytes.get(at + 1)? == b'\n';
     Some((at, at + 1 + usize::from(is_pair)))
 }
 
-/// The length of `bytes` without a last character that may be incomplete.
+/// Returns the length of `bytes` without the last character if that may be incomplete.
 pub(super) fn whole_characters(bytes: &[u8], encoding: Encoding) -> usize {
     if is_wide(encoding) {
         let end = bytes.len() & !1;
@@ -98,7 +99,7 @@ pub(super) fn whole_characters(bytes: &[u8], encoding: Encoding) -> usize {
     first_byte.map_or(bytes.len(), |back| bytes.len() - back - 1)
 }
 
-/// Converts a line into `out`. Returns whether it was not in `encoding`.
+/// Converts a line to UTF-8 in `out`. Returns true if the line was not valid in `encoding`.
 pub(super) fn convert(line: &[u8], encoding: Encoding, is_detected: bool, out: &mut String) -> bool {
     out.clear();
     if is_wide(encoding) {
@@ -119,7 +120,7 @@ pub(super) fn convert(line: &[u8], encoding: Encoding, is_detected: bool, out: &
     is_wrong
 }
 
-/// A line without the byte order mark or the NULs before it.
+/// Strips byte order marks and NULs from the start of a line.
 #[inline]
 pub(super) fn without_padding(mut line: &[u8]) -> &[u8] {
     while let [0, rest @ ..] | [0xef, 0xbb, 0xbf, rest @ ..] = line {

@@ -1,9 +1,9 @@
-//! Tells the time of a line from a date in its message, by what stands before it.
+//! Distinguishes the timestamp of a line from a date within its message, by the text that precedes it.
 
 use quorate_ingest::lines::{colour_length, is_level_name, without_colours};
 
-/// The names of fields that have the time of their line. Loggers write theirs before the fields of the application. JSON
-/// lines know fewer names, because there a field that has the time is also taken out of the metadata.
+/// The names of fields that hold the time of their line. Loggers write this field before the fields of the application.
+/// The JSON lines decoder recognizes fewer names, because it also removes the time field from the metadata.
 pub(super) const TIME_KEYS: [&[u8]; 10] = [
     b"@timestamp",
     b"time",
@@ -16,9 +16,10 @@ pub(super) const TIME_KEYS: [&[u8]; 10] = [
     b"requestReceivedTimestamp",
     b"log_time",
 ];
-/// These count only if a line has none of the others, because applications use them too.
+/// Field names that count only if a line has none of `TIME_KEYS`, because applications use these names for their own
+/// fields too.
 pub(super) const WEAK_TIME_KEYS: [&[u8]; 3] = [b"datetime", b"t", b"date"];
-/// The starts of MySQL's slow log, and of the logs of Amazon's load balancers.
+/// The text that precedes the time in MySQL's slow log, and in the logs of Amazon's load balancers.
 const KNOWN_STARTS: [&[u8]; 8] = [
     b"# Time: ",
     b"http ",
@@ -42,8 +43,9 @@ pub(super) fn is_place_of_time(before: &[u8], date: &[u8]) -> bool {
         || KNOWN_STARTS.contains(&before)
 }
 
-/// A header has only levels, weekdays, numbers, single letters, colours and anything in brackets. It may follow the name of
-/// a service of Docker Compose, or be the first quote of CSV.
+/// Whether `before` is a line header, which consists only of levels, weekdays, numbers, single letters, colour codes
+/// and anything in brackets. A header may follow a Docker Compose service name. The opening quote of a CSV row counts
+/// too.
 fn is_header(before: &[u8]) -> bool {
     let mut rest = match before {
         b"\"" => return true,
@@ -74,7 +76,8 @@ fn is_header(before: &[u8]) -> bool {
     true
 }
 
-/// Consul and Nomad indent their lines. The level in brackets after the time tells these from a part of a message.
+/// Whether the line is indented as Consul and Nomad do it. The level in brackets after the time distinguishes such a
+/// line from a continuation of a message.
 fn is_indented_header(before: &[u8], date: &[u8]) -> bool {
     let mut parts = date.split(|byte| matches!(byte, b'[' | b']'));
     let (time, level) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
@@ -92,21 +95,23 @@ fn is_header_word(word: &[u8]) -> bool {
     }
 }
 
-/// Skips `web-1  | `.
+/// Skips a Docker Compose service prefix such as `web-1 | `.
 fn without_service(before: &[u8]) -> &[u8] {
     let name = before.iter().take_while(|byte| **byte != b' ').count();
     let rest = before[name..].trim_ascii_start();
     rest.strip_prefix(b"| ").unwrap_or(before)
 }
 
-/// The Common Log Format has `[05/Mar/2024:` after its first fields, and before the request in its quotes.
+/// Whether `date` is the time of a Common Log Format line, which has `[05/Mar/2024:` after its first fields and before
+/// the quoted request.
 fn is_access_log(before: &[u8], date: &[u8]) -> bool {
     let has_form = matches!(date, [_, _, b'/', _, _, _, b'/', _, _, _, _, b':', ..]);
     let quotes = memchr::memchr_iter(b'"', before).count();
     has_form && before.ends_with(b" [") && quotes.is_multiple_of(2)
 }
 
-/// The line begins with a field, and `before` ends with the name of one for the time that is within no other's value.
+/// Whether the line is logfmt and `before` ends with the key of a time field. The line must begin with a field, and the
+/// key must not be inside the value of another field.
 fn is_logfmt_key(before: &[u8]) -> bool {
     let Some(before) = before.strip_suffix(b"=").or_else(|| before.strip_suffix(b"=\"")) else {
         return false;

@@ -12,23 +12,23 @@ use super::time::{NoTime, Times};
 use crate::logs::batch::MAX_LINE_BYTES;
 use crate::logs::config::{Encoding, Format, Multiline, Reading, TimeFormat};
 
-/// A line of a container waits for its continuation while the other stream writes at most this much.
+/// A container's line is held back for a continuation only until the other stream has written this many bytes.
 const MAX_INTERLEAVED_BYTES: usize = 64 << 10;
 
-/// What is done with the end of a chunk.
+/// How much of the end of a chunk is emitted instead of being held back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::logs) enum Flush {
-    /// The last line waits for one that continues it.
+    /// The last line is held back in case a continuation follows.
     Nothing,
-    /// Only a line without an end waits.
+    /// Only an unterminated line is held back.
     Ended,
-    /// Only an incomplete character waits.
+    /// Only an incomplete character is held back.
     Overlong,
-    /// Nothing waits.
+    /// Nothing is held back.
     All,
 }
 
-/// Something about a file that its user should hear once.
+/// A warning that is logged once per file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(in crate::logs) enum Notice {
     #[error(
@@ -61,7 +61,7 @@ pub(in crate::logs) enum Notice {
     NoTime,
 }
 
-/// Bytes of a file that begin with a line.
+/// Bytes of a file, starting at the beginning of a line.
 pub(in crate::logs) struct Chunk<'a> {
     pub bytes: &'a [u8],
     pub encoding: Encoding,
@@ -69,26 +69,26 @@ pub(in crate::logs) struct Chunk<'a> {
     pub now_ns: u64,
 }
 
-/// One or more records.
+/// A line as it is emitted, joined from one or more records.
 struct Line {
     stream: usize,
-    /// Where its records are in the chunk.
+    /// The range of the line's records in the chunk.
     records: Range<usize>,
-    /// Where its text is in that of the stream.
+    /// The range of the line's text in the `text` of its stream.
     text: Range<usize>,
     first_line_bytes: usize,
     count: usize,
     trace: Trace,
-    /// The runtime's times of the first and the last record, or 0.
+    /// The times that the container runtime wrote for the first and the last record, or 0.
     times_ns: (u64, u64),
 }
 
 #[derive(Default)]
 struct Stream {
     text: Vec<u8>,
-    /// The line that the next may continue.
+    /// The latest line, which the next line may continue.
     open: Option<Line>,
-    /// The records of a text whose rest is missing.
+    /// The partial records of a text whose rest has not been read yet.
     partial: Option<Line>,
 }
 
@@ -98,10 +98,10 @@ pub(in crate::logs) struct Parser {
     streams: [Stream; STREAMS.len()],
     lines: Vec<Line>,
     converted: String,
-    /// Whether the texts of the last chunk are converted after they are joined.
+    /// Whether the texts of the last chunk are converted to UTF-8 after they are joined, instead of before.
     converts_late: bool,
     unescaped: Vec<u8>,
-    /// What the last chunk has shown.
+    /// The warnings that the last chunk has caused.
     pub notices: Vec<Notice>,
 }
 
@@ -156,7 +156,7 @@ impl Parser {
         consumed
     }
 
-    /// Returns where the last record ends.
+    /// Splits the chunk into records and adds them to their streams. Returns the offset at which the last record ends.
     fn read_records(&mut self, chunk: &Chunk<'_>, reading: &Reading, times: &mut Times<'_>) -> usize {
         let (bytes, encoding) = (chunk.bytes, chunk.encoding);
         let format = match reading.format {
@@ -167,7 +167,7 @@ impl Parser {
             Encoding::Utf8 => std::str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len),
             _ => 0,
         };
-        // CRI divides a long line after a number of bytes, also within a character.
+        // CRI splits a long line after a fixed number of bytes, even in the middle of a character.
         self.converts_late = format == Format::Cri && encoding == Encoding::Utf8 && valid_bytes < bytes.len();
         self.streams.iter_mut().for_each(|stream| stream.text.clear());
         // CRI doesn't escape a CR that a container has written.
@@ -223,7 +223,8 @@ impl Parser {
         at
     }
 
-    /// Keeps a quiet stream from holding back a busy one.
+    /// Closes the open lines of the streams that `busy` has overtaken, so that a quiet stream doesn't hold back a busy
+    /// one.
     fn close_overtaken(&mut self, busy: usize, at: usize, time_ns: u64, reading: &Reading) {
         let timeout_ns = reading.multiline_timeout.as_nanos() as u64;
         let is_overtaken = |line: &mut Line| {
@@ -236,7 +237,8 @@ impl Parser {
         }
     }
 
-    /// Returns the last offset up to `read` that is within no line, and before all that wait.
+    /// Closes the lines that `flush` calls for, and returns how many bytes are consumed. That is the last offset up to
+    /// `read` that is not inside a line and not after a line that is held back.
     fn finish(&mut self, read: usize, flush: Flush) -> usize {
         let mut consumed = read;
         for stream in &mut self.streams {
@@ -321,7 +323,7 @@ impl Stream {
     }
 }
 
-/// The state after `text`, if it continues the line before it.
+/// Returns the trace state after `text` if it continues the previous line, or `None` if it doesn't.
 #[inline]
 fn continued(trace: Trace, text: &[u8], multiline: &Multiline) -> Option<Trace> {
     match multiline {
@@ -341,7 +343,7 @@ fn find_time(first_line: &[u8], reading: &Reading, times: &mut Times<'_>) -> Res
     }
 }
 
-/// A container runtime's time is kept however old it is.
+/// Returns the time to store for a line with a time from the container runtime. Such a time is kept however old it is.
 #[inline]
 fn time_of_runtime(time_ns: u64, now_ns: u64) -> LineTime {
     let guess = Guess {
@@ -354,7 +356,7 @@ fn time_of_runtime(time_ns: u64, now_ns: u64) -> LineTime {
     }
 }
 
-/// What the user should hear about a line in which no time was found.
+/// Returns the warning, if any, for a line in which no time was found.
 #[inline]
 fn notice_of(why: NoTime, format: &TimeFormat, past: &Past) -> Option<Notice> {
     match (why, format) {
@@ -365,7 +367,7 @@ fn notice_of(why: NoTime, format: &TimeFormat, past: &Past) -> Option<Notice> {
     }
 }
 
-/// A text as UTF-8.
+/// Converts a text to UTF-8, and adds a notice if it was not valid in `encoding`.
 fn converted<'a>(
     text: &[u8],
     encoding: Encoding,

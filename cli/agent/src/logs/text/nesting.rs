@@ -1,8 +1,8 @@
-//! Tells the keys of a JSON object from those of the objects within it.
+//! Distinguishes the keys of a JSON object from the keys of the objects nested in it.
 
 use quorate_line::quoted;
 
-/// Reads a line once, from its start.
+/// Tracks the nesting depth of a JSON line in a single pass from its start.
 pub(super) struct Nesting<'a> {
     line: &'a [u8],
     at: usize,
@@ -18,7 +18,7 @@ impl<'a> Nesting<'a> {
         }
     }
 
-    /// Whether a position is within an inner object. Each position has to be after the last one.
+    /// Whether a position is within a nested object. The positions of successive calls must increase.
     pub(super) fn is_inner(&mut self, position: usize) -> bool {
         if memchr::memchr(b'{', &self.line[1..position]).is_none() {
             return false;

@@ -5,7 +5,8 @@ use quorate_ingest::lines::guessed::{Guess, MIN_SET_NS, Verdict};
 use super::time::NoTime;
 use super::unread::seems_to_have_time;
 
-/// How much older than an earlier line a line may be. An access log has the starts of requests, in the order of their ends.
+/// How much older a line may be than an earlier line. Some disorder is normal: an access log has the start times of
+/// requests, in the order in which they ended.
 const MAX_DISORDER_NS: u64 = 3_600 * 1_000_000_000;
 /// A file that was not read to its end for this long may have a backlog.
 const MAX_PAUSE_NS: u64 = 60 * 1_000_000_000;
@@ -13,34 +14,36 @@ const MAX_PAUSE_NS: u64 = 60 * 1_000_000_000;
 /// The time to store a line at.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::logs) enum LineTime {
-    /// Its own time, or that of the line which it continues.
+    /// The line's own time, or the time of the line that it continues.
     At(u64),
     /// The time of reading, because the line has none.
     #[default]
     Missing,
-    /// The time of an earlier line, or else that of reading. The line is in a backlog, and seems to state another.
+    /// The line is in a backlog and seems to state a time that can't be parsed. It gets this time of an earlier line,
+    /// or the time of reading if `None`.
     Unread(Option<u64>),
     /// The time of reading, because the line's own is implausible.
     Implausible(Guess),
 }
 
-/// After a start, all that a file has is a backlog.
+/// What is known from the earlier reads of one file. After the agent starts, the whole content of a file counts as a
+/// backlog.
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::logs) struct Past {
-    /// When all of the file was last known. The lines that follow were appended after that.
+    /// When the file was last read to its end. The lines that follow were appended after that.
     caught_up_ns: Option<u64>,
-    /// The time of the last line that has kept its own.
+    /// The time of the last line that was stored at the time it states.
     stated_ns: Option<u64>,
-    /// Whether a line was late since then, as in a backlog or from a writer with a buffer.
+    /// Whether a line has been late since `caught_up_ns`, as happens in a backlog or with a writer that buffers.
     is_late: bool,
     /// Whether the last line of a backlog still waits for a continuation.
     has_old_line: bool,
-    /// The time of the line before, if the two lines were in the file together.
+    /// The time of the previous line, if that line and the next one were in the file at the same time.
     previous: LineTime,
 }
 
 impl Past {
-    /// Of a file whose latest line was stored at `latest_ns`, which is 0 if there was none.
+    /// Returns the state for a file whose latest line was stored at `latest_ns`, which is 0 if there was no line.
     pub(in crate::logs) fn after(latest_ns: u64) -> Past {
         Past {
             stated_ns: Some(latest_ns).filter(|latest_ns| *latest_ns > 0),
@@ -48,7 +51,7 @@ impl Past {
         }
     }
 
-    /// Notes that all of the file is known.
+    /// Records that the file has been read to its end.
     pub(in crate::logs) fn catch_up(&mut self, now_ns: u64, has_waiting_line: bool) {
         self.has_old_line = has_waiting_line && self.is_backlog(now_ns);
         if !self.has_old_line {
@@ -65,12 +68,12 @@ impl Past {
         self.has_old_line = false;
     }
 
-    /// Whether the line before has no time, neither its own nor that of an earlier one.
+    /// Whether the previous line has no time, neither its own nor one inherited from an earlier line.
     pub(super) fn follows_no_time(&self) -> bool {
         matches!(self.previous, LineTime::Missing | LineTime::Unread(None))
     }
 
-    /// Decides the time of a line that is read at `now_ns`, and in which none was found.
+    /// Decides the time of a line that is read at `now_ns` and in which no time was found.
     #[inline]
     pub(super) fn substitute(&self, why: NoTime, line: &[u8], now_ns: u64) -> LineTime {
         let previous_ns = match self.previous {
@@ -96,7 +99,8 @@ impl Past {
     /// Decides whether a line that is read at `now_ns` is stored at the time that it states.
     #[inline]
     pub(super) fn judge(&mut self, guess: Guess, now_ns: u64) -> LineTime {
-        // History that is being copied into the file is old too, but it goes on from where it was.
+        // Old lines that are being copied into the file are not recent either, but their times continue from the last
+        // stated time.
         let latest_ns =
             (self.caught_up_ns).map(|caught_up_ns| caught_up_ns.min(self.stated_ns.unwrap_or(u64::MAX)));
         let earliest_ns = latest_ns.unwrap_or(0).saturating_sub(MAX_DISORDER_NS);

@@ -2,12 +2,12 @@
 
 use memchr::memmem;
 
-/// What the lines that have been joined so far end in.
+/// The kind of line that the text joined so far ends with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trace {
     /// An ordinary line, which a trace may follow.
     None,
-    /// Frames, between which any indented line may stand.
+    /// Stack frames, which may have any indented lines between them.
     Frames,
     /// A header whose message is on the next line.
     Header,
@@ -42,12 +42,12 @@ const CHAINS: [&[u8]; 2] = [
     b"During handling of the above exception",
     b"The above exception was the direct cause",
 ];
-/// Python indents all lines of such a traceback.
+/// The start of the traceback of a Python exception group. Python indents all lines of such a traceback.
 const EXCEPTION_GROUP: &[u8] = b"+ Exception Group Traceback";
 const TRACEBACK: &[u8] = b"Traceback (most recent call last)";
 
 impl Trace {
-    /// The state after the first line of a text.
+    /// Returns the state after the first line of a text.
     #[inline]
     pub(super) fn after_first(line: &[u8]) -> Trace {
         match line.first() {
@@ -66,7 +66,7 @@ impl Trace {
         }
     }
 
-    /// The state after `line`, or `None` if that begins a new text. `line` is not blank.
+    /// Returns the state after `line`, or `None` if the line begins a new text. `line` must not be blank.
     #[inline]
     pub(super) fn after(self, line: &[u8]) -> Option<Trace> {
         match (self, *line.first()?) {
@@ -121,7 +121,7 @@ fn is_name(word: &[u8]) -> bool {
     word.first().is_some_and(|first| !first.is_ascii_digit()) && word.iter().all(is_part)
 }
 
-/// A class with its package, as Java's and .NET's loggers print it below their message.
+/// Whether `word` is an exception class with its package, as the loggers of Java and .NET print it below their message.
 fn is_exception(word: &[u8]) -> bool {
     let endings: [&[u8]; 3] = [b"Exception", b"Error", b"Throwable"];
     endings.iter().any(|ending| word.ends_with(ending)) && word.contains(&b'.') && is_name(word)

@@ -7,7 +7,7 @@ use crate::logs::config::{Encoding, Multiline, Reading};
 
 const NOW_NS: u64 = 1_800_000_000_000_000_000;
 
-/// Each is one line. They are written after the forms that the runtimes print.
+/// Stack traces that must each be joined into one line. They are modelled on what the runtimes print.
 const TRACES: [&str; 13] = [
     "2024-03-05 14:07:09 ERROR failed\njava.lang.IllegalStateException: no\n\tat a.B.c(B.java:1)\n\tSuppressed: a.E: x\n\t\tat a.B.d(B.java:2)\nCaused by: java.io.IOException\n\t... 3 more",
     "Traceback (most recent call last):\n  File \"a.py\", line 1, in <module>\n    f()\nKeyError: 'a'\n\nDuring handling of the above exception, another exception occurred:\n\nTraceback (most recent call last):\n  File \"a.py\", line 3, in <module>\nValueError",
@@ -161,7 +161,7 @@ fn a_container_line_is_whole_wherever_it_was_divided() {
     );
 }
 
-/// The times of lines that are read at 08:00:00 on 15 January 2027 in UTC.
+/// Returns the times that `lines` get if they are read at 08:00:00 UTC on 15 January 2027.
 fn times(past: &mut Past, lines: &[&str]) -> Vec<LineTime> {
     let text = lines.join("\n") + "\n";
     let chunk = Chunk {
@@ -179,7 +179,7 @@ fn times(past: &mut Past, lines: &[&str]) -> Vec<LineTime> {
     times
 }
 
-/// Which of the last lines of a file keep their time.
+/// Reads `lines` as the end of a file, and returns for each whether it keeps its own time.
 fn kept(past: &mut Past, lines: &[&str]) -> Vec<bool> {
     let times = times(past, lines);
     past.catch_up(NOW_NS, false);

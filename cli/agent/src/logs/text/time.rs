@@ -12,13 +12,14 @@ use super::header::{TIME_KEYS, WEAK_TIME_KEYS, is_place_of_time};
 use super::nesting::Nesting;
 
 const SECOND_NS: u64 = 1_000_000_000;
-/// A time must begin within this many bytes of a line that is no JSON.
+/// In a line that isn't JSON, a time must begin within this many bytes.
 pub(super) const SEARCHED_BYTES: usize = 128;
-/// That, with room for the rest of the time.
+/// `SEARCHED_BYTES`, plus room for the rest of a time that begins at its end.
 const EXAMINED_BYTES: usize = SEARCHED_BYTES + 48;
 /// How far a line's time may be ahead of the machine's.
 const MAX_AHEAD_S: i64 = (MAX_AHEAD_NS / SECOND_NS).cast_signed();
-/// The same for a time without a year, beyond which it is of the last year. It is more than any wrong zone makes.
+/// How far a time without a year may be ahead of the machine's. A time further ahead belongs to the previous year. The
+/// margin is larger than the error that any wrong time zone causes.
 const MAX_AHEAD_WITHOUT_YEAR_S: i64 = 2 * 86_400;
 /// The usual abbreviations of zones. Most of them have several meanings, so they only show that `time_zone` is wrong.
 const ZONES: [&[u8]; 28] = [
@@ -26,7 +27,8 @@ const ZONES: [&[u8]; 28] = [
     b"WEST", b"BST", b"CET", b"CEST", b"EET", b"EEST", b"MSK", b"IST", b"HKT", b"JST", b"KST", b"AWST",
     b"AEST", b"AEDT", b"NZST", b"NZDT",
 ];
-/// How MongoDB and loguru wrap the time of a line in an object, up to the quote that ends the inner key.
+/// The prefixes with which MongoDB and loguru nest the time of a line in an object, up to the closing quote of the
+/// inner key.
 const WRAPPED_KEYS: [&[u8]; 2] = [br#""t":{"$date"#, br#""time": {"repr"#];
 
 /// Why a time in a line is not used.
@@ -35,7 +37,7 @@ pub(super) enum NoTime {
     Missing,
     /// Day and month may be in either order.
     Ambiguous,
-    /// It names a zone other than the configured one.
+    /// The time names a zone other than the configured one.
     OtherZone,
 }
 
@@ -121,7 +123,7 @@ impl<'a> Times<'a> {
         guess(seconds, nanos.unsigned_abs(), has_zone)
     }
 
-    /// Reads a field of the outermost object. A time in an inner one is that of something else.
+    /// Finds the time in a field of the outermost JSON object. A time in a nested object is not the time of the line.
     fn in_json(&mut self, line: &[u8]) -> Result<Guess, NoTime> {
         let mut nesting = Nesting::of(line);
         let mut weak = None;
@@ -206,7 +208,7 @@ impl<'a> Times<'a> {
             .iter()
             .take_while(|byte| byte.is_ascii_alphanumeric())
             .count()];
-        // Around a change of the clocks, either name is the zone's.
+        // Around a daylight saving change, both abbreviations count as the configured zone's.
         let is_own = |seconds| {
             Timestamp::from_second(seconds)
                 .is_ok_and(|time| self.zone.to_offset_info(time).abbreviation().as_bytes() == name)
@@ -237,7 +239,7 @@ impl<'a> Times<'a> {
                         .as_second(),
                 );
             }
-            // An hour is repeated when summer time ends. A line can't be from a pass that is yet to come.
+            // An hour is repeated when summer time ends. Use its second occurrence unless that is still in the future.
             let either = self.zone.to_ambiguous_timestamp(time);
             let (earlier, later) = (
                 either.earlier().ok()?.as_second(),
@@ -274,7 +276,8 @@ fn guess(seconds: i64, nanos: u32, has_zone: bool) -> Result<Guess, NoTime> {
     Ok(Guess { time_ns, has_zone })
 }
 
-/// Where Squid, Mosquitto, Nagios and auditd have a Unix time.
+/// Returns the text from the position at which Squid, Mosquitto, Nagios and auditd write a Unix time, if the line has
+/// such a form.
 #[inline]
 fn unix_time_in(line: &[u8]) -> Option<&[u8]> {
     const AUDIT: &[u8] = b" msg=audit(";
@@ -288,7 +291,7 @@ fn unix_time_in(line: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Seconds, milliseconds, microseconds or nanoseconds since 1970, of a time after 2001.
+/// Parses a Unix time in seconds, milliseconds, microseconds or nanoseconds. The time must be after 2001.
 fn number(text: &[u8]) -> Result<Guess, NoTime> {
     let (digits, _) = split_number(text);
     if !matches!(digits.len(), 10 | 13 | 16 | 19) {
@@ -302,7 +305,7 @@ fn number(text: &[u8]) -> Result<Guess, NoTime> {
     guess(seconds, nanos, true)
 }
 
-/// The digits at the start of a text, and the rest.
+/// Splits a text into its leading digits and the rest.
 #[inline]
 pub(super) fn split_number(text: &[u8]) -> (&[u8], &[u8]) {
     let digits = text.iter().take_while(|byte| byte.is_ascii_digit());
@@ -317,7 +320,7 @@ fn two_digits(text: &[u8]) -> Option<i8> {
     }
 }
 
-/// The offset in seconds that follows a time of day, and the rest.
+/// Parses the UTC offset that follows a time of day. Returns the offset in seconds, and the rest of the text.
 #[inline]
 fn offset(text: &[u8]) -> (Option<i32>, &[u8]) {
     let unspaced = text.strip_prefix(b" ").unwrap_or(text);
@@ -357,7 +360,7 @@ fn is_cut_off(after_minute: &[u8]) -> bool {
     matches!(after_minute, [b'0'..=b'9', ..] | [b':', _, _, b'0'..=b'9', ..])
 }
 
-/// The nanoseconds of OpenVPN's `us=445895`, which follows the time or its year.
+/// Parses OpenVPN's `us=445895`, which follows the time or its year, and returns it in nanoseconds.
 #[inline]
 fn microseconds_after(text: &[u8]) -> Option<u32> {
     let (digits, _) = split_number(text.strip_prefix(b" us=")?);
@@ -365,7 +368,8 @@ fn microseconds_after(text: &[u8]) -> Option<u32> {
     Some(microseconds * 1_000)
 }
 
-/// The year at the end of `Mon Jan  2 15:04:05 2006`, and the rest.
+/// Parses the year at the end of a `ctime` date such as `Mon Jan 12 15:04:05 2006`. Returns the year and the rest of
+/// the text.
 #[inline]
 fn year_after(text: &[u8]) -> Option<(i16, &[u8])> {
     match text {

@@ -35,7 +35,7 @@ fn begins_time(number: &[u8], after: &[u8]) -> bool {
     }
 }
 
-/// The hexadecimal digits, colons and dots around a place.
+/// Returns the run of hexadecimal digits, colons and dots around the offset `place`.
 fn word_around(line: &[u8], place: usize) -> &str {
     let is_in_word = |byte: &&u8| byte.is_ascii_hexdigit() || matches!(byte, b':' | b'.');
     let start = place - line[..place].iter().rev().take_while(is_in_word).count();
