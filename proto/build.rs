@@ -27,7 +27,7 @@ const JSON_MESSAGES: &[(&str, &str)] = &[
     ("ArchiveReads", "ArchiveReads"),
 ];
 
-/// The fields whose JSON form is not their value under their name in camel case.
+/// The fields whose JSON form is something other than their plain value under their name in camel case.
 const JSON_FIELDS: &[(&str, &str)] = &[
     ("MembershipStatus.meta_index", "#[serde(skip)]"),
     (

@@ -6,7 +6,7 @@ use crate::query::ReadLevel;
 use quorate_proto::v1;
 use std::collections::HashMap;
 
-/// In the response of `SearchRules`: why alerting has stopped, if it has.
+/// The metadata key in the response of `SearchRules` that says why alerting has stopped, if it has.
 const STOPPAGE_HEADER: &str = "quorate-alerting-stoppage";
 
 /// Defines methods that send one request and return its response.
@@ -79,17 +79,18 @@ impl Client {
         self.apply_rule_files(request.clone()).await
     }
 
-    /// Sets or deletes rule groups and namespaces: all of them, or none.
+    /// Sets or deletes rule groups and namespaces atomically.
     ///
-    /// Like all changes at a revision, it fails with [`Conflict`](crate::ErrorCode::Conflict) if the stored revision is
-    /// another one, as it may when it is retried after a lost response. The revision 0 means that there must be no such object.
+    /// Like all changes at a revision, this fails with [`Conflict`](crate::ErrorCode::Conflict) if the stored revision
+    /// differs, which can happen when the call is retried after a lost response. Revision 0 means that the object must
+    /// not exist.
     pub async fn edit_rules(&self, changes: Vec<v1::RuleChange>) -> Result<(), ClientError> {
         self.change_rules(v1::ChangeRulesRequest { changes })
             .await
             .map(drop)
     }
 
-    /// Like [`Client::set_notify_files`], if the stored configuration has this revision.
+    /// Like [`Client::set_notify_files`], but only if the stored configuration has this revision.
     pub async fn set_notify_files_at(
         &self,
         revision: u64,
@@ -102,7 +103,8 @@ impl Client {
         self.apply_config_at_revision(message).await.map(drop)
     }
 
-    /// Whether this is the stored configuration, secrets included, and the revision of that. Requires the role `admin`.
+    /// Returns whether the given configuration equals the stored one, secrets included, and the revision of the stored
+    /// one. Requires the role `admin`.
     pub async fn compare_notify_files(
         &self,
         text: &str,
@@ -150,7 +152,8 @@ impl Client {
         .await
     }
 
-    /// Why no rules are evaluated or no notifications are sent, if that is so. Alerts may then be out of date.
+    /// Returns why no rules are evaluated or no notifications are sent, or `None` if alerting works. While it has
+    /// stopped, alerts may be out of date.
     pub async fn alerting_stoppage(&self) -> Result<Option<String>, ClientError> {
         self.call(AttemptLimit::WholeCall, async |attempt| {
             let few = v1::SearchRulesRequest {
@@ -166,7 +169,7 @@ impl Client {
         .await
     }
 
-    /// The alerts that match with the state of their notifications, and how many match.
+    /// Returns the matching alerts with the state of their notifications, and how many alerts match.
     pub async fn search_alerts(
         &self,
         wanted: &v1::SearchAlertsRequest,
@@ -287,7 +290,7 @@ impl Client {
             .map(drop)
     }
 
-    /// Takes the acknowledgements of firing alerts back.
+    /// Withdraws the acknowledgements of firing alerts.
     pub async fn unacknowledge(
         &self,
         alerts: v1::AlertSelection,
@@ -324,7 +327,8 @@ impl Client {
         self.get_config(v1::GetConfigRequest {}).await
     }
 
-    /// What the AlertmanagerConfigs of Kubernetes add to that configuration, without secrets.
+    /// Returns what the AlertmanagerConfigs of Kubernetes add to the tenant's Alertmanager configuration, without
+    /// secrets.
     pub async fn notify_fragments(&self) -> Result<Vec<v1::ConfigFragment>, ClientError> {
         let listed = self.list_config_fragments(v1::ListConfigFragmentsRequest {});
         Ok(listed.await?.fragments)

@@ -5,7 +5,7 @@ use quorate_proto::v1;
 use crate::call::{Attempt, AttemptLimit, Client};
 use crate::error::ClientError;
 
-/// All changes require the role `admin@*`.
+/// Backups, the archive and recovery. All changes require the role `admin@*`.
 impl Client {
     /// Asks for a backup that begins after this call. [`backup_status`](Self::backup_status) shows its outcome.
     pub async fn start_backup(&self, params: &v1::StartBackupRequest) -> Result<(), ClientError> {
@@ -15,7 +15,8 @@ impl Client {
             .map(drop)
     }
 
-    /// The state of backups as one node sees it, with the outcome of the request with this number, unless that is 0.
+    /// Returns the state of backups as one node sees it. Unless `request` is 0, it includes the outcome of the request
+    /// with that number.
     pub async fn backup_status(&self, request: u64) -> Result<v1::BackupStatus, ClientError> {
         let send = async |at: Attempt, request| at.backups().get_backup_status(request).await;
         self.unary(
@@ -36,15 +37,16 @@ impl Client {
         self.unary(AttemptLimit::WholeCall, request, send).await.map(drop)
     }
 
-    /// Asks for a backup to `store.url`, although that lacks the cluster's backups or archived data. An empty place becomes a
-    /// new store. `request` is a random number, by which [`backup_status`](Self::backup_status) shows the outcome.
+    /// Asks for a backup to `store.url` even though that store lacks the cluster's backups or archived data. An empty
+    /// location becomes a new store. `request` is a random number, by which [`backup_status`](Self::backup_status)
+    /// shows the outcome.
     pub async fn accept_store(&self, request: u64) -> Result<(), ClientError> {
         let send = async |at: Attempt, request| at.backups().accept_store(request).await;
         let request = v1::AcceptStoreRequest { request };
         self.unary(AttemptLimit::WholeCall, request, send).await.map(drop)
     }
 
-    /// Confirms that backups have stopped on purpose. Returns whether their end was being reported.
+    /// Confirms that backups have stopped on purpose. Returns whether the cluster was reporting them as stopped.
     pub async fn disable_backups(&self) -> Result<bool, ClientError> {
         let send = async |at: Attempt, request| at.backups().disable_backups(request).await;
         Ok(self
@@ -53,7 +55,8 @@ impl Client {
             .was_stopped)
     }
 
-    /// Lets a restored cluster scrape, consume, evaluate rules, notify and make backups. Returns whether it was quiet.
+    /// Lets a restored cluster scrape, consume, evaluate rules, notify and make backups. Returns whether it was quiet,
+    /// that is, not yet doing these things.
     pub async fn resume(&self) -> Result<bool, ClientError> {
         let send = async |at: Attempt, request| at.backups().resume_cluster(request).await;
         Ok(self
@@ -69,28 +72,28 @@ impl Client {
             .await
     }
 
-    /// Whether the cluster has archived data. It needs no role.
+    /// Whether the cluster has archived data. Requires no role.
     pub async fn has_archive(&self) -> Result<bool, ClientError> {
         let send = async |at: Attempt, request| at.backups().has_archive(request).await;
         let response = self.unary(AttemptLimit::Attempt, v1::HasArchiveRequest {}, send);
         Ok(response.await?.has_archive)
     }
 
-    /// Gives up the lost items of the [status](Self::archive_status) that had this `lost_hash`. Returns their number.
+    /// Discards the lost items of the [status](Self::archive_status) that had this `lost_hash`. Returns their number.
     pub async fn discard_lost_items(&self, lost_hash: u64) -> Result<u64, ClientError> {
         let send = async |at: Attempt, request| at.backups().discard_lost_items(request).await;
         let request = v1::DiscardLostItemsRequest { lost_hash };
         Ok(self.unary(AttemptLimit::WholeCall, request, send).await?.items)
     }
 
-    /// What the responding node has of the cluster, for [`plan_recovery`](Self::plan_recovery).
+    /// Returns what the responding node holds of the cluster, as input for [`plan_recovery`](Self::plan_recovery).
     pub async fn survey(&self) -> Result<v1::SurveyResponse, ClientError> {
         let send = async |at: Attempt, request| at.recovery().survey(request).await;
         self.unary(AttemptLimit::Attempt, v1::SurveyRequest {}, send)
             .await
     }
 
-    /// Plans how the cluster goes on without its lost nodes. It changes nothing.
+    /// Plans how the cluster continues without its lost nodes. Nothing is changed.
     pub async fn plan_recovery(
         &self,
         params: &v1::PlanRecoveryRequest,
@@ -99,7 +102,7 @@ impl Client {
         self.unary(AttemptLimit::WholeCall, params.clone(), send).await
     }
 
-    /// Has the responding node store a plan and restart. Use a client with one endpoint.
+    /// Makes the responding node store a plan and restart. Use a client with one endpoint.
     pub async fn apply_recovery(&self, plan: &[u8]) -> Result<(), ClientError> {
         let send = async |at: Attempt, request| at.recovery().apply_recovery(request).await;
         self.unary(

@@ -46,7 +46,7 @@ pub(crate) struct CallOptions {
     pub(crate) backoff: BackoffOptions,
 }
 
-/// The tenant as a metadata value.
+/// Converts a tenant's name to a metadata value.
 pub(crate) fn tenant_value(tenant: &str) -> Result<MetadataValue<Ascii>, ClientError> {
     let fits = (1..=MAX_TENANT_BYTES).contains(&tenant.len());
     tenant
@@ -156,14 +156,14 @@ impl Client {
         }
     }
 
-    /// The same client for another tenant.
+    /// Returns a copy of this client for another tenant.
     pub fn with_tenant(&self, tenant: &str) -> Result<Self, ClientError> {
         let mut client = self.clone();
         client.options.tenant = Some(tenant_value(tenant)?);
         Ok(client)
     }
 
-    /// The same client with a different timeout for each call, including all its attempts.
+    /// Returns a copy of this client with a different timeout for each call, including all its attempts.
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         let mut client = self.clone();
@@ -171,7 +171,8 @@ impl Client {
         client
     }
 
-    /// The same client, but a call gives up after this many attempts, and at least one, even if it has time left.
+    /// Returns a copy of this client whose calls give up after this many attempts, even if they have time left. At
+    /// least one attempt is made.
     #[must_use]
     pub fn with_max_attempts(&self, attempts: u32) -> Self {
         let mut client = self.clone();
@@ -179,8 +180,9 @@ impl Client {
         client
     }
 
-    /// The same client, but a call whose token is rejected gives up after this time. By default a write is retried
-    /// until its deadline, because the token may be replaced meanwhile. Write streams always do that.
+    /// Returns a copy of this client whose calls give up after this time if their token is rejected. By default a write
+    /// is retried until its deadline, because the token may be replaced meanwhile. Write streams always retry until the
+    /// deadline.
     #[must_use]
     pub fn with_credential_timeout(&self, timeout: Duration) -> Self {
         let mut client = self.clone();
@@ -188,9 +190,9 @@ impl Client {
         client
     }
 
-    /// The same client, but its writes are backfills: a sample may be arbitrarily older than the newest of its series.
-    /// The retention still applies, and a stored sample never changes. A cluster below format level 6 rejects such
-    /// samples as `out_of_order`.
+    /// Returns a copy of this client whose writes are backfills: a sample may be arbitrarily older than the newest of
+    /// its series. The retention still applies, and a stored sample never changes. A cluster below format level 6
+    /// rejects such samples as `out_of_order`.
     #[must_use]
     pub fn with_backfill(&self) -> Self {
         let mut client = self.clone();
@@ -198,7 +200,8 @@ impl Client {
         client
     }
 
-    /// The same client, but the cluster makes no backup before it deletes series or shortens a retention for it.
+    /// Returns a copy of this client for which the cluster makes no backup before it deletes series or shortens a
+    /// retention.
     #[must_use]
     pub fn without_backup(&self) -> Self {
         let mut client = self.clone();
@@ -231,7 +234,7 @@ impl Client {
         Some(self.pool().dialer.as_ref()?.knock(address).await)
     }
 
-    /// A request with this client's tenant and the attempt's time as its gRPC timeout.
+    /// Builds a request with this client's tenant, and with the attempt's time as its gRPC timeout.
     pub(crate) fn request<T>(&self, message: T, timeout: Option<Duration>) -> Request<T> {
         let mut request = Request::new(message);
         if let Some(tenant) = &self.options.tenant {
@@ -271,7 +274,7 @@ impl Client {
         self.unary_with(limit, |_| message.clone(), send).await
     }
 
-    /// The same for a message that depends on the time that is left for the attempt.
+    /// Like `unary`, but builds the message from the time that is left for the attempt.
     pub(crate) async fn unary_with<M, R: Send, Fut>(
         &self,
         limit: AttemptLimit,
@@ -333,7 +336,7 @@ impl Client {
             self.endpoints
                 .observe(&pick, outcome.as_ref().err(), began.elapsed());
             tried.push(pick.target.name.clone());
-            // It counts as in flight until it is dropped.
+            // The attempt counts as in flight until `pick` is dropped.
             drop(pick);
             let error = match outcome {
                 Ok(()) => return Ok(()),
@@ -405,7 +408,8 @@ impl Client {
         })
     }
 
-    /// The pause before the next attempt: full jitter over the upper half of the exponential time.
+    /// Returns the pause before the next attempt. It is random within the upper half of the exponential backoff, and at
+    /// least what the server asks for.
     pub(crate) fn pause(&self, pauses: u32, error: &ClientError) -> Duration {
         let own = self.options.backoff.pause_ms(pauses, rand::random::<f64>());
         Duration::from_millis(own).max(error.retry_after().unwrap_or_default())

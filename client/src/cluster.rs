@@ -13,7 +13,8 @@ use tonic::codegen::http::uri::PathAndQuery;
 const SERVING: i32 = 1;
 
 impl Client {
-    /// Whether the responding node is ready, as in `/-/ready`. Use a client per node to ask a certain one.
+    /// Whether the responding node is ready, as in `/-/ready`. To ask a specific node, use a client with only that
+    /// endpoint.
     pub async fn is_ready(&self) -> Result<bool, ClientError> {
         self.call(AttemptLimit::Attempt, async |attempt| {
             let mut grpc = tonic::client::Grpc::new(attempt.channel.clone());
@@ -51,8 +52,9 @@ impl Client {
             .await
     }
 
-    /// Checksums of the responding node's replicas, rescanned from storage. With several endpoints any of
-    /// them responds: use a client per node to compare replicas. No groups means all shards; span groups have to be named.
+    /// Returns checksums of the responding node's replicas, rescanned from storage. With several endpoints, any of them
+    /// may respond, so use a client per node to compare replicas. If `groups` is empty, all shards are covered. Span
+    /// groups have to be named.
     pub async fn checksum(&self, groups: &[u32]) -> Result<v1::ChecksumResponse, ClientError> {
         let message = v1::ChecksumRequest {
             groups: groups.to_vec(),
@@ -169,9 +171,9 @@ impl Client {
     }
 
     /// Deletes the stored samples of all series that match any of the selectors, in the inclusive window of Unix
-    /// milliseconds. Without bounds, all of them. Samples that are written later stay. The server has to allow it
-    /// (`enable_admin_api`). After an error, some samples may be deleted, now or a moment later. Another try also
-    /// deletes what was written since.
+    /// milliseconds. Without bounds, all their samples are deleted. Samples that are written later stay. The server has
+    /// to allow deletions (`enable_admin_api`). After an error, some samples may be deleted, now or a moment later. A
+    /// retry also deletes what was written in the meantime.
     pub async fn delete_series(
         &self,
         matches: &[String],

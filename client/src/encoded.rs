@@ -1,4 +1,5 @@
-//! A codec for messages that are encoded already: what may be sent several times is encoded once.
+//! A codec for messages that are already encoded, so that a message that may be sent several times is encoded only
+//! once.
 
 use bytes::{BufMut as _, Bytes};
 use prost::Message;

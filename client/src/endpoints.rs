@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Uri};
 
-/// HTTP/2 pings find a peer that stopped without closing its connection.
+/// The interval of HTTP/2 pings, which detect a peer that stopped without closing its connection.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// An endpoint whose connection takes this long to fail gets no calls until it passes a health check.
@@ -28,7 +28,7 @@ pub(crate) struct Endpoint {
     pub(crate) channel: Channel,
     /// Set while the endpoint is frozen or partitioned, which would cost each call seconds to find out.
     is_unresponsive: Arc<AtomicBool>,
-    /// Set while the cluster lists it as an active node.
+    /// Set while the cluster lists the endpoint as an active node.
     is_member: AtomicBool,
 }
 
@@ -48,11 +48,11 @@ pub(crate) struct Endpoints {
     connect_timeout: Duration,
     /// The endpoints that the client was built with, and their weights.
     given: Vec<(Arc<Endpoint>, f64)>,
-    /// Its targets are the members, and then the other given endpoints.
+    /// Chooses among the endpoints. Its targets are the members, followed by the other given endpoints.
     balancer: Mutex<Balancer<Arc<Endpoint>>>,
     /// How often the list of members has changed.
     changes: AtomicU64,
-    /// Zero of the balancer's clock.
+    /// The instant from which the balancer's clock counts.
     started: Instant,
 }
 
@@ -99,7 +99,7 @@ impl Endpoints {
         member_names(&self.lock())
     }
 
-    /// Makes these addresses, with their weights, the members. After an error, nothing has changed.
+    /// Replaces the members with these addresses and their weights. After an error, nothing has changed.
     pub(crate) fn set_members(
         &self,
         members: impl Iterator<Item = (String, f64)>,
@@ -128,7 +128,8 @@ impl Endpoints {
         targets.extend(others.cloned());
         balancer.set_targets(targets);
         if member_names(&balancer) != before {
-            // Whoever sees the new revision has to see who is a member in it.
+            // `Release` ensures that a thread that sees the new revision also sees the `is_member` flags of that
+            // revision.
             self.changes.fetch_add(1, Release);
         }
         Ok(())
@@ -144,7 +145,7 @@ impl Endpoints {
         self.revision() != revision && !endpoint.is_member.load(Relaxed)
     }
 
-    /// The next endpoint, preferably a member that is not in `tried`.
+    /// Picks the next endpoint, preferably a member that is not in `tried`.
     pub(crate) fn pick(&self, tried: &[Arc<str>]) -> Picked {
         let now_ms = self.now_ms();
         let mut balancer = self.lock();
@@ -217,7 +218,7 @@ async fn await_recovery(channel: Channel, is_unresponsive: Weak<AtomicBool>) {
                 PathAndQuery::from_static(HEALTH_CHECK),
             );
             let response = grpc.unary(request, path, EncodedCodec::<()>::default()).await;
-            // Only the failure of a connection has a source.
+            // Only a status from a failed connection has a source. Any other status is a response.
             response
                 .err()
                 .is_none_or(|status| status.source().is_none())
@@ -247,7 +248,7 @@ fn open_lazily(
         None => given.strip_prefix("http://").unwrap_or(given),
     };
     let authority = authority.trim_end_matches('/');
-    // With a dialer too: for `https`, tonic would encrypt a second time.
+    // The scheme is `http` even with a dialer, because with `https` tonic would encrypt a second time.
     let uri: Uri = format!("http://{authority}")
         .parse()
         .map_err(|_| invalid("expected host:port"))?;

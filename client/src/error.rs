@@ -11,9 +11,9 @@ pub enum ClientError {
     /// An endpoint can't be parsed.
     #[error("invalid endpoint {endpoint:?}: {reason}")]
     InvalidEndpoint {
-        /// As given.
+        /// The endpoint as it was given.
         endpoint: String,
-        /// What is wrong with it.
+        /// What is wrong with the endpoint.
         reason: String,
     },
     /// The builder was given no endpoint.
@@ -100,8 +100,8 @@ impl ClientError {
         format!("gRPC status {code:?}: ")
     }
 
-    /// Which of two errors of one call to report. A node that responds says more, such as that a disk is full, than an
-    /// attempt that gets no response. Otherwise the later error is reported.
+    /// Chooses which of two errors of one call to report. An error from a node that responds, such as a full disk, is
+    /// more informative than an attempt that gets no response. Otherwise the later error is reported.
     pub(crate) fn most_informative(earlier: Option<ClientError>, later: ClientError) -> ClientError {
         match earlier {
             Some(earlier) if earlier.code().is_some() && later.code().is_none() => earlier,
@@ -138,8 +138,8 @@ impl ClientError {
         }
     }
 
-    /// Reads a gRPC status. The metadata key `quorate-error` decides; without it the status was made by
-    /// a transport on the way, by our own side or by a server that is not Quorate.
+    /// Converts a gRPC status. The metadata key `quorate-error` determines the error. A status without that key was
+    /// made by a transport on the way, by the client's own side, or by a server that is not Quorate.
     pub(crate) fn from_status(endpoint: &Arc<str>, status: &Status) -> Self {
         let endpoint = endpoint.clone();
         let metadata = |key: &str| status.metadata().get(key).and_then(|value| value.to_str().ok());
@@ -210,7 +210,7 @@ fn is_broken_connection(message: &str) -> bool {
         .any(|part| message.contains(part))
 }
 
-/// The status with its chain of causes: tonic's own message is often just "transport error".
+/// Describes a status with its chain of causes, because tonic's own message is often just "transport error".
 fn describe(status: &Status) -> String {
     append_causes(status.message().to_owned(), status)
 }

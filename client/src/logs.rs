@@ -20,8 +20,8 @@ impl Client {
         self.unary_with(AttemptLimit::WholeCall, message, send).await
     }
 
-    /// The lines of a query that have arrived after the `position` of an earlier response, which any node understands. It
-    /// doesn't wait for any.
+    /// Returns the lines of a query that have arrived after the `position` of an earlier response. Any node understands
+    /// that position. The call doesn't wait for new lines.
     pub async fn follow_lines(
         &self,
         logql: &str,
@@ -83,14 +83,15 @@ impl Client {
             .map(drop)
     }
 
-    /// The nodes that may still have bytes of the tenant's deleted lines. Requires the role `admin`.
+    /// Returns the nodes that may still hold bytes of the tenant's deleted lines. Requires the role `admin`.
     pub async fn pending_erasures(&self) -> Result<Vec<v1::PendingErasure>, ClientError> {
         let send = async |at: Attempt, request| at.logs().get_pending_erasures(request).await;
         let response = self.unary(AttemptLimit::WholeCall, v1::GetPendingErasuresRequest {}, send);
         Ok(response.await?.nodes)
     }
 
-    /// Stores those of the lines that the tenant doesn't have. Equal lines must be in one call. Requires the role `admin`.
+    /// Stores the given lines that the tenant doesn't have yet. All copies of a line must be in the same call. Requires
+    /// the role `admin`.
     pub async fn restore_lines(
         &self,
         lines: &v1::RestoreLinesRequest,

@@ -19,7 +19,8 @@ impl Client {
             .await
     }
 
-    /// The status as it would be after a change, which isn't made. Fails if the change would be refused.
+    /// Returns the status as it would be after a change, without making the change. Fails if the change would be
+    /// refused.
     pub async fn plan_moves(
         &self,
         change: &v1::PlanMovesRequest,
@@ -73,7 +74,7 @@ impl Client {
         .await
     }
 
-    /// Has every node read its replicas through their checksums now. [`membership`](Self::membership) shows the results.
+    /// Makes every node verify the checksums of its replicas now. [`membership`](Self::membership) shows the results.
     pub async fn start_scrub(&self) -> Result<u64, ClientError> {
         let send = async |at: Attempt, request| at.membership().start_scrub(request).await;
         Ok(self

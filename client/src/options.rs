@@ -120,7 +120,7 @@ impl ClientBuilder {
         Ok(self)
     }
 
-    /// The same as [`strategy`](Self::strategy), for round robin and weighted.
+    /// Like [`strategy`](Self::strategy), but limited to round robin and weighted.
     #[must_use]
     pub fn policy(self, policy: Policy) -> Self {
         self.strategy(policy.into())
@@ -164,8 +164,8 @@ impl ClientBuilder {
         self
     }
 
-    /// After this time an attempt of a write or status call is given up and repeated elsewhere. Queries are
-    /// exempt: a long one would never end. Default: 10 s.
+    /// Sets the time after which an attempt of a write or status call is abandoned and retried at another endpoint.
+    /// Queries are exempt, because a long one would never finish. Default: 10 s.
     #[must_use]
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.attempt_timeout = timeout;

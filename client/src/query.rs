@@ -39,9 +39,9 @@ pub struct QueryOptions {
 /// The steps of a range query, in milliseconds since the Unix epoch; both ends are inclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RangeWindow {
-    /// The first step.
+    /// The time of the first step.
     pub start_ms: i64,
-    /// No step is later.
+    /// The latest time that a step may have.
     pub end_ms: i64,
     /// The distance between steps, which must be positive.
     pub step_ms: i64,
@@ -80,7 +80,7 @@ pub enum Value {
 pub struct Answer {
     /// The result.
     pub value: Value,
-    /// The samples of a vector that are native histograms; the vector has only the others.
+    /// The samples of a vector that are native histograms. The vector in `value` has only the float samples.
     pub histograms: Vec<(LabelSet, v1::Histogram)>,
     /// Warnings that the result may be wrong.
     pub warnings: Vec<String>,
@@ -158,8 +158,8 @@ impl Client {
         .await
     }
 
-    /// As [`Client::range`], series by series as they arrive; one of more than 2 MiB comes in pieces. Retried only
-    /// until the first message came.
+    /// Like [`Client::range`], but returns the series one by one as they arrive. A series of more than 2 MiB comes in
+    /// pieces. The call is retried only until the first message has arrived.
     pub async fn range_stream(
         &self,
         query: &str,
@@ -190,8 +190,8 @@ impl Client {
         .await
     }
 
-    /// As [`Client::read`], piece by piece as they arrive: a long series may come in several pieces, in time
-    /// order. Retried only until the first message came.
+    /// Like [`Client::read`], but returns the series as they arrive. A long series may come in several pieces, in time
+    /// order. The call is retried only until the first message has arrived.
     pub async fn read_stream(
         &self,
         selector: &str,

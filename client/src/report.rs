@@ -6,9 +6,9 @@ use std::time::Duration;
 /// The replicas that were read for the response, and the read level.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ReadReport {
-    /// The level that held: `linearizable`, `bounded`, `local`; empty if the server did not say.
+    /// The read level that was achieved: `linearizable`, `bounded` or `local`. Empty if the server did not report it.
     pub level: &'static str,
-    /// Every replica read. A shard has several when a read failed over, for example.
+    /// Every replica that was read. A shard can have several, for example when a read failed over.
     pub shards: Vec<ShardRead>,
 }
 

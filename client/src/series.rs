@@ -62,7 +62,7 @@ impl From<Vec<v1::Label>> for LabelSet {
     }
 }
 
-/// As Prometheus writes it: `name{label="value"}`.
+/// Formats the labels as Prometheus does: `name{label="value"}`.
 impl fmt::Display for LabelSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = self.metric_name();
@@ -88,7 +88,7 @@ impl fmt::Display for LabelSet {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Series(TimeSeriesMessage);
 
-/// `quorate.v1.TimeSeries`, see [`SampleMessage`].
+/// A replacement for `quorate.v1.TimeSeries` that uses [`SampleMessage`] for its samples.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct TimeSeriesMessage {
     #[prost(message, repeated, tag = "1")]
@@ -167,7 +167,7 @@ impl Series {
         self.0.exemplars.push(exemplar);
     }
 
-    /// How many samples it has, histograms among them.
+    /// Returns the number of samples, including native histograms.
     pub fn sample_count(&self) -> usize {
         self.0.samples.len() + self.0.histograms.len()
     }
@@ -186,12 +186,12 @@ pub struct SeriesData {
     pub timestamps_ms: Vec<i64>,
     /// Values, bit for bit as stored or computed.
     pub values: Vec<f64>,
-    /// Samples that are native histograms, in time order. Their times are in none of the columns.
+    /// The samples that are native histograms, in time order. Their times are not in `timestamps_ms`.
     pub histograms: Vec<Histogram>,
 }
 
 impl SeriesData {
-    /// How many samples it has, histograms among them.
+    /// Returns the number of samples, including native histograms.
     pub fn sample_count(&self) -> usize {
         self.values.len() + self.histograms.len()
     }
@@ -205,7 +205,7 @@ impl SeriesData {
         })
     }
 
-    /// None when the columns differ in length.
+    /// Converts a series of a response. Returns `None` if its columns differ in length.
     pub(crate) fn from_proto(series: v1::MatrixSeries) -> Option<Self> {
         (series.timestamps.len() == series.value_bits.len()).then(|| Self {
             labels: series.labels.into(),

@@ -13,7 +13,7 @@ use tonic::{Status, Streaming};
 /// A whole response made of series.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct SeriesAnswer {
-    /// In label order.
+    /// The series, ordered by their labels.
     pub series: Vec<SeriesData>,
     /// Warnings that the result may be wrong.
     pub warnings: Vec<String>,
@@ -73,7 +73,8 @@ impl From<v1::ReadResponse> for Piece {
 }
 
 impl SeriesStream {
-    /// Waits for the first message, so that an error in its place can still be retried.
+    /// Opens the stream and waits for the first message, so that the call can still be retried if an error arrives
+    /// instead.
     pub(crate) async fn open<M: Into<Piece> + Send + 'static>(
         messages: Streaming<M>,
         attempt: Attempt,
@@ -92,7 +93,7 @@ impl SeriesStream {
         Ok(stream)
     }
 
-    /// The next series, or the next piece of one; none at the end of a complete response.
+    /// Returns the next series or the next piece of one, or `None` at the end of a complete response.
     pub async fn next(&mut self) -> Result<Option<SeriesData>, ClientError> {
         while self.ready.is_empty() && !self.ended {
             self.receive().await?;
@@ -115,7 +116,7 @@ impl SeriesStream {
         &self.infos
     }
 
-    /// All that is left, with the pieces of each series joined.
+    /// Reads the rest of the stream, and joins the pieces of each series.
     pub(crate) async fn collect(mut self) -> Result<SeriesAnswer, ClientError> {
         let mut series: Vec<SeriesData> = Vec::new();
         while let Some(piece) = self.next().await? {

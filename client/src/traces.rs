@@ -95,7 +95,8 @@ impl Client {
         .await
     }
 
-    /// Stores those of the spans that the tenant doesn't have, without counting them in metrics. Requires the role `admin`.
+    /// Stores the given spans that the tenant doesn't have yet, without counting them in metrics. Requires the role
+    /// `admin`.
     pub async fn restore_spans(
         &self,
         spans: &v1::RestoreSpansRequest,

@@ -17,7 +17,7 @@ const WRITE: &str = "/quorate.v1.Write/Write";
 /// listed as rejected.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WriteResult {
-    /// Where its parts were committed.
+    /// Where the parts of the write were committed.
     pub receipts: Vec<Receipt>,
     /// Samples newly stored. After a retry, what an earlier attempt stored counts as duplicate.
     pub samples_stored: u64,
@@ -32,7 +32,7 @@ pub struct WriteResult {
 pub struct Receipt {
     /// The shard.
     pub shard: u32,
-    /// The ring epoch that placed it.
+    /// The epoch of the ring that assigned the part to this shard.
     pub epoch: u64,
     /// Raft term of the log entry.
     pub term: u64,
@@ -49,7 +49,7 @@ pub struct Rejection {
     pub reason: String,
     /// The number of samples.
     pub samples: u64,
-    /// The first one: series, timestamp, bound.
+    /// A description of the first rejected sample: its series, its timestamp and the bound.
     pub first: String,
 }
 
@@ -59,7 +59,7 @@ impl WriteResult {
         self.rejections.iter().map(|rejection| rejection.samples).sum()
     }
 
-    /// The result in a response, or the error inside it.
+    /// Converts a response to its result, or to the error inside it.
     pub(crate) fn from_proto(endpoint: &Arc<str>, response: v1::WriteResponse) -> Result<Self, ClientError> {
         if let Some(error) = response.error {
             return Err(ClientError::from_response(endpoint, error));
@@ -86,9 +86,8 @@ impl WriteResult {
 }
 
 impl Client {
-    /// Stores samples. `Ok` means that they are fsynced on a majority of every shard involved, but for
-    /// the ones in [`WriteResult::rejections`]. After an `Err` any part of them may be stored; writing the same
-    /// again is harmless.
+    /// Stores samples. `Ok` means that they are fsynced on a majority of every shard involved, except for the ones in
+    /// [`WriteResult::rejections`]. After an `Err`, any part of them may be stored. Writing them again is harmless.
     pub async fn write(&self, series: Vec<Series>) -> Result<WriteResult, ClientError> {
         let encoded = encode(0, series);
         self.call(AttemptLimit::Attempt, |attempt| {

@@ -148,7 +148,7 @@ struct Driver {
     messages: mpsc::Receiver<Message>,
     /// Whether more messages may come.
     open: bool,
-    /// On the current connection, in the order sent, which is the order of its responses.
+    /// The unacknowledged messages on the current connection, in the order sent. Responses arrive in the same order.
     sent: VecDeque<Message>,
     /// Messages that wait to be sent or retried.
     waiting: VecDeque<Message>,
@@ -235,7 +235,8 @@ impl Driver {
         }
     }
 
-    /// Serves one endpoint until it fails, or (`Ok`) until all is done or its node has left the members of `revision`.
+    /// Sends messages to one endpoint until it fails. Returns `Ok` when all messages are done, or when the endpoint's
+    /// node has left the cluster since `revision`.
     async fn serve(
         &mut self,
         pick: &Picked,

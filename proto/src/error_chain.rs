@@ -46,7 +46,7 @@ mod tests {
         }
     }
 
-    /// The outermost error comes first.
+    /// Builds a chain of errors from `messages`, with the outermost error first.
     fn chain(messages: &[&'static str]) -> Option<Box<Chain>> {
         let (&message, causes) = messages.split_first()?;
         let cause = chain(causes);

@@ -4,7 +4,7 @@ use tonic::Code;
 
 macro_rules! error_codes {
     ($($(#[$doc:meta])* $variant:ident, $name:literal, $grpc:ident, $http:literal, $prom:literal, $retry:literal;)*) => {
-        /// What went wrong, as clients see it. The name is stable; the numbers follow from it.
+        /// What went wrong, as clients see it. The name is stable, and the gRPC and HTTP codes are derived from it.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         pub enum ErrorCode {
             $($(#[$doc])* $variant,)*
@@ -39,7 +39,7 @@ macro_rules! error_codes {
                 match self { $(ErrorCode::$variant => $retry,)* }
             }
 
-            /// The code of this name.
+            /// Returns the code with this name.
             pub fn from_name(name: &str) -> Option<ErrorCode> {
                 match name { $($name => Some(ErrorCode::$variant),)* _ => None }
             }
@@ -47,14 +47,14 @@ macro_rules! error_codes {
     };
 }
 
-// Senders of remote write drop a batch on every 4xx; on 429 too, unless they are configured otherwise
-// (Prometheus: `retry_on_http_429`, off by default). So whatever may succeed when it is sent again is a
-// 503, also where the client was slow or sent too much. It is no 500, because clients differ on those.
-// On gRPC it is `Unavailable`, which is what retry policies name; a passed deadline has a code of its own.
+// Senders of remote write drop a batch on every 4xx. That includes 429, unless they are configured otherwise
+// (Prometheus: `retry_on_http_429`, off by default). So anything that may succeed on a retry is a 503, even if the
+// client was slow or sent too much. It is not a 500, because clients differ in how they treat those. On gRPC it is
+// `Unavailable`, which is the code that retry policies name. A passed deadline has a gRPC code of its own.
 error_codes! {
     /// The request can't be understood: body, parameter or expression.
     BadData, "bad_data", InvalidArgument, 400, "bad_data", false;
-    /// Some samples were refused for good; the rest is stored.
+    /// Some samples were refused permanently. The rest are stored.
     Rejected, "rejected", InvalidArgument, 400, "bad_data", false;
     /// The media type or encoding is not one we take.
     UnsupportedMedia, "unsupported_media", InvalidArgument, 415, "bad_data", false;
@@ -68,9 +68,9 @@ error_codes! {
     NotFound, "not_found", NotFound, 404, "not_found", false;
     /// What is stored is not what the request expects, because somebody else has changed it.
     Conflict, "conflict", Aborted, 409, "conflict", false;
-    /// An interface that the configuration leaves off.
+    /// The interface is turned off in the configuration.
     Disabled, "disabled", FailedPrecondition, 503, "unavailable", false;
-    /// The expression is valid and can't be evaluated.
+    /// The expression is valid, but can't be evaluated.
     Execution, "execution", FailedPrecondition, 422, "execution", false;
     /// A query used up a limit of its own: samples, memory, steps.
     QueryLimit, "query_limit", FailedPrecondition, 422, "execution", false;
@@ -90,7 +90,7 @@ error_codes! {
     Overloaded, "overloaded", Unavailable, 503, "unavailable", true;
     /// The leader's clock is too far from its peers'.
     ClockSkew, "clock_skew", Unavailable, 503, "unavailable", true;
-    /// The disk is down to its reserve.
+    /// The free space on the disk is down to its reserve.
     DiskReserve, "disk_reserve", Unavailable, 503, "unavailable", true;
     /// The disk does not answer.
     DiskStalled, "disk_stalled", Unavailable, 503, "unavailable", true;
@@ -98,7 +98,7 @@ error_codes! {
     ArchiveUnavailable, "archive_unavailable", Unavailable, 503, "unavailable", true;
     /// An archived object is missing or damaged.
     ArchiveLost, "archive_lost", DataLoss, 503, "internal", false;
-    /// The sender's ring is of another epoch.
+    /// The sender's ring has a different epoch.
     StaleRing, "stale_ring", Unavailable, 503, "unavailable", true;
     /// The node is starting or its cluster is still forming.
     Starting, "starting", Unavailable, 503, "unavailable", true;
@@ -106,17 +106,17 @@ error_codes! {
     ShuttingDown, "shutting_down", Unavailable, 503, "unavailable", true;
     /// A node runs a version that can't read what the cluster writes.
     OutdatedNode, "outdated_node", Unavailable, 503, "unavailable", true;
-    /// The request needs a credential, and has none that counts.
+    /// The request needs a credential, and has no valid one.
     Unauthenticated, "unauthenticated", Unauthenticated, 401, "unauthorized", false;
     /// The credential doesn't allow this.
     Forbidden, "forbidden", PermissionDenied, 403, "forbidden", false;
-    /// The credential of a sender of samples doesn't count, yet or any more.
+    /// The credential of a sender of samples is not valid yet, or no longer valid.
     CredentialRefused, "credential_refused", Unavailable, 503, "unauthorized", true;
-    /// Who calls as a node hasn't proved to be it.
+    /// A caller that claims to be a node hasn't proved its identity.
     UnknownCaller, "unknown_caller", Unavailable, 503, "unavailable", true;
     /// The caller belongs to another cluster.
     WrongCluster, "wrong_cluster", PermissionDenied, 403, "bad_data", false;
-    /// A defect of ours.
+    /// A bug in Quorate.
     Internal, "internal", Unavailable, 503, "internal", true;
 }
 
@@ -132,7 +132,7 @@ mod tests {
         }
     }
 
-    /// What a write that ends with a code leaves to be done, and so what its sender must make of the answer.
+    /// What remains to be stored after a write fails with a code, and so how its sender must treat the response.
     #[derive(Debug, PartialEq)]
     enum Left {
         /// Samples that can still be stored: the sender has to keep and resend them.
@@ -140,11 +140,12 @@ mod tests {
         /// Nothing that this request could ever store: the sender has to drop it, or it would block its
         /// queue for ever.
         Nothing,
-        /// No write ends so.
+        /// No write ends with this code.
         NoWrite,
     }
 
-    /// Every code, and why a write may or may not be dropped on it. A new code doesn't compile until it is here.
+    /// Returns whether a write may be dropped after this code, and why. A new code doesn't compile until it is listed
+    /// here.
     fn left_by(code: ErrorCode) -> (Left, &'static str) {
         use Left::{NoWrite, Nothing, Storable};
         match code {

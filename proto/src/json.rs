@@ -1,4 +1,4 @@
-//! Writes the fields that prost stores in another type than their JSON has. `build.rs` chooses these functions.
+//! Serializes the fields whose type in prost differs from their type in JSON. `build.rs` assigns these functions.
 
 use serde::{Serialize, Serializer};
 

@@ -32,13 +32,13 @@ pub const METHODS: &[&str] = include!(concat!(env!("OUT_DIR"), "/methods.rs"));
 
 /// Metadata key and HTTP header of the tenant.
 pub const TENANT_HEADER: &str = "x-scope-orgid";
-/// Metadata key of a write or a stream of writes. With `true`, the out-of-order window doesn't hold for its samples.
+/// Metadata key of a write or a stream of writes. With `true`, the out-of-order window doesn't apply to its samples.
 pub const BACKFILL_HEADER: &str = "quorate-backfill";
 /// Metadata key of a deletion or a change of limits. With `true`, the cluster makes no backup before it.
 pub const NO_BACKUP_HEADER: &str = "quorate-no-backup";
 /// The beginning of `RuleStatus::last_error` while the rule's group is suspended.
 pub const RULE_SUSPENDED: &str = "suspended: ";
-/// The beginning of a node's reason for not being ready, if that is a shard without room.
+/// The beginning of a node's reason for not being ready, if the reason is that a shard is out of space.
 pub const WRITES_ARE_REFUSED: &str = "writes are refused";
 /// The tenant of requests without [`TENANT_HEADER`].
 pub const DEFAULT_TENANT: &str = "default";
@@ -46,10 +46,10 @@ pub const DEFAULT_TENANT: &str = "default";
 pub const CLUSTER_ID_HEADER: &str = "quorate-cluster-id";
 /// Metadata key of the sender's node id on node-to-node calls.
 pub const NODE_ID_HEADER: &str = "quorate-node-id";
-/// Metadata key of the newest formats that the sender of a node-to-node call knows. Absent: those of the first
-/// release.
+/// Metadata key of the newest format level that the sender of a node-to-node call knows. If it is absent, the sender
+/// knows only the formats of the first release.
 pub const FORMAT_LEVEL_HEADER: &str = "quorate-format-level";
-/// Metadata key by which a process proves to its peers that it is the node that it says it is: 32 hexadecimal digits.
+/// Metadata key by which a process proves its node identity to its peers. The value has 32 hexadecimal digits.
 pub const PASS_HEADER: &str = "quorate-pass";
 /// Metadata key on a refused node-to-node call: the caller was removed from the cluster.
 pub const REMOVED_HEADER: &str = "quorate-removed";
@@ -58,6 +58,7 @@ pub const ERROR_CODE_HEADER: &str = "quorate-error";
 /// Metadata key with the milliseconds to wait before a retry on a failed call.
 pub const RETRY_AFTER_MS_HEADER: &str = "quorate-retry-after-ms";
 
-/// The weight in a node's report of a source from which it has nothing, such as Kafka or an unread discovery provider. A
-/// stale provider weighs 1, because a node with old targets scrapes more than a node without any.
+/// The weight that a source has in a node's report if the node has read nothing from it, such as Kafka or an unread
+/// discovery provider. A stale provider weighs only 1, because a node with old targets scrapes more than a node without
+/// any.
 pub const UNREAD_SOURCE_WEIGHT: u32 = 1_000;

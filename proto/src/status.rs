@@ -5,15 +5,16 @@ use tonic::metadata::AsciiMetadataValue;
 
 use crate::{ERROR_CODE_HEADER, ErrorCode, RETRY_AFTER_MS_HEADER};
 
-/// How long clients should wait before they retry what was refused for a passing reason, if it is not known better.
+/// How long clients should wait before they retry a request that was refused for a transient reason, unless a better
+/// time is known.
 pub const RETRY_AFTER_MS: u64 = 500;
 
-/// A status with its code in the metadata.
+/// Builds a status that has `code` in its metadata.
 pub fn status(code: ErrorCode, message: impl Into<String>) -> Status {
     status_with_wait(code, message, None)
 }
 
-/// The same of an error that may know when a retry makes sense.
+/// Like `status`, but a retryable error tells the client to wait for `retry_after_ms`, if that is given.
 pub fn status_with_wait(code: ErrorCode, message: impl Into<String>, retry_after_ms: Option<u64>) -> Status {
     let mut status = Status::new(code.grpc(), message);
     let metadata = status.metadata_mut();
@@ -25,7 +26,7 @@ pub fn status_with_wait(code: ErrorCode, message: impl Into<String>, retry_after
     status
 }
 
-/// The code of a status made by [`status`]; transport failures map to the closest code.
+/// Returns the code of a status made by [`status`]. Transport failures map to the closest code.
 pub fn code_of(status: &Status) -> ErrorCode {
     let named = status
         .metadata()

@@ -125,7 +125,7 @@ async fn an_endpoint_that_hangs_is_given_up_for_another() {
 
 #[tokio::test]
 async fn a_frozen_endpoint_gets_no_call_until_it_answers_again() {
-    // The kernel takes its connections, and nothing reads them.
+    // The kernel accepts connections to this listener, but nothing reads from them.
     let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let (address, alive) = (frozen.local_addr().unwrap().to_string(), Fake::start([]));
     let backoff = quorate_client::balance::BackoffOptions {

@@ -29,9 +29,9 @@ pub(crate) enum Step {
 #[derive(Debug, Default)]
 pub(crate) struct State {
     pub(crate) script: VecDeque<Step>,
-    /// For every write message that arrived.
+    /// One entry for every write message that arrived.
     pub(crate) arrivals: Vec<Arrival>,
-    /// Of messages answered with `Store`.
+    /// The messages that were answered with `Store`.
     pub(crate) stored: Vec<WriteRequest>,
     /// The highest number of stream messages that were unanswered at once.
     pub(crate) max_in_flight: usize,
@@ -91,7 +91,7 @@ impl Fake {
                     _ = stopped => {}
                 }
             });
-            // Without waiting for connections.
+            // Shut down without waiting for connections.
             runtime.shutdown_background();
         });
         Self {
@@ -102,7 +102,7 @@ impl Fake {
         }
     }
 
-    /// Returns when the port is closed.
+    /// Stops the server, and returns once its port is closed.
     pub(crate) fn kill(mut self) -> Arc<Mutex<State>> {
         self.stop();
         self.state.clone()
@@ -143,7 +143,7 @@ fn failed(code: ErrorCode, retry_after_ms: Option<u64>) -> Status {
 struct Service(Arc<Mutex<State>>);
 
 impl Service {
-    /// None means that no answer will come.
+    /// Performs the next step of the script for a write. Returns `None` if no answer is to be sent.
     fn step(&self, request: WriteRequest) -> Option<Result<WriteResponse, Status>> {
         let mut state = self.0.lock().unwrap();
         let samples = request

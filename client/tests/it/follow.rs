@@ -22,7 +22,8 @@ fn following(seed: &Fake) -> Client {
         .unwrap()
 }
 
-/// Has all `fakes` list themselves with these weights; one of weight 0 is draining. Waits until the client knows.
+/// Makes all `fakes` list each other as members with these weights, where weight 0 means draining. Waits until the
+/// client has learned the list.
 async fn announce(client: &Client, fakes: &[(&Fake, f64)]) {
     let node = |(id, (fake, weight)): (u64, &(&Fake, f64))| NodeEndpoint {
         id,

@@ -62,8 +62,8 @@ enum Command {
     AcceptRollback(offline::rollback::RollbackArgs),
 }
 
-/// Half of the cores. A write is many small tasks that wake each other, which is costly across threads. Long
-/// work and the log writer have threads of their own.
+/// Returns the number of worker threads, which is half of the cores. A write consists of many small tasks that wake
+/// each other, which is costly across threads. Long work and the log writer have threads of their own.
 fn workers() -> usize {
     std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))
 }
@@ -72,7 +72,7 @@ fn workers() -> usize {
 fn check_data(config: &Config, certified: Option<&str>) -> anyhow::Result<()> {
     let dir = &config.data_dir;
     let identity = match Identity::read(dir, config.node_id) {
-        // If the folder is another user's, nothing can be said.
+        // If the directory can't be read, as when it belongs to another user, there is nothing to check.
         Err(IdentityError::Io { .. }) => None,
         identity => identity?,
     };
@@ -84,12 +84,12 @@ fn check_data(config: &Config, certified: Option<&str>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The command line as it is parsed: commands, flags and their help.
+/// Returns the definition of the command line: commands, flags and their help.
 pub fn command() -> clap::Command {
     help::with_groups(Cli::command())
 }
 
-/// Reads the command line, does what it says, and gives the process's exit code.
+/// Parses the command line, runs the command, and returns the process's exit code.
 pub fn run() -> ExitCode {
     let matches = command().try_get_matches();
     let mut matches = matches.unwrap_or_else(|error| suggestions::improved(error, &command()).exit());

@@ -1,10 +1,10 @@
-//! What the program suggests for a first argument that is no command.
+//! Suggestions for a first argument that is not a command.
 
 use clap::error::{ContextKind, ContextValue};
 use clap::{Command, Error};
 
-/// clap suggests commands that are spelled alike, also hidden ones. A command of this very name one level down, such as
-/// `cluster status` for `status`, is more likely meant.
+/// Improves clap's suggestions for an unknown command. clap suggests commands with a similar spelling, even hidden
+/// ones. A subcommand with exactly this name, such as `cluster status` for `status`, is more likely meant.
 pub(super) fn improved(mut error: Error, program: &Command) -> Error {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else {
         return error;
@@ -18,7 +18,7 @@ pub(super) fn improved(mut error: Error, program: &Command) -> Error {
     let visible = || program.get_subcommands().filter(|command| !command.is_hide_set());
     let parents = visible().filter(|parent| parent.find_subcommand(word).is_some());
     let mut suggested = Vec::from_iter(parents.map(|parent| format!("{} {word}", parent.get_name())));
-    // Most words that are missing their command, such as `status`, are about the cluster.
+    // Most subcommands that are typed without their parent, such as `status`, are meant for `cluster`.
     suggested.sort_by_key(|command| !command.starts_with("cluster "));
     if suggested.is_empty()
         && let Some(ContextValue::Strings(alike)) = error.get(ContextKind::SuggestedSubcommand)

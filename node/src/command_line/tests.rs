@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 
 use super::help::GROUPS;
 
-/// Old spellings that are today's name of another flag, because they had two meanings.
+/// Old flag names that had two meanings, and that now name a different flag.
 const REASSIGNED: &[&str] = &["config", "end", "namespace", "nodes", "read", "state", "wait"];
 
 fn visible(command: &Command) -> impl Iterator<Item = &Command> {
@@ -49,7 +49,8 @@ fn the_help_has_each_command_in_one_group() {
     insta::assert_snapshot!("help", help);
 }
 
-/// The snapshot is the vocabulary. Before you add a name to it, look for one that has your meaning.
+/// The snapshot lists the names of all flags. Before you add a name to it, look for an existing one with the same
+/// meaning.
 #[test]
 fn a_flag_has_one_name_and_takes_the_same_value_everywhere() {
     let commands = commands();
@@ -88,7 +89,8 @@ fn old_spellings_stay_as_hidden_aliases_and_are_not_used_again() {
     insta::assert_snapshot!("old_spellings", renamed.join("\n"));
 }
 
-/// A command that prints a stored file as it is begins its help with "Print".
+/// Every command that lists or shows something has `--json`. A command that prints a stored file as it is avoids this
+/// rule by beginning its help with "Print".
 #[test]
 fn every_listing_has_json() {
     let mut listings = commands();

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use super::database;
 
 pub(super) const REPLICA: u64 = 1;
-/// There is no other query to protect.
+/// Limits that never apply, because there is no other query to protect.
 const UNLIMITED: SelectLimits = SelectLimits {
     max_series: u64::MAX,
     max_head_bytes: u64::MAX,
@@ -42,7 +42,7 @@ pub(crate) fn read_shard(
 #[derive(Debug)]
 pub(super) struct ScratchDir {
     dir: TempDir,
-    /// Tells a command that runs from one that was interrupted.
+    /// A lock that distinguishes the directory of a running command from one that an interrupted command left behind.
     _lock: File,
 }
 
@@ -82,7 +82,8 @@ pub(super) fn scratch_dir(path: &Path) -> anyhow::Result<ScratchDir> {
     })
 }
 
-/// A backup that was made while the clock was ahead hides the samples that had expired by that clock.
+/// Sets the shard's time back to the present if it is ahead. A backup that was made while the clock was ahead would
+/// otherwise hide the samples that had expired by that clock.
 fn correct_time(shard: &Shard) -> anyhow::Result<()> {
     let now_ms = SystemClock.now_ms();
     if shard.is_set_back_by(now_ms)
@@ -128,7 +129,7 @@ fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> an
     for series in all {
         let mut samples = SampleColumns::new();
         series.samples(&mut samples)?;
-        // The receiver has failed, and says why.
+        // If sending fails, the receiver has failed, and reports the reason itself.
         if !samples.is_empty() && out.blocking_send((series.labels, samples)).is_err() {
             break;
         }

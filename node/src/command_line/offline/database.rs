@@ -11,7 +11,7 @@ use quorate_raft_log::{LogDamage, TornTail};
 use quorate_storage::Store;
 use rocksdb::{ColumnFamilyDescriptor, DBRecoveryMode, Options};
 
-/// Runs a command that reads files and nothing else.
+/// Runs a command that only reads files, on a blocking thread.
 pub(super) async fn run(command: impl FnOnce() -> anyhow::Result<()> + Send + 'static) -> anyhow::Result<()> {
     let done = tokio::task::spawn_blocking(command);
     done.await.context("the check was cut off")?
@@ -26,7 +26,7 @@ pub(super) fn verdict(problems: u64) -> String {
     }
 }
 
-/// The outcome of a check that found this many problems.
+/// Fails with advice if a check has found any problems.
 pub(super) fn conclude(problems: u64) -> anyhow::Result<()> {
     if problems > 0 {
         bail!("{}. {REJOIN}", verdict(problems));
@@ -34,10 +34,10 @@ pub(super) fn conclude(problems: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A database that nobody else changes meanwhile.
+/// A database that is open for reading, and that no other process changes meanwhile.
 pub(super) struct Offline {
     pub(super) db: Db,
-    /// The problems of its write-ahead log, which were already printed.
+    /// The number of problems in the database's write-ahead log. They were already printed.
     pub(super) problems: u64,
     /// The lock of the data directory, if it has one.
     _lock: Option<File>,
@@ -51,7 +51,7 @@ pub(super) fn open(dir: &Path) -> anyhow::Result<Offline> {
     quorate_raft_log::tune_database(&mut options);
     let torn = quorate_raft_log::torn_tail(&database);
     if !torn.as_ref().is_ok_and(Vec::is_empty) {
-        // Everything before the place is shown.
+        // Recover up to the torn or damaged record, so that everything before it is shown.
         options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
     }
     let names = Db::list_cf(&options, &database)
@@ -73,7 +73,8 @@ pub(super) fn open(dir: &Path) -> anyhow::Result<Offline> {
     })
 }
 
-/// Says what the write-ahead log and the journal lack, and counts what is not the trace of a power cut.
+/// Prints what is missing from the write-ahead log and the journal. Returns the number of problems, not counting what a
+/// power cut leaves behind.
 fn look_at_ends(db: &Db, torn: Result<Vec<TornTail>, LogDamage>) -> anyhow::Result<u64> {
     let damage = match torn.map(|torn| (quorate_raft_log::check_synced(db, &torn), torn)) {
         Ok((Ok(()), torn)) => {
@@ -93,7 +94,7 @@ fn look_at_ends(db: &Db, torn: Result<Vec<TornTail>, LogDamage>) -> anyhow::Resu
     Ok(1)
 }
 
-/// Adds the advice for damage to an error that means damage.
+/// Adds advice on recovering from damage, if the error indicates damage.
 pub(super) fn advised(error: io::Error) -> anyhow::Error {
     match error.kind() {
         io::ErrorKind::InvalidData => anyhow!("{error}. {REJOIN}"),

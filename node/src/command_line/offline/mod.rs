@@ -1,4 +1,4 @@
-//! Commands that run without a cluster: they look at the data of a node that doesn't run, or need none.
+//! Commands that run without a cluster. They inspect the data of a stopped node, or need no data at all.
 
 pub(crate) mod backup;
 mod database;

@@ -1,4 +1,4 @@
-//! `quorate raft-log`: the logs in a data directory whose node does not run. It never repairs.
+//! `quorate raft-log`: inspects the logs in the data directory of a stopped node. It never repairs anything.
 
 use std::io::{self, BufWriter, Write as _};
 use std::ops::ControlFlow;

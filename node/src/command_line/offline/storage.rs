@@ -1,4 +1,4 @@
-//! `quorate storage`: what is stored in a data directory whose node does not run. It never repairs.
+//! `quorate storage`: inspects what is stored in the data directory of a stopped node. It never repairs anything.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufWriter, Write};
@@ -121,7 +121,8 @@ fn verify(selection: &DirArgs) -> anyhow::Result<()> {
     database::conclude(problems)
 }
 
-/// How far the log of each replica is purged. One that has left its group is erased before its log, so it is left out.
+/// Returns how far the log of each replica is purged. A replica that has left its group is omitted, because its data is
+/// erased before its log.
 fn purged(db: &quorate_cluster::Db) -> io::Result<BTreeMap<LogKey, LogPosition>> {
     let logs = inspect_logs(db, |_, _, _, _| ControlFlow::Break(()))?;
     let purged = logs
@@ -226,7 +227,7 @@ fn labels_json(series: &inspect::DumpedSeries<'_>) -> Value {
     series.labels.iter().collect()
 }
 
-/// Numbers, and native histograms as a query prints them.
+/// Writes the samples of a series: floats as numbers, and native histograms as a query prints them.
 fn sample_lines(out: &mut impl Write, series: &inspect::DumpedSeries<'_>, json: bool) -> io::Result<()> {
     for (at, (t, value)) in series.samples.iter().enumerate() {
         let histogram = series.samples.histogram(at);

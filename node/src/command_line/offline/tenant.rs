@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::backup::{REPLICA, scratch_dir};
 
-/// For `quorate backup restore`.
+/// The reader that `quorate backup restore` uses.
 pub(crate) const READER: TenantReader = TenantReader { rows, spans, lines };
 
 fn download<'a>(
@@ -37,7 +37,8 @@ fn download<'a>(
     }
 }
 
-/// Only the rows of the tenant are kept, and only in memory, so no secret reaches a disk.
+/// Reads the tenant's rows from the rules group. Only that tenant's rows are kept, and only in memory, so no secret
+/// reaches a disk.
 fn rows(selection: &TenantSelection) -> anyhow::Result<TenantRows> {
     let Some(entry) = selection
         .manifest
@@ -93,7 +94,7 @@ fn lines(
     })
 }
 
-/// Visits the groups of a signal. One at a time is unpacked on the disk.
+/// Visits the groups of a signal. Only one group at a time is unpacked on the disk.
 fn each_store(
     selection: &TenantSelection,
     signal: &Signal,

@@ -32,7 +32,7 @@ pub(super) struct Secret {
 }
 
 impl Secret {
-    /// The CA, for a pod whose data belongs to the cluster `stored`.
+    /// Opens the CA for a pod whose data belongs to the cluster `stored`.
     pub(super) fn open(&self, stored: &str) -> anyhow::Result<Authority> {
         let (mut authority, ids) = Authority::open_foreign(&self.dir)?;
         let cluster = ids.open(stored);
@@ -40,7 +40,7 @@ impl Secret {
         Ok(authority)
     }
 
-    /// The CA, for an empty pod whose peers have `reported` their clusters.
+    /// Opens the CA for an empty pod. `reported` has the cluster ids that its peers have reported.
     pub(super) fn open_for_empty(&self, reported: &[String]) -> anyhow::Result<Authority> {
         let (mut authority, ids) = Authority::open_foreign(&self.dir)?;
         authority.sign_for(ids.choose(reported));
@@ -97,7 +97,8 @@ impl Certificates {
         Ok(())
     }
 
-    /// Signs again once a month, and when the authority changes. The node reloads the files by itself. It never ends.
+    /// Renews the certificates once a month, and whenever the authority changes. The node reloads the files by itself.
+    /// Never returns.
     pub(super) async fn renew(mut self, tls: Arc<Tls>) {
         let mut complaint = None;
         loop {
@@ -113,7 +114,7 @@ impl Certificates {
         }
     }
 
-    /// Returns why the renewal fails, if it does.
+    /// Renews the certificates if that is due, and returns the error message if it fails.
     fn check(&mut self, tls: &Tls, now_ms: i64) -> Option<String> {
         let failure = self.renew_if_due(now_ms).err();
         tls.set_issuer_failing(failure.is_some() && !mutant!("failed_renewal_only_logged"));
@@ -125,7 +126,7 @@ impl Certificates {
         if authority.certificate() != self.signer.certificate() {
             (self.signer, self.signed_ms) = (authority, 0);
         }
-        // After the clock was set back, the certificates aren't valid yet.
+        // A negative age also renews: after the clock was set back, the certificates aren't valid yet.
         if (0..RENEW_AFTER_MS).contains(&(now_ms - self.signed_ms)) {
             return Ok(());
         }

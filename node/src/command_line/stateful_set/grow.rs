@@ -33,7 +33,7 @@ pub(in crate::command_line) struct GrowArgs {
     allow_smaller: bool,
 }
 
-/// The bytes of a quantity of Kubernetes.
+/// Parses a Kubernetes quantity, such as `100Gi`, into bytes.
 fn bytes(quantity: &str) -> anyhow::Result<f64> {
     let number = quantity.trim_end_matches(char::is_alphabetic);
     let unit = &quantity[number.len()..];
@@ -68,7 +68,8 @@ pub(super) async fn grow(args: &GrowArgs) -> anyhow::Result<()> {
         set => Some(set.with_context(|| format!("can't read the StatefulSet {name}"))?),
     };
     let Some(template) = set.as_ref().map(|set| &set["spec"]["volumeClaimTemplates"][0]) else {
-        // Claims outlast their StatefulSet, and the next change would find nothing to enlarge.
+        // Enlarge the claims anyway. They outlast their StatefulSet, and the next change would see no difference in
+        // size to act on.
         enlarge_claims(&api, args).await?;
         return print::line("There is no StatefulSet yet.");
     };
@@ -121,7 +122,7 @@ async fn enlarge_claims(api: &Api, args: &GrowArgs) -> anyhow::Result<()> {
         }
     }
     let patch = json!({"spec": {"resources": {"requests": {"storage": size}}}});
-    // A storage class that can't expand volumes is noticed before anything has changed.
+    // The dry run detects a storage class that can't expand volumes before anything has changed.
     for query in ["?dryRun=All", ""] {
         for claim in &smaller {
             let patched = api

@@ -77,8 +77,9 @@ pub(in crate::command_line) struct RecordArgs {
 }
 
 impl ObjectArgs {
-    /// Creates the object unless it exists, and then patches it if there is a patch. The API server decides that, so no
-    /// render and no race can replace a secret. Returns whether it is new.
+    /// Creates the object. If it already exists, applies `patch` instead, if there is one. The API server decides
+    /// whether it exists, so neither rendering the chart nor a race can replace a secret. Returns whether the object is
+    /// new.
     async fn create(&self, plural: &str, object: &Value, patch: Option<&Value>) -> anyhow::Result<bool> {
         let (api, path) = (
             ApiServer::of_pod()?,
@@ -115,7 +116,8 @@ pub(super) async fn create_token(args: &TokenArgs) -> anyhow::Result<()> {
     )
 }
 
-/// Clients need the CA's certificate, and must not read the Secret that also has its key.
+/// Writes the CA's certificate into a ConfigMap. Clients need the certificate, but must not read the Secret, which also
+/// has the CA's key.
 pub(super) async fn publish_ca(args: &PublishArgs) -> anyhow::Result<()> {
     let name = &args.config_map.name;
     let file = quorate_config::read_file(&args.authority_dir.join("tls.crt"))?;
@@ -130,7 +132,7 @@ pub(super) async fn publish_ca(args: &PublishArgs) -> anyhow::Result<()> {
 pub(super) async fn create_ca(args: &ObjectArgs) -> anyhow::Result<()> {
     let name = &args.name;
     let secret = secret_of(&Authority::new(&new_cluster_id())?, name);
-    // Argo CD would prune a Secret that the chart of 0.6.0 has rendered.
+    // Without these annotations, Argo CD would prune a Secret that the chart of 0.6.0 has rendered.
     let patch = json!({"metadata": {"annotations": kept_secret_annotations()}});
     let created = args.create("secrets", &secret, Some(&patch));
     let is_new = created.await.with_context(|| {
@@ -151,7 +153,7 @@ pub(super) async fn login(args: &LoginArgs) -> anyhow::Result<()> {
             reported = reported_clusters(&args.endpoint).await;
         }
     }
-    // The Secret may have been replaced meanwhile.
+    // Open the CA only after the wait, because the Secret may have been replaced meanwhile.
     let (mut authority, ids) = Authority::open_foreign(&args.authority)?;
     authority.sign_for(ids.choose(&reported));
     write_admin_certificate(&mut authority, &args.out)

@@ -109,7 +109,7 @@ impl NodeArgs {
         self.state.as_deref().map_or(Ok(true), state::allows_bootstrap)
     }
 
-    /// The CA as this pod uses it while it has no data.
+    /// Returns the CA that this pod signs with while it has no data.
     async fn signer_for_empty(&self, replicas: u64) -> anyhow::Result<Authority> {
         let others = (1..=replicas).filter(|other| *other != self.pod.number);
         let others: Vec<String> = others.map(|other| self.pod.grpc_of(other)).collect();
@@ -139,7 +139,7 @@ pub(super) async fn run(command: StatefulSetCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Reads the shared file, with the keys that differ among the pods.
+/// Loads the configuration file that all pods share, and adds the keys that differ among the pods.
 fn load(
     config: &Path,
     pod: &Pod,
@@ -158,14 +158,16 @@ fn load(
     let config = Some(config.to_owned());
     let mut loaded = ServerArgs { config, flags }.load()?;
     if matches!(plan, Plan::Join(_)) {
-        // The file is that of the founders too, and each of them joins after a restart.
+        // Drop the warnings about keys that only founders use. The founders share this file, and each of them joins
+        // after a restart.
         let is_for_founders = |key: &str| ["shards", "spread", "replication_factor"].contains(&key);
         loaded.warnings.retain(|warning| !is_for_founders(&warning.key));
     }
     Ok(loaded)
 }
 
-/// The keys for all addresses of a pod. A socket of IPv6 takes IPv4 too, but some kernels have none.
+/// Returns the configuration keys for listening on all addresses of a pod. An IPv6 socket accepts IPv4 too, but is used
+/// only if the pod has an IPv6 address, because some kernels lack IPv6.
 fn listen_keys(pod_ips: &[IpAddr]) -> [(&'static str, String); 2] {
     let any = if pod_ips.iter().any(IpAddr::is_ipv6) {
         IpAddr::from(Ipv6Addr::UNSPECIFIED)
@@ -194,7 +196,7 @@ async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
         None => None,
     };
     let (id, decision, certificates) = decide(&args, &volume).await?;
-    // A volume that another user id has written may be usable only through its group.
+    // A failure is only a warning: a volume that another user id has written may be usable only through its group.
     if let Err(error) = volume.close_to_others(id) {
         print::note(format_args!("warning: {}", with_causes(error.as_ref())));
     }
@@ -236,7 +238,8 @@ async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
     outcome
 }
 
-/// Returns the node's id too.
+/// Decides which node this pod is and how it finds its cluster. Returns the node's id, the decision and the node's
+/// certificates.
 async fn decide(args: &NodeArgs, volume: &Volume) -> anyhow::Result<(u64, Decision, Certificates)> {
     let mut id = volume.newest()?;
     loop {
@@ -264,7 +267,7 @@ async fn decide(args: &NodeArgs, volume: &Volume) -> anyhow::Result<(u64, Decisi
     }
 }
 
-/// What an empty pod would decide now. `None`: a node with its id was removed.
+/// Returns what an empty pod would decide now, or `None` if a node with its id was removed.
 async fn decide_again(args: &NodeArgs, certificates: &Path) -> anyhow::Result<Option<Decision>> {
     let replicas = read_replicas(&args.replicas_file)?;
     let cluster = args.signer_for_empty(replicas).await?.cluster().to_owned();
@@ -278,7 +281,8 @@ async fn decide_again(args: &NodeArgs, certificates: &Path) -> anyhow::Result<Op
 }
 
 /// Restarts an empty node whose decision is outdated, because other pods have started, or the ConfigMap or the CA has
-/// changed. Bootstrapping and joining may be interrupted anywhere. Once the node is a member, it erases what it may.
+/// changed. This is safe, because bootstrapping and joining may be interrupted at any point. Once the node is a member,
+/// this erases the data of the pod's removed nodes, where that is allowed.
 async fn await_cluster(
     args: Arc<NodeArgs>,
     volume: Volume,

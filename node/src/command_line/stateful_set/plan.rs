@@ -1,7 +1,7 @@
-//! Whether a pod starts with `peers` or with `join`.
+//! Decides whether a pod starts with `peers` or with `join`.
 //!
-//! No choice made here can found a second cluster. A node with `join` never founds, and `peers` names all pods, which
-//! bootstrap only if every one of them has responded and is empty.
+//! No choice made here can found a second cluster. A node with `join` never bootstraps. `peers` names all pods, and
+//! they bootstrap only if every one of them has responded and is empty.
 
 use std::path::Path;
 use std::time::Duration;
@@ -23,31 +23,31 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// How a node finds its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Plan {
-    /// With these nodes as `peers`.
+    /// Start with these nodes as `peers`.
     Form(Vec<u64>),
-    /// With this many pods in `join`.
+    /// Start with `join`, listing the other pods of a StatefulSet of this size.
     Join(u64),
 }
 
-/// What another pod says of itself and of this node.
+/// What another pod reports about itself and about this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Greeting {
-    /// It belongs to no cluster, or doesn't respond.
+    /// The other pod belongs to no cluster, or doesn't respond.
     Nothing,
     Member,
-    /// It founds a cluster, and has yet to bind this node.
+    /// The other pod is founding a cluster, and has yet to bind this node to it.
     AwaitsUs,
     RemovedUs,
 }
 
 impl Plan {
-    /// For a node that belongs to a cluster.
+    /// Returns the plan for a node that already belongs to a cluster.
     pub(super) fn of_member(data_dir: &Path, identity: &Identity, replicas: u64) -> anyhow::Result<Plan> {
         let first = &identity.meta_replicas;
         let may_restore = first
             .iter()
             .all(|(_, replica)| *replica >= FIRST_RESTORED_REPLICA);
-        // If the roster can't be read, the server says why.
+        // If the roster can't be read, the server reports why when it starts.
         let lacks_roster = matches!(MemberList::read(&DataDir::open(data_dir)?, identity), Ok(None));
         Ok(if lacks_roster || may_restore || identity.founding.is_some() {
             Plan::Form(first.iter().map(|(node, _)| *node).collect())
@@ -56,7 +56,8 @@ impl Plan {
         })
     }
 
-    /// For an empty node, which has its certificate in `certificates`. `None`: a node with its id was removed.
+    /// Returns the plan for an empty node, which has its certificate in `certificates`. Returns `None` if a node with
+    /// its id was removed.
     pub(super) async fn of_empty(
         pod: &Pod,
         replicas: u64,
@@ -71,7 +72,7 @@ impl Plan {
         Ok(choose(own.node, replicas, &join_all(greetings).await))
     }
 
-    /// The keys of the configuration.
+    /// Returns the configuration keys that carry out the plan.
     pub(super) fn keys(&self, pod: &Pod) -> Vec<(&'static str, String)> {
         match self {
             Plan::Form(nodes) => {
@@ -94,7 +95,7 @@ fn choose(node: u64, replicas: u64, greetings: &[Greeting]) -> Option<Plan> {
         return None;
     }
     let has_cluster = greetings.contains(&Greeting::Member) && !greetings.contains(&Greeting::AwaitsUs);
-    // A higher id is that of a pod that `kubectl scale` has added, or that has been in a cluster before.
+    // An id above `replicas` belongs to a pod that `kubectl scale` has added, or that has been in a cluster before.
     Some(if has_cluster || node > replicas {
         Plan::Join(replicas)
     } else {
@@ -102,14 +103,15 @@ fn choose(node: u64, replicas: u64, greetings: &[Greeting]) -> Option<Plan> {
     })
 }
 
-/// Who the server at `address` says that it is. Nothing proves it.
+/// Asks the server at `address` for its identity. The response is not authenticated.
 async fn introduction(address: &str) -> anyhow::Result<GetAuthoritiesResponse> {
     let mut unverified = JoinClient::new(connect_to_join(JoinDialer::unverified()?, address).await?);
     let response = unverified.get_authorities(GetAuthoritiesRequest {}).await?;
     Ok(response.into_inner())
 }
 
-/// The cluster ids of the nodes that respond. They are unverified, so they may only choose among the ids of a CA.
+/// Returns the cluster ids of the nodes that respond. The ids are unverified, so they may only be used to choose among
+/// the ids of a CA.
 pub(super) async fn reported_clusters(addresses: &[String]) -> Vec<String> {
     let responses = addresses.iter().map(async |address| {
         let response = tokio::time::timeout(CALL_TIMEOUT, introduction(address)).await;

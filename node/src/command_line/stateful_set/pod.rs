@@ -36,12 +36,12 @@ impl FromStr for Pod {
 }
 
 impl Pod {
-    /// The name of the pod that runs `node`, in the same StatefulSet.
+    /// Returns the DNS name of the pod that runs `node`, in the same StatefulSet.
     pub(super) fn host_of(&self, node: u64) -> String {
         format!("{}-{}.{}", self.set, pod_of(node), self.domain)
     }
 
-    /// Its gRPC address.
+    /// Returns the gRPC address of the pod that runs `node`.
     pub(super) fn grpc_of(&self, node: u64) -> String {
         format!("{}:{GRPC_PORT}", self.host_of(node))
     }

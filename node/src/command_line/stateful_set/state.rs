@@ -7,9 +7,9 @@ use std::path::Path;
 use anyhow::Context as _;
 use quorate_fault::mutant;
 
-/// A hook writes it once the cluster works.
+/// The entry with the cluster's id. A hook writes it once the cluster works.
 pub(super) const CLUSTER_ID: &str = "cluster-id";
-/// The value `allowBootstrap`, if it is set.
+/// The entry with the chart's value `allowBootstrap`, if that is set.
 const ALLOW_BOOTSTRAP: &str = "allow-bootstrap";
 
 pub(super) fn allows_bootstrap(dir: &Path) -> anyhow::Result<bool> {

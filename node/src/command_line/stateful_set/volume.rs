@@ -1,4 +1,5 @@
-//! A pod's volume. Each node that the pod has been has its own data directory there, so joining anew erases nothing.
+//! A pod's volume. Each node that the pod has run has its own data directory there, so joining as a new node erases
+//! nothing.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,7 +10,8 @@ use quorate_cli::pod_of;
 use quorate_cluster::{Binding, DataDir, Identity, IdentityError, StartError};
 
 const PREFIX: &str = "node-";
-/// A directory gets this name before it is deleted, so that a half of one is never taken for a node's.
+/// A directory is renamed to this before it is deleted, so that a half-deleted one is never mistaken for a node's data
+/// directory.
 const ERASING: &str = "erasing";
 const OTHERS: u32 = 0o007;
 
@@ -33,20 +35,20 @@ impl Volume {
         Identity::read(&self.data_dir(node), node)
     }
 
-    /// The id of the pod's present node.
+    /// Returns the id of the pod's current node.
     pub(super) fn newest(&self) -> anyhow::Result<u64> {
         Ok(self.nodes()?.into_iter().max().unwrap_or(self.pod))
     }
 
-    /// Makes `node` the pod's present node.
+    /// Makes `node` the pod's current node, by creating its data directory.
     pub(super) fn begin(&self, node: u64) -> anyhow::Result<()> {
         let dir = self.data_dir(node);
         let created = fs::create_dir_all(&dir).and_then(|()| File::open(&self.root)?.sync_all());
         created.with_context(|| format!("can't create {}", dir.display()))
     }
 
-    /// Takes all rights on the data directories from other users. Every user of a Node can reach a local volume, and the
-    /// logs have the secrets of receivers.
+    /// Removes all permissions of other users from the data directories. Every user of a Kubernetes Node can reach a
+    /// local volume, and the logs contain the secrets of receivers.
     pub(super) fn close_to_others(&self, present: u64) -> anyhow::Result<()> {
         self.begin(present)?;
         for dir in self.nodes()?.into_iter().map(|node| self.data_dir(node)) {
@@ -64,7 +66,7 @@ impl Volume {
         let mut nodes = Vec::new();
         for entry in fs::read_dir(&self.root).with_context(|| format!("can't list {root}"))? {
             let name = entry.with_context(|| format!("can't list {root}"))?.file_name();
-            // The narrow type leaves room to count on.
+            // Parsing as `u32` leaves room in a `u64` to add to the id without overflow.
             let node = name
                 .to_str()
                 .and_then(|name| name.strip_prefix(PREFIX)?.parse::<u32>().ok());
@@ -80,10 +82,11 @@ impl Volume {
         Ok(nodes)
     }
 
-    /// Deletes the directories that have stored their own removal from the founding that `own` has joined since.
+    /// Deletes the directories of earlier nodes that have recorded their own removal, if they had the same cluster id
+    /// and origin as `own`.
     ///
-    /// A cluster removes a node only when no group has a replica on it. The exception is a recovery, after which a lost
-    /// node may hold the only copy of a write. But a recovery changes the origin.
+    /// This is safe because a cluster removes a node only when no group has a replica on it. The exception is a
+    /// recovery, after which a lost node may hold the only copy of a write. But a recovery changes the origin.
     pub(super) fn erase_removed(&self, own: &Identity) -> anyhow::Result<()> {
         let erasing = self.root.join(ERASING);
         if erasing.exists() {

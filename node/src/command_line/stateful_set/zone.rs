@@ -9,10 +9,11 @@ use quorate_scrape_discovery::kubernetes::{ApiServer, MAX_OBJECT_BYTES};
 const LABEL: &str = "topology.kubernetes.io/zone";
 /// The file on the volume that has the last known zone.
 const FILE: &str = "zone";
-/// The node starts only afterwards.
+/// The timeout for reading the zone, which delays the start of the node.
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 
-/// The zone of the Node `name`, or else the last one that is known. Monitoring has to start while the API server is down.
+/// Returns the zone of the Node `name`. If that can't be read, returns the last known zone, because monitoring has to
+/// start even while the API server is down.
 pub(super) async fn find(name: &str, volume: &Path) -> String {
     let file = volume.join(FILE);
     let known = std::fs::read_to_string(&file).unwrap_or_default();

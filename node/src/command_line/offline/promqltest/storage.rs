@@ -1,4 +1,4 @@
-//! The storage of a script: shards over a database in a temporary directory, without a log before them.
+//! The storage of a test script: shards over a database in a temporary directory, without a Raft log in front of them.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The tenant of the series.
 const TENANT: &str = "test";
 
-/// Nothing is too old, too new or too much.
+/// Limits under which no sample is too old or too new, and there are never too many series.
 const LIMITS: Limits = Limits {
     ooo_window_ms: u64::MAX,
     retention_ms: u64::MAX,
@@ -32,28 +32,29 @@ const LIMITS: Limits = Limits {
     active_series: false,
 };
 
-/// Where the series of a script lie.
+/// How the series of a script are distributed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Spread {
-    /// Over how many shards they are spread.
+    /// The number of shards that the series are spread over.
     pub(super) shards: u32,
-    /// Over how many nodes the shards are. Queries are asked of the first: from the others everything comes as messages.
+    /// The number of nodes that the shards are spread over. Queries go to the first node, and data from the others
+    /// arrives as messages.
     pub(super) nodes: u32,
-    /// Parts of queries are evaluated where the shards are, so that samples stay there.
+    /// Whether parts of queries are evaluated on the nodes with the shards, so that samples stay there.
     pub(super) push_down: bool,
 }
 
-/// Shards that a script loads into. Of what it adds to a series, the first half is flushed and the rest stays in
-/// memory, so that queries read both and where they meet.
+/// The shards that a script loads its samples into. The first half of the samples that it adds to a series is flushed
+/// and the rest stays in memory, so that queries read both kinds and the boundary between them.
 pub(super) struct ScriptStorage {
     spread: Spread,
-    /// Each `clear` goes on with new replicas.
+    /// The id of the current replicas. Each `clear` switches to new ones.
     replica: u64,
     shards: Vec<Arc<Shard>>,
     next_index: u64,
     store: Arc<Store>,
     db: Arc<Db>,
-    /// Dropped last.
+    /// The database's directory. It is the last field so that it is dropped last.
     _dir: TempDir,
 }
 
@@ -81,7 +82,7 @@ impl ScriptStorage {
         Ok(storage)
     }
 
-    /// Goes on with new, empty replicas.
+    /// Switches to new, empty replicas.
     fn begin(&mut self) -> anyhow::Result<()> {
         self.replica += 1;
         self.shards = (0..self.spread.shards)
@@ -95,7 +96,7 @@ impl ScriptStorage {
         Ok(())
     }
 
-    /// Whether a shard is on the node that is asked.
+    /// Whether a shard is on the node that receives the queries.
     fn is_here(&self, shard: usize) -> bool {
         shard.is_multiple_of(self.spread.nodes as usize)
     }
@@ -107,7 +108,7 @@ impl ScriptStorage {
     }
 
     fn shard_of(&self, labels: &Labels) -> usize {
-        // The remainder is below the number of shards, which fits.
+        // The remainder is below the number of shards, so it fits into a `usize`.
         (xxh3_64(&labels_for_placement(labels.as_bytes())) % self.shards.len() as u64) as usize
     }
 
@@ -165,7 +166,7 @@ impl ScriptStorage {
         Ok(())
     }
 
-    /// What the log does for a flush: makes its rows durable.
+    /// Writes the rows of a flush to the database, which the log does on a real node.
     fn write_rows(&self, pending: &PendingFlush) -> anyhow::Result<()> {
         for row in &pending.rows {
             let family = self.db.cf_handle(row.cf).context("a column family is missing")?;
@@ -204,7 +205,7 @@ impl TestStorage for ScriptStorage {
     }
 }
 
-/// The samples of the series that holds the start timestamps of these.
+/// Returns the samples of the companion series that holds the start timestamps of `samples`.
 fn starts_of(samples: &SampleColumns) -> SampleColumns {
     let mut companion = SampleColumns::new();
     for (t, start_ms) in samples.timestamps.iter().zip(&samples.starts) {
