@@ -32,14 +32,14 @@ pub enum Pace {
 
 /// The series and samples of one request, in request order.
 ///
-/// Reused: decoding into it replaces what it holds and keeps the memory, so that in steady state
+/// A batch is meant to be reused. Decoding into it replaces its content and keeps its memory, so that in steady state
 /// nothing is allocated, neither per series nor per label.
 #[derive(Debug, Default)]
 pub struct Batch {
-    /// The request, followed by label bytes that don't lie next to each other in it. All label
-    /// ranges point in here, and those of texts. May hold stale bytes while nothing points at them.
+    /// The request, followed by gathered copies of labels that are not contiguous in it. All ranges of labels and texts
+    /// point into this buffer. It may hold stale bytes while nothing points at them.
     pub(crate) bytes: Vec<u8>,
-    /// Gathered label bytes during a walk; empty otherwise.
+    /// The label bytes that are gathered while a request is decoded. Empty otherwise.
     pub(crate) gathered: Vec<u8>,
     pub(crate) entries: Vec<Entry>,
     pub(crate) timestamps: Vec<i64>,
@@ -52,11 +52,11 @@ pub struct Batch {
     pace: Pace,
     leader_term: Option<u64>,
     pub(crate) refused: Vec<RefusedSeries>,
-    /// By series.
+    /// The start timestamps, ordered by series.
     pub(crate) starts: Vec<Start>,
     /// Positions of the series whose samples are deltas, ascending.
     pub(crate) deltas: Vec<u32>,
-    /// A request of remote write 2.0 while it is read; stale otherwise.
+    /// The buffers for decoding a request of remote write 2.0. Their content is stale between requests.
     pub(crate) request_2: Request2,
 }
 
@@ -156,7 +156,7 @@ impl Batch {
         self.metadata.iter().map(|entry| entry.view(&self.bytes))
     }
 
-    /// Whether metadata comes with the series, so that it is mostly known already.
+    /// Whether the protocol repeats the metadata with its series, in which case most of it is already known.
     pub fn metadata_repeats(&self) -> bool {
         self.metadata_repeats
     }
@@ -166,7 +166,7 @@ impl Batch {
         self.backfill
     }
 
-    /// Sets [`Batch::is_backfill`]. Decoding resets it, so this comes afterwards.
+    /// Sets [`Batch::is_backfill`]. Decoding resets the value, so call this afterwards.
     pub fn set_backfill(&mut self, backfill: bool) {
         self.backfill = backfill;
     }
@@ -176,27 +176,28 @@ impl Batch {
         self.pace
     }
 
-    /// Sets [`Batch::pace`]. Decoding resets it, so this comes afterwards.
+    /// Sets [`Batch::pace`]. Decoding resets the value, so call this afterwards.
     pub fn set_pace(&mut self, pace: Pace) {
         self.pace = pace;
     }
 
-    /// If it is set, the write fails unless this node leads the shards of its series in this Raft term.
+    /// Returns the required Raft term, if any. With one, the write fails unless this node leads the shards of its
+    /// series in that term.
     pub fn leader_term(&self) -> Option<u64> {
         self.leader_term
     }
 
-    /// Sets [`Batch::leader_term`]. Decoding resets it, so this comes afterwards.
+    /// Sets [`Batch::leader_term`]. Decoding resets the value, so call this afterwards.
     pub fn set_leader_term(&mut self, term: Option<u64>) {
         self.leader_term = term;
     }
 
-    /// Series that are not in the batch, by reason, because they could not be read while others could.
+    /// Returns the series that were left out of the batch because they could not be read, grouped by reason.
     pub fn refused(&self) -> &[RefusedSeries] {
         &self.refused
     }
 
-    /// Start timestamps, series by series, of those that have any.
+    /// Returns the start timestamps of each series that has any.
     pub fn starts(&self) -> impl Iterator<Item = &[Start]> {
         self.starts.chunk_by(|one, next| one.series == next.series)
     }
@@ -229,7 +230,8 @@ impl Batch {
         self.exemplars.len()
     }
 
-    /// Memory held for reuse, in bytes. A pool drops batches that one huge request has blown up.
+    /// Returns the memory held for reuse, in bytes. A pool uses this to drop batches that one huge request has
+    /// enlarged.
     pub fn retained_bytes(&self) -> usize {
         self.bytes.capacity()
             + self.gathered.capacity()
@@ -244,15 +246,14 @@ impl Batch {
             + self.request_2.retained_bytes()
     }
 
-    /// Appends a series that did not arrive as remote write. Its raw label bytes are framed exactly
-    /// as a remote write sender does, so that the cache key is the same on both ways.
+    /// Appends a series that did not arrive as remote write. Its raw label bytes are framed exactly as a remote write
+    /// sender frames them, so that the cache key is the same for both paths.
     ///
-    /// Labels may come in any order and are not validated here but by [`SeriesRef::canonicalize`].
-    /// Samples are (ms since the Unix epoch, value).
+    /// Labels may come in any order and are not validated here but by [`SeriesRef::canonicalize`]. Samples are (ms
+    /// since the Unix epoch, value).
     ///
     /// # Errors
-    /// [`DecodeError::TooLarge`] when the batch would exceed a limit of a request. The batch then is
-    /// as before the call.
+    /// [`DecodeError::TooLarge`] when the batch would exceed a limit of a request. The batch is then unchanged.
     pub fn push_series<'a>(
         &mut self,
         labels: impl IntoIterator<Item = (&'a str, &'a str)>,
@@ -270,7 +271,8 @@ impl Batch {
         result
     }
 
-    /// Orders series by time, and equal times as they came. Each series must have one float sample and nothing else.
+    /// Sorts the series by time, keeping the order of those with equal times. Each series must have one float sample
+    /// and nothing else.
     pub(crate) fn sort_single_samples(&mut self) {
         if self.timestamps.is_sorted() {
             return;
@@ -406,7 +408,7 @@ impl Batch {
     }
 }
 
-/// [`put_label`], unless `bytes` would then be longer than `max_bytes`.
+/// Appends a label with [`put_label`]. Fails if `bytes` would then be longer than `max_bytes`.
 fn push_label(bytes: &mut Vec<u8>, name: &str, value: &str, max_bytes: usize) -> Result<(), DecodeError> {
     let total = bytes.len() + field_len(field_len(name.len()) + field_len(value.len()));
     if total > max_bytes {
@@ -424,8 +426,8 @@ pub struct SeriesRef<'a> {
 }
 
 impl<'a> SeriesRef<'a> {
-    /// The label fields as sent: the key of a cache of series, to be hashed by
-    /// [`crate::CacheHasher`]. Equal bytes mean equal labels; equal labels may have other bytes.
+    /// Returns the label fields as they were sent. They are the key of the series cache, to be hashed by
+    /// [`crate::CacheHasher`]. Equal bytes mean equal labels, but equal labels may have different bytes.
     #[inline]
     pub fn raw_labels(&self) -> &'a [u8] {
         &self.batch.bytes[self.entry.labels_start as usize..self.entry.labels_end as usize]
@@ -449,7 +451,7 @@ impl<'a> SeriesRef<'a> {
         &self.batch.values[self.sample_range()]
     }
 
-    /// Whether it has neither histograms nor exemplars.
+    /// Whether the series has neither histograms nor exemplars.
     #[inline]
     pub fn has_only_floats(&self) -> bool {
         self.entry.exemplars.0 == self.entry.exemplars.1 && self.entry.histograms.0 == self.entry.histograms.1

@@ -25,7 +25,8 @@ impl CacheHasher {
         let (low, high) = (seed as u64, (seed >> 64) as u64);
         let mut secret = [0; SECRET_BYTES];
         for (index, word) in secret.chunks_exact_mut(8).enumerate() {
-            // Nested, since XXH3 of (high, index) under `low` relates the secrets of close seeds.
+            // The hashes are nested, because a single XXH3 of (high, index) under `low` would give related secrets for
+            // close seeds.
             let inner = xxh3_64_with_seed(&(index as u64).to_le_bytes(), low);
             let outer = xxh3_64_with_seed(&inner.to_le_bytes(), high);
             word.copy_from_slice(&outer.to_le_bytes());

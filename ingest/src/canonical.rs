@@ -15,18 +15,18 @@ use crate::{DecodeError, DecodeLimits};
 /// The label that holds the metric name.
 pub const METRIC_NAME_LABEL: &str = "__name__";
 
-/// Labels up to which sorting needs no heap memory.
+/// Up to this many labels are sorted without heap memory.
 const INLINE_LABELS: usize = 32;
 /// Length to which [`SeriesError::detail`] cuts the series, and names or values in it, in bytes.
 const SHOWN_SERIES_BYTES: usize = 256;
 const SHOWN_TEXT_BYTES: usize = 64;
 
-/// Why a series is refused for good. Sending it again can't help.
+/// Why a series is refused permanently. Sending it again can't help.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum InvalidReason {
     /// No label `__name__`, or its value is empty.
     MissingMetricName,
-    /// A label name occurs twice, be it with an empty value.
+    /// A label name occurs twice, even if one of the values is empty.
     DuplicateLabelName,
     /// A label has an empty name.
     EmptyLabelName,
@@ -40,13 +40,13 @@ pub enum InvalidReason {
     MetricNameTooLong,
     /// There are more than [`DecodeLimits::max_labels_per_series`].
     TooManyLabels,
-    /// The bytes are not label fields. Never of a series in a [`crate::Batch`].
+    /// The bytes are not label fields. This never happens for a series in a [`crate::Batch`].
     MalformedLabels,
-    /// A reference leads to no symbol, or half a label is missing. Only of remote write 2.0.
+    /// A reference points to no symbol, or a label has a name but no value. Occurs only with remote write 2.0.
     BadSymbolReference,
-    /// There is neither a sample nor a histogram nor an exemplar. Only of remote write 2.0, which forbids it.
+    /// The series has no sample, histogram or exemplar. Occurs only with remote write 2.0, which forbids that.
     NoSamples,
-    /// A line, a data point or an element that is not of its format. Only of [`crate::push`].
+    /// A line, a data point or an element is not valid in its format. Occurs only with the formats of [`crate::push`].
     Unreadable,
 }
 
@@ -239,14 +239,14 @@ fn not_utf8(part: &str, name: &[u8]) -> Violation {
     }
 }
 
-/// `text` quoted, shortened, and printable whatever it is.
+/// Returns `text` quoted and shortened for a message. The result is printable whatever the bytes are.
 pub(crate) fn shown(text: &[u8]) -> String {
     let kept = &text[..text.len().min(SHOWN_TEXT_BYTES)];
     let more = if kept.len() < text.len() { "…" } else { "" };
     format!("\"{}{more}\"", String::from_utf8_lossy(kept).escape_debug())
 }
 
-/// The series was not shown to its end.
+/// Signals that the text of a series was cut off before its end.
 struct CutOff;
 
 impl From<DecodeError> for CutOff {
@@ -293,7 +293,7 @@ pub struct ShardLabels<'a> {
 }
 
 impl<'a> CanonicalLabels<'a> {
-    /// Views `bytes` that [`canonicalize`] wrote. Other bytes do no harm, but show fewer labels.
+    /// Wraps `bytes` that [`canonicalize`] wrote. Other bytes are harmless, but yield fewer labels.
     pub fn new(bytes: &'a [u8]) -> Self {
         CanonicalLabels { bytes }
     }
@@ -361,7 +361,7 @@ impl<'a> CanonicalLabels<'a> {
     }
 }
 
-/// Ranges of names and values in canonical bytes. Ends early where bytes make no sense.
+/// An iterator over the ranges of names and values in canonical bytes. It ends early at malformed bytes.
 struct Spans<'a> {
     bytes: &'a [u8],
     pos: usize,

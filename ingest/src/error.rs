@@ -17,7 +17,7 @@ pub enum DecodeError {
         /// What is wrong there.
         what: &'static str,
     },
-    /// The body as a whole, or a parameter, is not of the format: it says what is wrong, and where.
+    /// The body as a whole, or a parameter, is not valid in the format. The text says what is wrong, and where.
     #[error("{0}")]
     Unreadable(String),
     /// The message is a remote write 2.0 request. Read as 1.0 it would look empty, and be
@@ -38,7 +38,7 @@ pub enum DecodeError {
     TooLarge {
         /// Name of the limit, as in [`crate::DecodeLimits`].
         limit: &'static str,
-        /// What the request has, or how far it was read when the limit was hit.
+        /// The amount that the request has, or the amount that had been read when the limit was hit.
         value: u64,
         /// The limit.
         max: u64,
@@ -55,7 +55,7 @@ impl DecodeError {
     }
 }
 
-/// The limits on series and samples are no keys of the configuration.
+/// Returns advice for the limits on series and samples, which are not configuration keys themselves.
 fn advice_on(limit: &str) -> &'static str {
     match limit {
         "max_series_per_request" | "max_samples_per_request" => {

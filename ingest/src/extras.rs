@@ -79,14 +79,14 @@ impl ExemplarEntry {
 }
 
 impl<'a> ExemplarRef<'a> {
-    /// As an exemplar of the batch that has these bytes.
+    /// Appends the exemplar's bytes to `bytes`, and returns its entry for the batch that owns them.
     pub(crate) fn copy_to(&self, bytes: &mut Vec<u8>) -> ExemplarEntry {
         let start = bytes.len();
         bytes.extend_from_slice(self.message);
         ExemplarEntry::new(start..bytes.len(), self.timestamp_ms, self.value)
     }
 
-    /// Names and values of its labels, in the order sent.
+    /// Returns the names and values of the exemplar's labels, in the order sent.
     pub fn labels(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
         let (msg, mut pos) = (self.message, 0);
         // The message was already read without an error, so iteration only stops at its end.
@@ -107,8 +107,8 @@ impl<'a> ExemplarRef<'a> {
     }
 }
 
-/// The name of the family that a series of this name and type is of. Classic histograms and summaries are
-/// several series, each with a suffix; a series with native histograms has the family's own name.
+/// Returns the name of the family that a series with this name and type belongs to. Classic histograms and summaries
+/// consist of several series, each with a suffix. A series with native histograms has the family's own name.
 pub(crate) fn family_of(metric: &[u8], kind: i32, has_histograms: bool) -> &[u8] {
     let suffixes: &[&[u8]] = match kind {
         _ if has_histograms => &[],
@@ -139,7 +139,7 @@ pub struct MetadataRef<'a> {
     pub family: &'a [u8],
     /// The help text.
     pub help: &'a [u8],
-    /// The unit of its values.
+    /// The unit of the metric's values.
     pub unit: &'a [u8],
 }
 

@@ -14,8 +14,8 @@ use crate::{Batch, DecodeError, DecodeLimits, MAX_REQUEST_BYTES};
 const SEQUENCE: u32 = varint_key(1);
 const TIMESERIES: u32 = len_key(2);
 
-/// Reads a request into `batch`, and replaces what that held. Only labels count for `max_decompressed_bytes`, because
-/// gRPC has a limit of its own for messages.
+/// Reads a request into `batch`, replacing its content. Only labels count towards `max_decompressed_bytes`, because
+/// gRPC has its own limit for messages.
 ///
 /// # Errors
 /// See [`DecodeError`]. `batch` is empty then.
@@ -61,7 +61,7 @@ pub fn outline(raw: &[u8], mut each: impl FnMut(EncodedSeries<'_>)) -> Result<u6
 pub struct EncodedSeries<'a>(&'a [u8]);
 
 impl EncodedSeries<'_> {
-    /// A hash of its labels. They may come in any order, and one without a value is none.
+    /// Returns a hash of the series' labels. It doesn't depend on their order, and ignores labels with an empty value.
     ///
     /// # Errors
     /// If the series is malformed.

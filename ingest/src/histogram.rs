@@ -46,18 +46,18 @@ const SPAN_LENGTH: u32 = varint_key(2);
 /// A run of adjacent buckets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct BucketSpan {
-    /// Gap to the span before, in buckets; of the first one, the index of its first bucket.
+    /// The gap to the previous span, in buckets. For the first span, this is the index of its first bucket.
     pub offset: i32,
-    /// How many buckets.
+    /// The number of buckets.
     pub length: u32,
 }
 
 /// A count as it was sent.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum WireCount {
-    /// Of an integer histogram, or left out.
+    /// The count of an integer histogram, or a count that was left out.
     Int(u64),
-    /// Of a float histogram.
+    /// The count of a float histogram.
     Float(f64),
 }
 
@@ -66,10 +66,10 @@ pub enum WireCount {
 pub struct HistogramRef<'a> {
     /// Milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
-    /// All observations. [`WireCount::Float`] makes it a float histogram: its buckets are in the
-    /// `counts`, those of an integer histogram in the `deltas`.
+    /// The number of observations. [`WireCount::Float`] makes this a float histogram, whose buckets are in the `counts`
+    /// fields. The buckets of an integer histogram are in the `deltas` fields.
     pub count: WireCount,
-    /// Sum of all observations; the stale marker, if its bits are that.
+    /// The sum of all observations. If it has the bits of the stale marker, the histogram is a stale marker.
     pub sum: f64,
     /// Resolution, or −53 for custom buckets.
     pub schema: i32,
@@ -95,8 +95,8 @@ pub struct HistogramRef<'a> {
     pub custom_values: &'a [f64],
 }
 
-/// The histograms of a batch. What repeats lies in columns that all share, so that reading a request
-/// allocates nothing in steady state.
+/// The histograms of a batch. Their repeated fields are stored in shared columns, so that reading a request allocates
+/// nothing in steady state.
 #[derive(Debug, Default)]
 pub(crate) struct Histograms {
     entries: Vec<Fixed>,
@@ -109,7 +109,7 @@ pub(crate) struct Histograms {
     custom_values: Vec<f64>,
 }
 
-/// Where the columns end behind a histogram. 32 bits are enough: see [`crate::MAX_REQUEST_BYTES`].
+/// The offsets at which a histogram's data ends in each column. 32 bits are enough: see [`crate::MAX_REQUEST_BYTES`].
 #[derive(Debug, Clone, Copy, Default)]
 struct Ends {
     negative_spans: u32,
@@ -155,7 +155,7 @@ impl Histograms {
         self.truncate(0);
     }
 
-    /// Forgets all but the first `len`.
+    /// Removes all but the first `len` histograms.
     pub(crate) fn truncate(&mut self, len: usize) {
         self.entries.truncate(len);
         let ends = self.entries.last().map_or(Ends::default(), |last| last.to);
@@ -259,7 +259,7 @@ impl Histograms {
             to: from,
         };
         while pos < msg.len() {
-            // Of a field that occurs more than once, the last one counts: proto3 says so.
+            // If a field occurs more than once, the last one wins, as proto3 specifies.
             match wire::key(msg, &mut pos)? {
                 COUNT_INT => fixed.count = WireCount::Int(wire::varint(msg, &mut pos)?),
                 COUNT_FLOAT => fixed.count = WireCount::Float(double(msg, &mut pos)?),
@@ -293,7 +293,7 @@ impl Histograms {
     }
 }
 
-/// From the bits: NaN payloads carry meaning, e.g. the staleness marker.
+/// Reads a `double` from its exact bits, because NaN payloads carry meaning, such as the staleness marker.
 fn double(msg: &[u8], pos: &mut usize) -> Result<f64, DecodeError> {
     Ok(f64::from_bits(wire::fixed64(msg, pos)?))
 }
@@ -323,7 +323,7 @@ fn span(msg: &[u8], pos: &mut usize, out: &mut Vec<BucketSpan>) -> Result<(), De
     Ok(())
 }
 
-/// A repeated `sint64`: packed, or one by one.
+/// Reads a repeated `sint64`, packed or not.
 fn deltas(msg: &[u8], pos: &mut usize, key: u32, out: &mut Vec<i64>) -> Result<(), DecodeError> {
     repeated(msg, pos, key, varint_key(0), |msg, pos| {
         out.push(sint64(msg, pos)?);
@@ -331,7 +331,7 @@ fn deltas(msg: &[u8], pos: &mut usize, key: u32, out: &mut Vec<i64>) -> Result<(
     })
 }
 
-/// A repeated `double`: packed, or one by one.
+/// Reads a repeated `double`, packed or not.
 fn doubles(msg: &[u8], pos: &mut usize, key: u32, out: &mut Vec<f64>) -> Result<(), DecodeError> {
     repeated(msg, pos, key, fixed64_key(0), |msg, pos| {
         out.push(double(msg, pos)?);

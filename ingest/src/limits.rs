@@ -1,21 +1,21 @@
-//! What one request and one series may be.
+//! The limits of one request and of one series.
 
-/// The most a request may be once decompressed, whatever the configuration says: offsets into a
-/// batch are 32 bits wide, and gathering labels can double the bytes.
+/// The largest size of a decompressed request, whatever the configuration says. Offsets into a batch are 32 bits wide,
+/// and gathering labels can double the bytes.
 pub const MAX_REQUEST_BYTES: usize = 1 << 30;
 
-/// Bounds of one request and of one series. A request beyond its bounds is refused as a whole
-/// ([`crate::DecodeError::TooLarge`]), a series beyond them alone ([`crate::SeriesError`]).
+/// The limits of one request and of one series. A request that exceeds its limits is refused as a whole
+/// ([`crate::DecodeError::TooLarge`]). A series that exceeds its limits is refused on its own ([`crate::SeriesError`]).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DecodeLimits {
-    /// Size of a request after decompression, in bytes. Default: 32 MiB. Values above
-    /// [`MAX_REQUEST_BYTES`] mean that.
+    /// The size of a request after decompression, in bytes. Default: 32 MiB. Larger values are capped at
+    /// [`MAX_REQUEST_BYTES`].
     pub max_decompressed_bytes: usize,
-    /// Series in a request, those without samples included; also the metadata of as many metrics.
-    /// Default: 200,000.
+    /// The number of series in a request, including those without samples. The same limit applies to the number of
+    /// metrics with metadata. Default: 200,000.
     pub max_series_per_request: usize,
-    /// Samples in a request, as many native histograms and as many exemplars. Default: 500,000. Values
-    /// above `u32::MAX` mean that.
+    /// The number of samples in a request. The same limit applies separately to native histograms and to exemplars.
+    /// Default: 500,000. Larger values are capped at `u32::MAX`.
     pub max_samples_per_request: usize,
     /// Labels of a series as sent: the metric name and labels with empty values count. Default: 64.
     pub max_labels_per_series: usize,

@@ -35,13 +35,13 @@ impl<'a> Message<'a> {
         })
     }
 
-    /// Its bytes, for a field that is a text.
+    /// Returns the remaining bytes, which are the content of a text field.
     #[inline]
     pub(crate) fn bytes(self) -> &'a [u8] {
         &self.request[self.at..]
     }
 
-    /// Number and value of the next field.
+    /// Reads the next field, and returns its number and value.
     #[inline(always)]
     pub(crate) fn field(&mut self) -> Result<Option<(u32, Field<'a>)>, DecodeError> {
         let (request, at) = (self.request, &mut self.at);
@@ -59,7 +59,7 @@ impl<'a> Message<'a> {
         Ok(Some((key >> 3, value)))
     }
 
-    /// The next message or text in the field `wanted`.
+    /// Advances to the next length-delimited field with the number `wanted`, and returns its content.
     #[inline(always)]
     pub(crate) fn next_of(&mut self, wanted: u32) -> Result<Option<Message<'a>>, DecodeError> {
         while let Some(field) = self.field()? {
@@ -72,7 +72,7 @@ impl<'a> Message<'a> {
         Ok(None)
     }
 
-    /// The messages or texts in the fields 1 to `N`; missing ones are empty.
+    /// Returns the messages or texts in the fields 1 to `N`. Missing ones are empty.
     #[inline(always)]
     pub(crate) fn parts<const N: usize>(mut self) -> Result<[Message<'a>; N], DecodeError> {
         let mut parts = [Message::default(); N];
@@ -84,7 +84,7 @@ impl<'a> Message<'a> {
         Ok(parts)
     }
 
-    /// The bits of the numbers in the fields 1 to `N`.
+    /// Returns the raw bits of the numeric fields 1 to `N`.
     #[inline(always)]
     pub(crate) fn numbers<const N: usize>(mut self) -> Result<[Option<u64>; N], DecodeError> {
         let mut numbers = [None; N];
@@ -124,7 +124,8 @@ impl<'a> Message<'a> {
     }
 }
 
-/// The fields of a message that have numbers below `N`, by their number. Of a repeated one, it has the last.
+/// The fields of a message that have numbers below `N`, indexed by number. For a repeated field, it holds the last
+/// value.
 pub(crate) struct Fields<'a, const N: usize> {
     pub(crate) message: Message<'a>,
     pub(crate) parts: [Message<'a>; N],
@@ -170,7 +171,7 @@ impl<'a, const N: usize> Fields<'a, N> {
 pub(crate) struct Checked<'a>(Message<'a>);
 
 impl<'a> Checked<'a> {
-    /// The message after the length at `pos`, which moves to its end.
+    /// Reads the length-prefixed message at `pos`, and moves `pos` to its end.
     pub(crate) fn delimited(bytes: &'a [u8], pos: &mut usize) -> Result<Self, DecodeError> {
         Checked::new(Message::delimited(bytes, pos)?)
     }

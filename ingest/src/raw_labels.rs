@@ -39,11 +39,11 @@ fn put_head(out: &mut Vec<u8>, key: u32, len: usize) {
     put_varint(out, len as u64);
 }
 
-/// Passes over label fields in the form in which every known sender writes them: name, value, nothing
-/// else, the whole under 128 bytes. Returns where the first field of another form starts.
+/// Skips label fields that are in the form that every known sender writes: a name, a value and nothing else, under 128
+/// bytes in all. Returns where the first field in another form starts.
 ///
-/// This is most of the walk, hence one load for the four bytes in front of a name, and no more work
-/// between a label and the next than adding its length.
+/// This is most of the work of decoding. So it uses one load for the four bytes in front of a name, and gets from one
+/// label to the next by just adding its length.
 #[inline(always)]
 pub(crate) fn end_of_plain_labels(msg: &[u8], mut pos: usize) -> usize {
     while let Some(span) = plain_label(msg, pos) {
@@ -86,7 +86,7 @@ pub(crate) fn read_label(msg: &[u8], mut pos: usize) -> Result<LabelSpan, Decode
     };
     while pos < msg.len() {
         match wire::key(msg, &mut pos)? {
-            // Of a field that occurs more than once, the last one counts: proto3 says so.
+            // If a field occurs more than once, the last one wins, as proto3 specifies.
             LABEL_NAME => {
                 let end = end_of_field(msg, &mut pos)?;
                 span.name = pos..end;

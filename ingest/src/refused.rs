@@ -5,13 +5,14 @@ use crate::{InvalidReason, SeriesError};
 /// Series refused for one reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RefusedSeries {
-    /// What is wrong with the first of them.
+    /// What is wrong with the first of these series.
     pub first: SeriesError,
-    /// Samples of all of them, native histograms included. None if only exemplars were refused.
+    /// The number of samples in all of these series, including native histograms. It is 0 if only exemplars were
+    /// refused.
     pub samples: u64,
 }
 
-/// Adds to what was refused; `detail` is called for the first of its reason only.
+/// Records refused samples. `detail` is called only for the first refusal with this reason.
 pub(crate) fn refuse(
     refused: &mut Vec<RefusedSeries>,
     reason: InvalidReason,

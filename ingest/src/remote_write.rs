@@ -48,7 +48,7 @@ pub fn decode_snappy_write_request(
     walk_request(TIMESERIES, limits, batch)
 }
 
-/// Like [`decode_snappy_write_request`], of a request that is not compressed.
+/// Like [`decode_snappy_write_request`], for a request that is not compressed.
 ///
 /// # Errors
 /// See [`DecodeError`]. `batch` is empty then.
@@ -235,8 +235,9 @@ fn read_sample(raw: &[u8], at: Range<usize>) -> Result<(i64, f64), DecodeError> 
     }
 }
 
-/// The form in which nearly every sample comes: value, then timestamp. Bytes after the sample are loaded along with it,
-/// which the last one of a request has not: that makes the varint one load.
+/// Reads a sample in the form that nearly all have: the value, then the timestamp. Returns `None` for any other form.
+/// To read the varint with one load, this also loads bytes after the sample, so it may also return `None` for the last
+/// sample of a request.
 #[inline(always)]
 pub(crate) fn plain_sample(raw: &[u8], at: Range<usize>) -> Option<(i64, f64)> {
     let [value_key, rest @ ..] = raw.get(at.start..)?.first_chunk::<18>()?;
@@ -255,7 +256,7 @@ fn read_any_sample(msg: &[u8], mut pos: usize) -> Result<(i64, f64), DecodeError
     let (mut timestamp_ms, mut value) = (0, 0f64);
     while pos < msg.len() {
         match wire::key(msg, &mut pos)? {
-            // From the bits: NaN payloads carry meaning, e.g. the staleness marker.
+            // Convert from the exact bits, because NaN payloads carry meaning, such as the staleness marker.
             SAMPLE_VALUE => value = f64::from_bits(wire::fixed64(msg, &mut pos)?),
             SAMPLE_TIMESTAMP => timestamp_ms = wire::varint(msg, &mut pos)?.cast_signed(),
             key => wire::skip_unknown(msg, &mut pos, key, &[1, 2])?,

@@ -35,7 +35,8 @@ const V1_METADATA: u32 = len_key(3);
 const SYMBOLS: u32 = len_key(4);
 const TIMESERIES: u32 = len_key(5);
 
-/// The number of the field in series and exemplars; it has two forms.
+/// The field number of the label references, in series and in exemplars. It is not a full key, because the field may be
+/// packed or not.
 const LABELS_REFS: u32 = 1;
 const SAMPLES: u32 = len_key(2);
 const HISTOGRAMS: u32 = len_key(3);
@@ -54,10 +55,10 @@ const METADATA_TYPE: u32 = varint_key(1);
 const METADATA_HELP: u32 = varint_key(3);
 const METADATA_UNIT: u32 = varint_key(4);
 
-/// Decompresses the snappy block `body` and reads it as an `io.prometheus.write.v2.Request` into
-/// `batch`. What that held is replaced; its memory is reused.
+/// Decompresses the snappy block `body` and reads it as an `io.prometheus.write.v2.Request` into `batch`. The content
+/// of the batch is replaced, and its memory is reused.
 ///
-/// Series that make no sense are in [`Batch::refused`]. A metric is described once for each name of series.
+/// Invalid series are listed in [`Batch::refused`]. Metadata is added once for each series name.
 ///
 /// # Errors
 /// See [`DecodeError`]. `batch` is empty then.
@@ -235,7 +236,8 @@ impl Walk<'_> {
         self.batch.starts.extend(start);
     }
 
-    /// Notes the start timestamp of a whole series, as 2.0 had it at first: samples have none then.
+    /// Applies the start timestamp of a whole series to all its samples, unless they have their own. Early versions of
+    /// 2.0 had the timestamp on the series.
     fn created(&mut self, created_ms: i64, firsts: FirstIndexes) {
         if created_ms == 0 || self.batch.starts.len() > firsts.start {
             return;
@@ -258,8 +260,8 @@ impl Walk<'_> {
         }
     }
 
-    /// Reads the `Exemplar` that starts at `pos` and ends with `msg`. One whose labels make no sense is
-    /// refused alone.
+    /// Reads the `Exemplar` that starts at `pos` and ends with `msg`. If its labels are invalid, only the exemplar is
+    /// refused.
     fn exemplar(&mut self, msg: &[u8], mut pos: usize) -> Result<(), DecodeError> {
         let (mut timestamp_ms, mut value) = (0, 0f64);
         self.exemplar_labels.clear();
@@ -316,7 +318,7 @@ impl Walk<'_> {
         };
         let (help, unit) = (text_or_none(description.help)?, text_or_none(description.unit)?);
         if description.kind == 0 && help.is_empty() && unit.is_empty() {
-            // The sender knows nothing of the metric.
+            // The sender has no metadata for the metric.
             return Ok(());
         }
         for [name, value] in self.labels.as_chunks::<2>().0 {
@@ -387,7 +389,7 @@ fn read_sample(raw: &[u8], at: Range<usize>) -> Result<(i64, f64, i64), DecodeEr
     let (mut timestamp_ms, mut value, mut start_ms) = (0, 0f64, 0);
     while pos < msg.len() {
         match wire::key(msg, &mut pos)? {
-            // From the bits: NaN payloads carry meaning, e.g. the staleness marker.
+            // Convert from the exact bits, because NaN payloads carry meaning, such as the staleness marker.
             SAMPLE_VALUE => value = f64::from_bits(wire::fixed64(msg, &mut pos)?),
             SAMPLE_TIMESTAMP => timestamp_ms = wire::varint(msg, &mut pos)?.cast_signed(),
             SAMPLE_START => start_ms = wire::varint(msg, &mut pos)?.cast_signed(),

@@ -1,8 +1,9 @@
-//! Snappy block decompression that can't be turned into a bomb.
+//! Snappy block decompression that is safe against decompression bombs.
 
 use crate::DecodeError;
 
-/// No snappy element yields more than 64 bytes for 3 (a copy with a 2-byte offset).
+/// The largest factor by which a block can expand. No snappy element yields more than 64 bytes from 3 (a copy with a
+/// 2-byte offset).
 const MAX_EXPANSION: usize = 22;
 
 /// Decompresses the snappy block `body` into `out`, replacing what it held. `max_bytes` bounds the
@@ -49,7 +50,8 @@ fn decompress(body: &[u8], max_bytes: usize, out: &mut Vec<u8>) -> Result<(), De
         let what = format!("{} bytes can't expand to the declared {declared}", body.len());
         return Err(DecodeError::Snappy { what });
     }
-    // Without a clear: only growth is zeroed, so that a reused buffer is written once, not twice.
+    // The buffer is not cleared first, so only its growth is zeroed, and a reused buffer is written once instead of
+    // twice.
     out.resize(declared, 0);
     snap::raw::Decoder::new()
         .decompress(body, out)

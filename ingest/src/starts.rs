@@ -1,13 +1,14 @@
-//! Start timestamps: since when the counters of a request's samples count.
+//! Start timestamps, which say since when the counters in a request's samples have been counting.
 
-/// The start of one sample or native histogram. Only of remote write 2.0 and OpenTelemetry.
+/// The start timestamp of one sample or native histogram. Only remote write 2.0 and OpenTelemetry have these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Start {
-    /// The position of its series in the batch.
+    /// The position of the sample's series in the batch.
     pub series: u32,
     /// Time of the sample, in ms since the Unix epoch.
     pub timestamp_ms: i64,
-    /// Since when it counts, in ms since the Unix epoch, never 0. It may make no sense, even be later than the sample.
+    /// The time since which the counter has been counting, in ms since the Unix epoch. It is never 0, but may be
+    /// implausible, or even later than the sample.
     pub start_ms: i64,
 }
 

@@ -10,25 +10,27 @@ use crate::raw_labels::{LABEL_NAME, LABEL_VALUE, LABELS};
 use crate::wire::{self, end_of_field, put_varint, repeated, varint_key, varint_len};
 use crate::{DecodeError, DecodeLimits, InvalidReason};
 
-/// How many bytes of labels are written out to be shown.
+/// How many bytes of labels are expanded for an error message.
 const SHOWN_BYTES: usize = 1_024;
 
-/// The texts of a request. Each takes two bytes of it at least and four here, which bounds them.
+/// The texts of a request. Each takes at least two bytes in the request and four bytes here, which bounds this table's
+/// memory.
 #[derive(Debug, Default)]
 pub(crate) struct Symbols {
-    /// Where in the request the length of each stands; the text follows.
+    /// The offset in the request of each symbol's length prefix. The text follows the prefix.
     lengths_at: Vec<u32>,
 }
 
-/// A request while it is read, in memory that is reused.
+/// The reusable buffers for decoding one request.
 #[derive(Debug, Default)]
 pub(crate) struct Request2 {
     pub(crate) raw: Vec<u8>,
     pub(crate) symbols: Symbols,
-    /// References to names and values: of a series, of an exemplar.
+    /// The references to the label names and values of the current series. `exemplar_labels` has those of the current
+    /// exemplar.
     pub(crate) labels: Vec<u32>,
     pub(crate) exemplar_labels: Vec<u32>,
-    /// Whether a metric was described, by the symbol of its name. As long as it has to be.
+    /// Whether metadata was added for a metric, indexed by the symbol of its name. The vector grows only when needed.
     pub(crate) described: Vec<bool>,
 }
 
@@ -43,12 +45,13 @@ impl Request2 {
 
 /// Where a symbol is in the request.
 pub(crate) struct Symbol {
-    /// With its length in front, as a text field of any message has it behind its key.
+    /// The range of the symbol including its length prefix. These are the bytes that follow the key of a text field in
+    /// any message.
     field: Range<usize>,
     pub(crate) text: Range<usize>,
 }
 
-/// What is wrong with one series or exemplar of a request that can be read.
+/// What is wrong with one series or exemplar of an otherwise readable request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum SymbolsError {
     /// There is no such symbol.
@@ -92,7 +95,7 @@ impl Symbols {
         self.lengths_at.clear();
     }
 
-    /// Adds the symbol whose length stands at `length_at`.
+    /// Adds the symbol whose length prefix is at `length_at`.
     pub(crate) fn push(&mut self, length_at: usize) {
         // 32 bits are enough: see `MAX_REQUEST_BYTES`.
         self.lengths_at.push(length_at as u32);
@@ -120,8 +123,8 @@ impl Symbols {
         })
     }
 
-    /// Appends labels to `bytes` as fields of a `TimeSeries` of 1.0. All that is appended in a request is held to
-    /// the limit of its size: a symbol of a megabyte can be referred to by a byte.
+    /// Appends labels to `bytes` as fields of a `TimeSeries` of 1.0. Everything that is appended for a request counts
+    /// towards its size limit, because a single byte can refer to a symbol of a megabyte.
     pub(crate) fn write_labels(
         &self,
         raw: &[u8],
@@ -153,7 +156,8 @@ impl Symbols {
         Ok(start..bytes.len())
     }
 
-    /// What is wrong with a series of these labels, or with one of its exemplars, for people.
+    /// Returns a human-readable description of what is wrong with the series that has these labels, or with one of its
+    /// exemplars.
     #[cold]
     pub(crate) fn explain(
         &self,
@@ -172,7 +176,7 @@ impl Symbols {
             SymbolsError::TooManyLabels => format!("more than {} labels", limits.max_labels_per_series),
             SymbolsError::NoSamples => "neither samples nor histograms".to_owned(),
         };
-        // As many labels as there are before the one that is wrong.
+        // Show the labels that precede the invalid one.
         let mut shown = Vec::new();
         let limits = DecodeLimits {
             max_decompressed_bytes: SHOWN_BYTES,
@@ -189,7 +193,7 @@ impl Symbols {
     }
 }
 
-/// Refuses the request if `more` bytes of text would be more than it may have.
+/// Refuses the request if `more` bytes of text would exceed its size limit.
 #[inline]
 pub(crate) fn check_room(bytes: &[u8], more: usize, limits: &DecodeLimits) -> Result<(), DecodeError> {
     let (total, max) = (bytes.len() + more, limits.request_bytes());
@@ -204,7 +208,7 @@ fn max_references(limits: &DecodeLimits) -> usize {
     limits.max_labels_per_series.saturating_mul(2)
 }
 
-/// Reads a repeated `uint32`. Keeps no more of them than show that there are too many.
+/// Reads a repeated `uint32`. If there are too many values, it keeps only enough to show that.
 #[inline]
 pub(crate) fn read_references(
     msg: &[u8],

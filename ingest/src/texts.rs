@@ -16,9 +16,10 @@ const MAX_SHARED_BYTES: usize = 128;
 /// The most texts that are remembered for sharing.
 const MAX_SHARED_TEXTS: usize = 2_048;
 
-/// As many of the last characters as fit into `max_bytes`.
+/// Returns as many of the last characters as fit into `max_bytes`.
 fn last_characters(bytes: &[u8], max_bytes: usize) -> String {
-    // A character that this splits lies beyond the limit, as at the start of a text.
+    // A character that this slice splits lies beyond the limit, for the same reason as when the start of a text is
+    // kept.
     let mut text = String::from_utf8_lossy(&bytes[bytes.len().saturating_sub(max_bytes + 4)..]).into_owned();
     let start = (text.len().saturating_sub(max_bytes)..text.len()).find(|at| text.is_char_boundary(*at));
     text.split_off(start.unwrap_or(text.len()))
@@ -28,7 +29,7 @@ fn last_characters(bytes: &[u8], max_bytes: usize) -> String {
 pub(crate) struct Texts {
     /// About how much memory has been allocated.
     pub(crate) memory_bytes: usize,
-    /// Set whenever something is lost to the limits.
+    /// Set whenever something is truncated or dropped to fit the limits.
     pub(crate) has_truncated: bool,
     max_memory_bytes: usize,
     /// What errors call `max_memory_bytes`.
@@ -51,7 +52,7 @@ impl Texts {
         }
     }
 
-    /// Counts memory, and fails beyond the limit of the request.
+    /// Counts `bytes` of memory, and fails if the request exceeds its limit.
     #[inline]
     pub(crate) fn spend(&mut self, bytes: usize) -> Result<(), DecodeError> {
         self.memory_bytes = self.memory_bytes.saturating_add(bytes);
@@ -66,7 +67,7 @@ impl Texts {
         }
     }
 
-    /// A valid text of at most `max_bytes`. A longer one is truncated and marked.
+    /// Returns `bytes` as valid UTF-8 of at most `max_bytes`. A longer text is truncated and marked.
     pub(crate) fn within(&mut self, bytes: &[u8], max_bytes: usize) -> Result<Text, DecodeError> {
         if bytes.is_empty() {
             return Ok(self.empty.clone());
@@ -84,7 +85,8 @@ impl Texts {
     }
 
     fn new_text(&mut self, bytes: &[u8], max_bytes: usize) -> Result<Text, DecodeError> {
-        // A character that this splits lies beyond the limit, because a replacement is never shorter than what it replaces.
+        // A character that this slice splits lies beyond the limit, because a replacement character is never shorter
+        // than the bytes it replaces.
         let start = &bytes[..bytes.len().min(max_bytes.saturating_add(4))];
         let valid = std::str::from_utf8(start).map_or_else(|_| String::from_utf8_lossy(start), Into::into);
         let text: Text = if valid.len() <= max_bytes {
@@ -92,7 +94,8 @@ impl Texts {
         } else {
             self.has_truncated = true;
             let room = max_bytes.saturating_sub(TRUNCATION_MARK.len());
-            // A stack trace has several lines, under whatever key. Python writes the line that raised last, and Java the cause.
+            // Keep the end of a text with several lines too, because it may be a stack trace, under any key. Python
+            // writes the line that raised last, and Java writes the cause last.
             let has_lines = memchr::memchr(b'\n', bytes).is_some();
             let tail = last_characters(bytes, if has_lines { room / 2 } else { 0 });
             let end = (0..=room - tail.len()).rfind(|end| valid.is_char_boundary(*end));

@@ -1,7 +1,7 @@
 //! The protobuf wire format, as far as a reader needs it.
 //!
-//! A message is passed as the request cut off at the message's end, plus a position: positions then
-//! are offsets into the request at every depth, which is what errors report.
+//! A message is passed as the request cut off at the message's end, plus a position. That way, positions at every depth
+//! are offsets into the request, which is what errors report.
 
 use crate::DecodeError;
 
@@ -16,7 +16,7 @@ const GROUP_END: u32 = 4;
 /// Wire type 5: 4 bytes.
 const FIXED32: u32 = 5;
 
-/// Groups are skipped recursively; this deep at most.
+/// The depth limit for groups, which are skipped recursively.
 const MAX_GROUP_DEPTH: u32 = 32;
 
 /// Key of a length-delimited field.
@@ -44,7 +44,7 @@ pub(crate) fn malformed(offset: usize, what: &'static str) -> DecodeError {
     DecodeError::Protobuf { offset, what }
 }
 
-/// Reads a varint and moves `pos` behind it.
+/// Reads a varint and moves `pos` past it.
 #[inline(always)]
 pub(crate) fn varint(msg: &[u8], pos: &mut usize) -> Result<u64, DecodeError> {
     match msg.get(*pos) {
@@ -68,9 +68,9 @@ fn long_varint(msg: &[u8], pos: &mut usize) -> Result<u64, DecodeError> {
     }
 }
 
-/// Value and length of the varint in the low bytes of `word`, unless it is longer than 8 bytes.
+/// Returns the value and length of the varint in the low bytes of `word`, unless it is longer than 8 bytes.
 ///
-/// A timestamp takes 6 bytes; here no branch depends on them.
+/// A timestamp takes 6 bytes, and this decodes them without a branch for each.
 #[inline(always)]
 pub(crate) fn varint_of_word(word: u64) -> Option<(u64, usize)> {
     let last_bytes = !word & 0x8080_8080_8080_8080;
@@ -87,7 +87,8 @@ pub(crate) fn varint_of_word(word: u64) -> Option<(u64, usize)> {
     Some((value, (last_bytes.trailing_zeros() / 8 + 1) as usize))
 }
 
-/// Varints of 9 and 10 bytes, and those near the end of the message.
+/// Reads a varint byte by byte. This is the slow path for varints of 9 and 10 bytes, and for those near the end of the
+/// message.
 #[inline(never)]
 fn varint_by_byte(msg: &[u8], pos: &mut usize) -> Result<u64, DecodeError> {
     let start = *pos;
@@ -127,7 +128,7 @@ pub(crate) fn end_of_field(msg: &[u8], pos: &mut usize) -> Result<usize, DecodeE
     if length > (msg.len() - *pos) as u64 {
         return Err(malformed(start, "length beyond the end of the message"));
     }
-    // Fits: it is at most msg.len().
+    // The cast is safe, because the length is at most `msg.len()`.
     Ok(*pos + length as usize)
 }
 
@@ -175,8 +176,8 @@ pub(crate) fn fixed32(msg: &[u8], pos: &mut usize) -> Result<u32, DecodeError> {
     Ok(u32::from_le_bytes(*bytes))
 }
 
-/// Skips the field of `key`, which starts behind its key. A field of `known` means that its wire
-/// type is wrong, since the caller handles the right one.
+/// Skips the field with this `key`, whose content starts at `pos`. Fails if the field's number is in `known`: the
+/// caller handles those fields with the right wire type, so this one has a wrong type.
 pub(crate) fn skip_unknown(msg: &[u8], pos: &mut usize, key: u32, known: &[u32]) -> Result<(), DecodeError> {
     if known.contains(&(key >> 3)) {
         return Err(malformed(*pos, "wrong wire type of a known field"));

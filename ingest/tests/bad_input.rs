@@ -48,7 +48,7 @@ fn decode(raw: &[u8], limits: &DecodeLimits) -> Result<Batch, DecodeError> {
     result.map(|()| batch)
 }
 
-/// Decodes one series, which has to work, and canonicalises it, which must not.
+/// Decodes one series, which must succeed, and canonicalises it, which must fail.
 fn refusal(labels: &[(&[u8], &[u8])], limits: &DecodeLimits) -> SeriesError {
     let batch = decode(&series(labels), limits).unwrap();
     let mut out = vec![1];
@@ -257,7 +257,7 @@ fn invalid_utf8() {
     );
     let error = refusal(&[(b"__name__", b"m"), (b"\xc3", b"v")], &DecodeLimits::DEFAULT);
     assert_eq!(error.reason, InvalidReason::InvalidUtf8);
-    // Each half alone: a character may not begin in a name and end in its value.
+    // Each half is validated separately: a character may not begin in a name and end in its value.
     let error = refusal(
         &[(b"__name__", b"m"), (b"a\xc3", b"\xa9")],
         &DecodeLimits::DEFAULT,
@@ -442,7 +442,7 @@ fn broken_histograms_exemplars_and_metadata_refuse_the_request() {
         field(0x0a, &field(0x22, b"z")),
         // A packed column that ends within a number.
         field(0x0a, &field(0x22, &field(0x52, &[0; 7]))),
-        // Spans of a varint.
+        // Spans that are encoded as a varint.
         field(0x0a, &field(0x22, &[0x40, 1])),
         field(0x0a, &field(0x1a, b"z")),
         field(0x1a, b"metadata"),

@@ -16,7 +16,7 @@ const SYMBOLS: [&str; 8] = [
     "took_sum",
 ];
 
-/// A field of less than 128 bytes.
+/// Encodes a field of less than 128 bytes.
 fn field(number: u8, payload: &[u8]) -> Vec<u8> {
     [&[number << 3 | 2, payload.len() as u8], payload].concat()
 }
@@ -43,7 +43,8 @@ fn decode(raw: &[u8], limits: &DecodeLimits) -> Result<Batch, DecodeError> {
     decode_snappy_write_request_2(&body, limits, &mut batch).map(|()| batch)
 }
 
-/// Decodes a good series, a bad one and a good one; the reasons and words for the bad one.
+/// Decodes a good series, a bad one and another good one. Returns the reasons, messages and sample counts of what was
+/// refused.
 fn refused(bad: &[u8]) -> Vec<(InvalidReason, String, u64)> {
     let good = series(&[1, 2], &sample());
     let raw = [&symbols()[..], &good, bad, &good].concat();
@@ -166,7 +167,7 @@ fn labels_are_bounded_though_references_are_short() {
         [&field(4, b"")[..], &long, &one.repeat(count)].concat()
     };
     assert_eq!(decode(&raw(9, 1), &limits).unwrap().len(), 9);
-    // Also if each series is refused in the end.
+    // The limit also applies if every series is refused in the end.
     let refused = |count: usize| {
         let one = series(&[0, 1, 0, 9], &sample());
         [&field(4, b"")[..], &long, &one.repeat(count)].concat()
@@ -197,7 +198,7 @@ fn too_many_series_or_samples() {
         Err(DecodeError::TooLarge { limit, .. }) => Some(limit),
         Err(other) => panic!("{other}"),
     };
-    // Refused ones count.
+    // Refused series count towards the limit.
     for one in [series(&[], &sample()), series(&[9, 9], &sample())] {
         assert_eq!(limit_of(&one.repeat(2)), None);
         assert_eq!(limit_of(&one.repeat(3)), Some("max_series_per_request"));
@@ -226,7 +227,7 @@ fn remote_write_1_is_not_taken_for_an_empty_request() {
 fn a_metric_is_described_once_for_each_name() {
     let described = |labels: &[u8], metadata: &[u8]| series(labels, &[sample(), field(5, metadata)].concat());
     let raw = [
-        // The sender knows nothing.
+        // The sender has no metadata.
         described(&[1, 2], &[]),
         described(&[3, 4, 1, 2], &[0x08, 2, 0x18, 5]),
         described(&[1, 2], &[0x08, 2, 0x18, 5]),
@@ -254,15 +255,15 @@ fn a_metric_is_described_once_for_each_name() {
 
 #[test]
 fn starts_are_those_of_samples_or_else_of_the_series() {
-    // At 9 or 12, with the given start time.
+    // A sample at the time 9 and a histogram at the time 12, each with the given start time.
     let sample = |start: u8| field(2, &[0x10, 9, 0x18, start]);
     let histogram = |start: u8| field(3, &[0x78, 12, 0x88, 0x01, start]);
     let created = [0x30, 4];
     let raw = [
         symbols(),
-        // One begins after its sample.
+        // One start is later than its sample.
         series(&[1, 2], &[sample(5), sample(10), histogram(6)].concat()),
-        // Refused, so that its start belongs to nobody.
+        // This series is refused, so its start must not be attributed to any other.
         series(&[1, 99], &sample(5)),
         series(&[1, 2], &sample(0)),
         series(&[1, 2], &[&created[..], &sample(0), &histogram(0)].concat()),

@@ -83,7 +83,7 @@ proptest! {
         }
     }
 
-    /// A stream couldn't keep a series without a hash in order.
+    /// A write stream needs the hash of each series to keep its samples in order.
     #[test]
     fn no_damaged_request_is_stored_with_a_series_that_has_no_hash(request in request(), at: usize, byte: u8) {
         let (mut raw, mut hashed, mut batch) = (request.encode_to_vec(), 0, Batch::new());

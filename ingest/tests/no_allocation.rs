@@ -5,7 +5,7 @@ use quorate_ingest::{
     Batch, CacheHasher, DecodeError, DecodeLimits, decode_snappy_write_request, decode_snappy_write_request_2,
 };
 
-/// 100 series of 3 labels; in every tenth a sample stands between the labels.
+/// Builds a request with 100 series of 3 labels. In every tenth series, a sample is placed between the labels.
 fn body() -> Vec<u8> {
     let mut raw = Vec::new();
     for index in 0..100u8 {
@@ -29,7 +29,7 @@ fn body() -> Vec<u8> {
     snap::raw::Encoder::new().compress_vec(&raw).unwrap()
 }
 
-/// The same by remote write 2.0, with a description of the metric.
+/// Builds the request of `body` in remote write 2.0, with metadata for the metric.
 fn body_2() -> Vec<u8> {
     let mut raw = Vec::new();
     let mut symbol = |text: &str| {

@@ -51,7 +51,7 @@ fn exemplar_fields() -> impl Strategy<Value = Vec<u8>> {
 }
 
 fn histogram_fields() -> impl Strategy<Value = Vec<u8>> {
-    // Two of them in one field: what occurs twice counts once or adds up.
+    // Two histograms concatenated in one field. A field that occurs twice is then either overwritten or appended to.
     let twice = (histogram(), histogram()).prop_map(|(a, b)| [a.encode_to_vec(), b.encode_to_vec()].concat());
     prop_oneof![4 => histogram().prop_map(|h| h.encode_to_vec()), 1 => twice]
         .prop_flat_map(
@@ -204,7 +204,7 @@ fn check_against_prost(raw: &[u8], batch: &mut Batch) {
     assert_eq!(batch.samples(), columns + histograms);
 }
 
-/// What canonicalisation has to say, by way of a map.
+/// Computes the expected result of canonicalisation, using a map.
 fn canonical_by_map(labels: &[(Vec<u8>, Vec<u8>)]) -> Result<Vec<(String, String)>, ()> {
     let mut map = BTreeMap::new();
     for (name, value) in labels {
@@ -227,7 +227,7 @@ proptest! {
 
     #[test]
     fn any_field_order_decodes_as_with_prost(requests in vec(request(), 1..3)) {
-        // One batch for all, so that nothing of one request shows in the next.
+        // Reuse one batch, to check that nothing of one request shows in the next.
         let mut batch = Batch::new();
         for raw in &requests {
             check_against_prost(raw, &mut batch);

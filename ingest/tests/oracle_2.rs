@@ -1,5 +1,5 @@
-//! The decoder of remote write 2.0 against prost, and against that of 1.0: what both protocols can say has to come out
-//! the same.
+//! Compares the decoder of remote write 2.0 with prost, and with the decoder of 1.0. Whatever both protocols can
+//! express must decode to the same result.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -45,7 +45,7 @@ struct Sample2 {
 
 #[derive(Clone, PartialEq, Message)]
 struct Exemplar2 {
-    // Not packed, as nobody sends it; both forms are read.
+    // Not packed, although no sender writes it that way. Both forms are read.
     #[prost(uint32, repeated, packed = "false", tag = "1")]
     labels_refs: Vec<u32>,
     #[prost(double, tag = "2")]
@@ -82,7 +82,8 @@ impl Symbols {
     }
 }
 
-/// The same request in the words of 2.0. Sent with `starts`, which change nothing.
+/// Translates a request of 1.0 to 2.0. The samples get start timestamps from `starts`, which must not change anything
+/// else.
 fn translated(request: &WriteRequest, starts: &[i64]) -> Request2 {
     let mut symbols = Symbols(vec![vec![]]);
     let mut starts = starts.iter().copied().cycle();
@@ -117,7 +118,7 @@ fn translated(request: &WriteRequest, starts: &[i64]) -> Request2 {
 }
 
 fn labels() -> impl Strategy<Value = Vec<Label>> {
-    // Not empty: senders of 1.0 leave fields out that are.
+    // Texts are never empty, because senders of 1.0 omit empty fields.
     let text = || prop_oneof![8 => vec(b'a'..b'e', 1..6), 1 => vec(any::<u8>(), 1..300)];
     vec(
         (text(), text()).prop_map(|(name, value)| Label { name, value }),
@@ -154,7 +155,7 @@ fn request() -> impl Strategy<Value = WriteRequest> {
     })
 }
 
-/// All that a batch has of its series; debug output distinguishes what is not equal to itself.
+/// Returns everything that a batch has about its series. Debug output is used so that NaNs can be compared.
 fn contents(batch: &Batch) -> Vec<String> {
     let bits = |values: &[f64]| values.iter().map(|value| value.to_bits()).collect::<Vec<_>>();
     let series = batch.iter().map(|series| {
@@ -187,7 +188,7 @@ proptest! {
         requests in vec((request(), vec(any::<i64>(), 1..4)), 1..3),
         turn: bool,
     ) {
-        // One batch for all, so that nothing of one request shows in the next.
+        // Reuse the batches, to check that nothing of one request shows in the next.
         let (mut first, mut second) = (Batch::new(), Batch::new());
         for (request, starts) in &requests {
             decode_write_request(&request.encode_to_vec(), &DecodeLimits::DEFAULT, &mut first).unwrap();

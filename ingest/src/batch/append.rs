@@ -1,13 +1,14 @@
-//! Many small requests as one batch: a write costs about the same for one sample as for thousands.
+//! Merges many small requests into one batch, because a write costs about the same for one sample as for thousands.
 
 use super::Batch;
 
-/// Beyond these, gathering more saves nothing.
+/// The limits of a merged batch, in items and in bytes. Merging more than this saves nothing.
 const GATHERED_ITEMS: usize = 50_000;
 const GATHERED_BYTES: usize = 4 << 20;
 
 impl Batch {
-    /// Adds all that `other` holds, unless both together would be large. An empty batch takes any. Says whether it did.
+    /// Appends the content of `other`, and returns whether it did. It refuses if both together would be too large,
+    /// unless this batch is empty.
     #[must_use]
     pub fn append(&mut self, other: &Batch) -> bool {
         self.forget_stale_bytes();

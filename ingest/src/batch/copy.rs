@@ -6,7 +6,7 @@ use crate::refused::refuse;
 use crate::{DecodeError, DecodeLimits, Start};
 
 impl Batch {
-    /// Labels in the form of [`SeriesRef::raw_labels`].
+    /// Encodes labels in the form of [`SeriesRef::raw_labels`].
     pub fn raw_labels<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
         let mut raw = Vec::new();
         for (name, value) in labels {
@@ -85,7 +85,7 @@ impl Batch {
         ));
     }
 
-    /// Takes over what another batch holds beside series: metadata, and what could not be read.
+    /// Copies what another batch holds besides its series: the metadata, and the record of refused series.
     pub fn copy_rest(&mut self, other: &Batch) {
         self.forget_stale_bytes();
         self.metadata.extend(

@@ -1,5 +1,5 @@
-//! Makes all deltas of one request count. A shard takes a second delta of a series in one millisecond for a retry, but
-//! the points of one request can't be retries of each other.
+//! Makes all deltas of one request count. A shard treats a second delta of a series in the same millisecond as a retry,
+//! but the points of one request can't be retries of each other.
 
 use std::collections::hash_map::{Entry, HashMap};
 use std::hash::{BuildHasher as _, RandomState};
@@ -10,13 +10,13 @@ use super::Batch;
 use crate::{CacheHasher, DecodeLimits};
 
 impl Batch {
-    /// Adds up the float deltas that a series has in one millisecond, and moves further histograms to the next free one.
-    /// The result depends only on the request, so a retry of it still counts once.
+    /// Sums the float deltas that a series has in the same millisecond, and moves each further histogram to the next
+    /// free millisecond. The result depends only on the request, so a retry of it still counts once.
     pub(crate) fn combine_deltas(&mut self, limits: &DecodeLimits) {
         if !self.has_deltas() || mutant!("equal_deltas_count_once") {
             return;
         }
-        // A sender can't aim at a collision without the seed.
+        // A sender can't construct a collision without knowing the random seed.
         let hasher = CacheHasher::new(RandomState::new().hash_one(0).into());
         let (mut floats, mut next_free_ms) = (HashMap::new(), HashMap::new());
         let (mut canonical, mut added) = (Vec::new(), Vec::new());
@@ -50,7 +50,7 @@ impl Batch {
         }
     }
 
-    /// `removed` is ascending.
+    /// Removes the float samples at the indexes in `removed`, which must be ascending.
     fn remove_samples(&mut self, removed: &[u32]) {
         let mut kept = 0;
         for sample in 0..self.timestamps.len() {
@@ -68,14 +68,15 @@ impl Batch {
     }
 }
 
-/// Takes the first free millisecond of a series from `wanted_ms` on. `next_ms` has, for each taken one, where to look next.
+/// Claims the first free millisecond of a series from `wanted_ms` on. `next_ms` maps each claimed millisecond to the
+/// one to try next.
 fn take_free(next_ms: &mut HashMap<(u128, i64), i64>, series: u128, wanted_ms: i64) -> i64 {
     let (mut time_ms, mut passed) = (wanted_ms, Vec::new());
     while let Entry::Occupied(taken) = next_ms.entry((series, time_ms)) {
         passed.push(time_ms);
         time_ms = *taken.get();
     }
-    // Skipping all that were passed keeps the work for many equal times linear.
+    // Point all visited entries past the result. This keeps the work for many equal times linear.
     for taken_ms in passed.into_iter().chain([time_ms]) {
         next_ms.insert((series, taken_ms), time_ms.wrapping_add(1));
     }

@@ -33,7 +33,7 @@ impl SeriesList {
         self.bytes.len()
     }
 
-    /// Gives back the memory for further series.
+    /// Frees the memory that was reserved for further series.
     pub fn shrink_to_fit(&mut self) {
         self.bytes.shrink_to_fit();
         self.ends.shrink_to_fit();

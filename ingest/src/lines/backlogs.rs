@@ -1,4 +1,5 @@
-//! Tells a sender in another zone from one that sends a backlog, whose lines are whole hours old only by chance.
+//! Distinguishes a sender in another time zone from one that sends a backlog, whose lines may be whole hours old by
+//! chance.
 
 use std::collections::HashMap;
 
@@ -7,7 +8,7 @@ use quorate_line::{Line, LineStream};
 
 use super::guessed::{Guess, STATED_TIME, Verdict};
 
-/// The lines of a request that are written as they are sent are no further apart than this.
+/// If a sender sends its lines as they are written, the times in one request are at most this far apart.
 const MAX_LIVE_SPAN_NS: u64 = 10_000_000_000;
 
 /// The late lines of one request, by the label `host`.
@@ -19,12 +20,12 @@ pub(super) struct Backlogs {
 #[derive(Default)]
 struct Sender {
     has_late_lines: bool,
-    /// The number in the request and the stated time of each line that was taken for one from another zone.
+    /// For each line that seemed to come from another zone, its index in the request and the time it states.
     suspects: Vec<(usize, u64)>,
 }
 
 impl Backlogs {
-    /// Notes the line that will have this number.
+    /// Records the verdict on the line that will have the index `number` in the request.
     pub(super) fn note(&mut self, stream: &LineStream, number: usize, guess: Guess, verdict: Verdict) {
         if guess.has_zone || matches!(verdict, Verdict::Recent | Verdict::Implausible) {
             return;
@@ -40,7 +41,7 @@ impl Backlogs {
         }
     }
 
-    /// Gives the lines of backlogs their stated times back, and returns how many these are.
+    /// Restores the stated times of lines that turn out to belong to a backlog, and returns how many there were.
     pub(super) fn restore(self, lines: &mut [Line]) -> u64 {
         let backlogs = self.senders.into_values().filter(Sender::sends_backlog);
         let mut restored = 0;

@@ -1,4 +1,5 @@
-//! Where the decoders put streams and lines. It keeps the limits for all of them, and adds the service and the level.
+//! Collects the streams and lines of all decoders. It enforces the limits for all of them, and adds the service and the
+//! level.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -15,22 +16,23 @@ use super::time::{StatedTimes, Time};
 use crate::DecodeError;
 use crate::texts::{ALLOCATION_BYTES, Texts};
 
-/// The name of the limit of a request's memory, in errors.
+/// What errors call the limit on a request's memory.
 pub(super) const MEMORY_LIMIT: &str = "the bytes of memory for its lines (send fewer lines in each request)";
-/// The most labels of a stream, as of a series. Further ones become its shared metadata.
+/// The limit on the labels of a stream, which is the same as for a series. Further labels become its shared metadata.
 pub(super) const MAX_LABELS: usize = 64;
-/// The same for their memory.
+/// The limit on the memory of a stream's labels. Further labels become its shared metadata.
 const MAX_LABELS_BYTES: usize = 32 << 10;
 /// A longer value of a label is truncated.
 const MAX_LABEL_VALUE_BYTES: usize = 4 << 10;
 /// A longer value of structured metadata is truncated.
 pub(super) const MAX_VALUE_BYTES: usize = 64 << 10;
-/// The most memory of a stream's shared metadata. With the labels and the longest text, it leaves 128 KiB for a line's own.
+/// The limit on the memory of a stream's shared metadata. Together with the labels and the longest text, it leaves 128
+/// KiB for a line's own metadata.
 const MAX_SHARED_BYTES: usize = 96 << 10;
 /// The most fields of shared metadata that are searched for the level of each line.
 const MAX_LEVEL_FIELDS: usize = 8;
 
-/// The labels that Loki takes the service from. The first that a stream has counts.
+/// The labels that Loki takes the service from. The first of them that a stream has is used.
 pub(super) const SERVICE_LABELS: [&str; 14] = [
     SERVICE_NAME,
     "service",
@@ -48,7 +50,7 @@ pub(super) const SERVICE_LABELS: [&str; 14] = [
     "k8s_job_name",
 ];
 
-/// A stream, and what its lines need to know of it.
+/// A stream, with the facts about it that are needed to add its lines.
 pub(super) struct Source {
     stream: Arc<LineStream>,
     memory_bytes: usize,
@@ -70,11 +72,12 @@ pub(super) struct Builder {
     pub(super) texts: Texts,
     /// The structured metadata of the next line.
     pub(super) fields: Vec<Label>,
-    /// How many of the first `fields` are those of a document, which all count even if their names have become equal.
+    /// How many of the first `fields` come from a document. All of those are kept, even if normalization has made their
+    /// names equal.
     pub(super) distinct_fields: usize,
-    /// Labels that every stream gets, in place of its own of these names.
+    /// Labels that every stream gets. They replace the stream's own labels with the same names.
     added_labels: Vec<Label>,
-    /// The same for the structured metadata of every line.
+    /// Structured metadata that every line gets. It replaces the line's own fields with the same names.
     pub(super) added_fields: Vec<Label>,
     pub(super) limits: LineLimits,
     now_ns: u64,
@@ -83,7 +86,7 @@ pub(super) struct Builder {
     backlogs: Backlogs,
     /// A buffer for normalized names.
     name: String,
-    // Each request has its own, so that threads don't contend for their counts of references.
+    // Each request has its own copies of these texts, so that threads don't contend for their reference counts.
     service_name: Text,
     detected_level: Text,
     levels: [Text; LEVELS.len()],
@@ -98,7 +101,7 @@ impl Builder {
             added_labels: Vec::new(),
             added_fields: Vec::new(),
             limits: LineLimits {
-                // No longer text leaves room for the rest of a line.
+                // A longer text would leave no room for the rest of the line.
                 line_bytes: context.limits.line_bytes.min(LineLimits::MEMORY_BYTES / 2),
                 ..context.limits
             },
@@ -124,7 +127,7 @@ impl Builder {
         }
     }
 
-    /// The name of structured metadata, or with a `prefix` that of a key in a map.
+    /// Returns the normalized name for structured metadata, or, with a `prefix`, for a key in a map of that name.
     #[inline]
     pub(super) fn name(&mut self, prefix: &str, key: &[u8]) -> Result<Text, DecodeError> {
         if prefix.is_empty() && fields::is_label_name(key) && key[0] != b'_' {
@@ -143,14 +146,15 @@ impl Builder {
         Ok(())
     }
 
-    /// The same for a name as it was sent.
+    /// Like `named_field`, but first normalizes the name that was sent.
     #[inline]
     pub(super) fn field(&mut self, key: &[u8], value: &[u8]) -> Result<(), DecodeError> {
         let name = self.name("", key)?;
         self.named_field(name, value)
     }
 
-    /// A label for [`Builder::source`]. Unlike structured metadata, it may begin with one underscore.
+    /// Builds a label for [`Builder::source`]. Unlike the name of structured metadata, its name may begin with one
+    /// underscore.
     #[inline]
     pub(super) fn label(&mut self, key: &[u8], value: &[u8]) -> Result<Label, DecodeError> {
         self.texts.spend(size_of::<Label>())?;
@@ -174,7 +178,7 @@ impl Builder {
         Ok(())
     }
 
-    /// Makes a stream. Of equal names in a list, the last wins.
+    /// Builds a stream. If a name occurs twice in a list, the last one wins.
     pub(super) fn source(
         &mut self,
         mut labels: Vec<Label>,
@@ -224,7 +228,8 @@ impl Builder {
         })
     }
 
-    /// Keeps the service and the first labels by name, so that the stream doesn't depend on the order in the request.
+    /// Moves the labels that exceed the limits to `shared`. It keeps the service and the first labels in name order, so
+    /// that the stream doesn't depend on the order in the request.
     #[cold]
     fn move_labels(&mut self, labels: &mut Vec<Label>, shared: &mut Vec<Label>) {
         labels.sort_by(|(one, _), (other, _)| {
@@ -244,7 +249,8 @@ impl Builder {
         self.texts.has_truncated = true;
     }
 
-    /// The text of a line. `start` is all of it, or at least four bytes more than the limit.
+    /// Builds the text of a line, truncated to the limit. `start` is the whole text, or a prefix that exceeds the limit
+    /// by at least four bytes.
     #[inline]
     pub(super) fn text(&self, start: &[u8], sent_bytes: usize) -> LineText {
         let max_bytes = self.limits.line_bytes;
@@ -257,7 +263,8 @@ impl Builder {
             };
         }
         let (mut text, mut truncated_bytes) = (String::new(), sent_bytes);
-        // A character that this splits lies beyond the limit, because a replacement is never shorter than what it replaces.
+        // A character that this slice splits lies beyond the limit, because a replacement character is never shorter
+        // than the bytes it replaces.
         for chunk in start[..start.len().min(max_bytes + 4)].utf8_chunks() {
             let valid = chunk.valid();
             let end = (0..=valid.len().min(max_bytes - text.len())).rfind(|end| valid.is_char_boundary(*end));
@@ -278,13 +285,15 @@ impl Builder {
         }
     }
 
-    /// Each line gets another nanosecond, because Loki's clients page by time, and can't get past many lines with the same.
+    /// Returns the arrival time for the next line. Each line gets a different nanosecond, because Loki's clients page
+    /// by time, and can't get past many lines with the same time.
     fn next_time_ns(&mut self) -> u64 {
         let next_ns = self.now_ns.saturating_add(1);
         std::mem::replace(&mut self.now_ns, next_ns)
     }
 
-    /// The time to store a line at. If that is its arrival, the guess is added to [`Builder::fields`].
+    /// Returns the time to store a line at. If the guess is not trusted, that is the arrival time, and the guess is
+    /// added to [`Builder::fields`].
     #[inline]
     fn guessed_time_ns(
         &mut self,
@@ -303,7 +312,8 @@ impl Builder {
         Ok(self.next_time_ns())
     }
 
-    /// Adds a line with [`Builder::fields`]. If they don't all fit, the last `preferred` of them are kept before the others.
+    /// Adds a line with the metadata in [`Builder::fields`]. If the fields don't all fit, the last `preferred` of them
+    /// take priority over the others.
     pub(super) fn add(
         &mut self,
         source: &Source,
@@ -327,7 +337,7 @@ impl Builder {
             self.texts.has_truncated = true;
             self.field(b"truncated_bytes", text.truncated_bytes.to_string().as_bytes())?;
         }
-        // A label's value is sent once, and stored with each line.
+        // Count the level for each line: a label's value is sent once, but stored with every line.
         self.texts.spend(size_of::<Label>() + level.len())?;
         self.fields.push((self.detected_level.clone(), level));
         self.texts.spend(size_of_val(&self.added_fields[..]))?;

@@ -15,12 +15,12 @@ use crate::canonical::shown;
 use crate::push::json::{Json, of_request};
 use crate::push::sink::PushError;
 
-/// Elasticsearch allows no longer name of an index.
+/// Elasticsearch's limit on the length of an index name.
 const MAX_INDEX_BYTES: usize = 255;
 
-// In each of these lists, the first field that a document has counts. They have the names of the Elastic Common Schema, and
-// those of Fluentd, Fluent Bit, Vector, rsyslog, syslog-ng and the OpenTelemetry Collector.
-/// These follow the default fields of JSON lines.
+// In each of these lists, the first field that a document has is used. The lists have the names of the Elastic Common
+// Schema, and those of Fluentd, Fluent Bit, Vector, rsyslog, syslog-ng and the OpenTelemetry Collector.
+/// Fields for the time that are tried after the default fields of JSON lines.
 const MORE_TIMES: &[&str] = &["timereported", "ISODATE"];
 const MESSAGES: &[&str] = &["message", "log", "msg", "MESSAGE", "body.text"];
 const LABELS: [(&str, &[&str]); 5] = [
@@ -74,7 +74,7 @@ const LABELS: [(&str, &[&str]); 5] = [
         ],
     ),
 ];
-/// The metadata that links a line to its span. A line has it also if its text is the whole document.
+/// The metadata that links a line to its span. A line gets it even if its text is the whole document.
 const LINKS: [(&str, &[&str]); 2] = [
     ("trace_id", &["trace.id", "trace_id", "traceId"]),
     ("span_id", &["span.id", "span_id", "spanId"]),
@@ -94,7 +94,7 @@ impl BulkAction {
     /// All actions, in the order of their numbers.
     pub const ALL: [BulkAction; 4] = [Self::Index, Self::Create, Self::Update, Self::Delete];
 
-    /// Its key in requests and responses.
+    /// Returns the action's key in requests and responses.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Index => "index",
@@ -104,7 +104,7 @@ impl BulkAction {
         }
     }
 
-    /// Whether its document becomes a line. The other actions are refused, because a line never changes.
+    /// Whether the action's document becomes a line. The other actions are refused, because a line never changes.
     pub const fn is_stored(self) -> bool {
         matches!(self, Self::Index | Self::Create)
     }
@@ -113,16 +113,16 @@ impl BulkAction {
 /// What the response says about an item.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BulkItem {
-    /// What it asks for.
+    /// The action that the item asks for.
     pub action: BulkAction,
     /// The index that the action or the path names. It may be empty.
     pub index: Text,
-    /// Its `_id`.
+    /// The item's `_id`.
     pub id: Option<Text>,
 }
 
 impl BulkItem {
-    /// The most memory that it holds.
+    /// Returns an upper bound on the memory that the item holds.
     pub fn memory_bytes(&self) -> usize {
         size_of::<BulkItem>() + self.index.len() + self.id.as_ref().map_or(0, |id| id.len())
     }
@@ -140,8 +140,8 @@ pub struct DecodedBulk {
     pub names_pipeline: bool,
 }
 
-/// Reads `text`, which is `body` as valid UTF-8. The parameters are those of JSON lines, and the defaults `_index` and
-/// `pipeline` of the actions.
+/// Reads `text`, which is `body` converted to valid UTF-8. It accepts the parameters of JSON lines, and `_index` and
+/// `pipeline` as defaults for the actions.
 pub(super) fn decode(
     text: &str,
     body: &[u8],
@@ -200,7 +200,7 @@ pub(super) fn decode(
                 only_missing &= has_time && item.id.is_some();
             }
         }
-        // The list doubles when it grows.
+        // Count each item twice, because the list doubles when it grows.
         builder.texts.spend(2 * size_of::<BulkItem>())?;
         decoded.items.push(item);
     }
@@ -211,14 +211,15 @@ pub(super) fn decode(
     Ok(decoded)
 }
 
-/// Whether a document is the start of an object, and the body ends with it and without a line end.
+/// Whether a document was cut off: it is an incomplete object, and the body ends with it and without a line ending.
 fn is_cut_off(document: &str, body: &str) -> bool {
     let is_last = document.as_bytes().as_ptr_range().end == body.as_bytes().as_ptr_range().end;
     is_last && document.starts_with('{') && Json::read(document.as_bytes()).is_err()
 }
 
-/// The action of a line, with its index, id and pipeline. Like Elasticsearch 8, it ignores further keys, such as the counter
-/// that winston-elasticsearch adds. A second action is refused, because nothing would come of it.
+/// Parses an action line into the action and its index, id and pipeline. Like Elasticsearch 8, this ignores further
+/// keys, such as the counter that winston-elasticsearch adds. A second action is refused, because it would have no
+/// effect.
 fn action(line: &str) -> Option<(BulkAction, [Json<'_>; 3])> {
     let (mut first, mut actions) = (None, 0);
     let each = |name: &str, value| {
@@ -232,7 +233,7 @@ fn action(line: &str) -> Option<(BulkAction, [Json<'_>; 3])> {
     Some((action?, details.get(["_index", "_id", "pipeline"]).ok()?))
 }
 
-/// Where the fields that may have one value are among the wanted paths.
+/// The range of the wanted paths that are candidates for one value.
 type Candidates = std::ops::Range<usize>;
 
 /// Makes lines of documents.
@@ -246,7 +247,8 @@ struct Reader<'a> {
     id_name: Text,
     pipeline_name: Text,
     sources: Sources,
-    /// The fields of the current document that are not metadata under their own names.
+    /// The fields of the current document that are used for something else, and so don't become metadata under their
+    /// own names.
     used: Vec<Json<'a>>,
     buffer: Vec<u8>,
 }
@@ -292,7 +294,7 @@ impl<'a> Reader<'a> {
         let object = Json::read(document.as_bytes()).ok().filter(|it| it.is_object());
         json_lines::find_all(object, &mut self.buffer, &mut self.wanted)?;
         let wanted = &self.wanted;
-        // In the Elastic Common Schema, `log`, `host`, `service` and `container` are objects.
+        // Skip objects: in the Elastic Common Schema, `log`, `host`, `service` and `container` are objects.
         let values = |candidates: &Candidates| {
             let found = wanted[candidates.clone()].iter().filter_map(|(_, value)| *value);
             found.filter(|value| !value.is_object())

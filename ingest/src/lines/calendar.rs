@@ -11,7 +11,7 @@ pub fn month(name: &[u8]) -> Option<i8> {
     months.find_map(|(number, known)| known.eq_ignore_ascii_case(name).then_some(number))
 }
 
-/// The nanoseconds that the digits after a decimal point mean, and the number of these digits.
+/// Parses the digits after a decimal point. Returns their value in nanoseconds, and the number of digits.
 #[inline]
 pub fn fraction(text: &[u8]) -> (u32, usize) {
     let length = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
@@ -22,9 +22,10 @@ pub fn fraction(text: &[u8]) -> (u32, usize) {
     (value * 10_u32.pow(9 - used.len() as u32), length)
 }
 
-/// The latest year in which a date without a year is not after `latest_s`. `seconds_in` returns its Unix time in a year.
+/// Returns the latest year in which a date without a year is not after `latest_s`. `seconds_in` returns the Unix time
+/// of the date in a given year.
 pub fn year_until(this_year: i16, latest_s: i64, seconds_in: impl Fn(i16) -> Option<i64>) -> Option<i16> {
-    // 29 February may be four years ago.
+    // The last 29 February may be four years ago.
     let mut years = (this_year - 4..=this_year + 1).rev();
     years.find(|year| seconds_in(*year).is_some_and(|seconds| seconds <= latest_s))
 }

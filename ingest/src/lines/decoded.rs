@@ -7,7 +7,8 @@ use quorate_line::Line;
 pub struct LineLimits {
     /// A longer text is truncated and marked. The limit is `max_line_bytes`.
     pub line_bytes: usize,
-    /// The most structured metadata of a line. Further fields are joined into one. The limit is `max_line_fields`.
+    /// The limit on a line's fields of structured metadata, set by `max_line_fields`. Further fields are joined into
+    /// one.
     pub fields: usize,
 }
 
@@ -17,7 +18,8 @@ impl LineLimits {
         line_bytes: 256 << 10,
         fields: 1_000,
     };
-    /// No line takes more [memory](Line::memory_bytes) with its stream, because it has to fit into one entry of a log.
+    /// The most [memory](Line::memory_bytes) that a line may take together with its stream, because it has to fit into
+    /// one log entry.
     pub const MEMORY_BYTES: usize = 512 << 10;
 }
 
@@ -39,13 +41,14 @@ pub struct LineContext<'a> {
 pub struct DecodedLines {
     /// The lines, in the order of the request.
     pub lines: Vec<Line>,
-    /// A hash of the request, if an equal request can only be a resend. That is so if all lines have their own times, and two
-    /// of these differ or one is finer than a millisecond.
+    /// A hash of the request, if an equal request can only be a resend. That is the case if all lines have their own
+    /// times, and two of those times differ or one is finer than a millisecond.
     pub fingerprint: Option<u64>,
-    /// Whether a line that equals a stored one in stream, time, text and metadata can only be a resend, as when it has an id.
-    /// Only the missing lines are stored then, whatever request brought the others and however long ago. This costs a read.
+    /// Whether a line that equals a stored one in stream, time, text and metadata can only be a resend, as when it has
+    /// an id. If so, only the missing lines are stored, no matter which request brought the others or how long ago.
+    /// This costs a read.
     pub only_missing: bool,
-    /// How many of `lines` lost something to the limits.
+    /// How many of `lines` were truncated to fit the limits.
     pub truncated: u64,
     /// How many of `lines` have the time of their arrival, because the one that they state is implausible.
     pub retimed: u64,

@@ -13,18 +13,18 @@ use crate::texts::Texts;
 
 /// A longer name is truncated. Loki has the same limit for labels.
 const MAX_NAME_BYTES: usize = 1_024;
-/// What `quorate_line` counts for a field besides its texts.
+/// The overhead that `quorate_line` counts for a field, besides its texts.
 const FIELD_BYTES: usize = size_of::<Label>() + 64;
-/// The least room that is left for the fields that are joined.
+/// The memory that is reserved for the field into which excess fields are joined.
 const JOINED_BYTES: usize = 16 << 10;
-/// In a longer list, a repeated name is found by its hash.
+/// Up to this many names are scanned for repeats. In a longer list, repeats are found by hashing.
 const MAX_SCANNED_NAMES: usize = 16;
 
 pub(super) fn memory_bytes((name, value): &Label) -> usize {
     FIELD_BYTES + name.len() + value.len()
 }
 
-/// Whether it has only the characters of a name in Prometheus, and doesn't begin with a digit.
+/// Whether `name` has only the characters of a Prometheus label name, and doesn't begin with a digit.
 #[inline]
 pub(super) fn is_label_name(name: &[u8]) -> bool {
     matches!(name, [b'a'..=b'z' | b'A'..=b'Z' | b'_', ..])
@@ -34,7 +34,7 @@ pub(super) fn is_label_name(name: &[u8]) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || *byte == b'_')
 }
 
-/// The name that Loki gives to structured metadata, or with a `prefix` to a key in a map of that name.
+/// Returns the name that Loki gives to structured metadata, or, with a `prefix`, to a key in a map of that name.
 pub(super) fn normalized(
     prefix: &str,
     key: &[u8],
@@ -47,7 +47,7 @@ pub(super) fn normalized(
         [] | [b'0'..=b'9', ..] => name.push_str("key_"),
         _ => {}
     }
-    // A character has at most four bytes, so this much fills the longest name.
+    // A character has at most four bytes, so this prefix is enough to fill the longest name.
     let start = String::from_utf8_lossy(&key[..key.len().min(4 * (MAX_NAME_BYTES + 1))]);
     name.extend(
         start
@@ -58,7 +58,7 @@ pub(super) fn normalized(
         name.insert_str(0, "key");
     }
     if name.len() > MAX_NAME_BYTES {
-        // The hash keeps names apart that begin alike.
+        // The hash keeps names with the same beginning distinct.
         let hash = xxh3_64(name.as_bytes()) ^ xxh3_64(key).rotate_left(1);
         let end = (0..=MAX_NAME_BYTES - 17).rfind(|end| name.is_char_boundary(*end));
         name.truncate(end.unwrap_or(0));
@@ -77,7 +77,7 @@ pub(super) fn has_repeats(fields: &[Label]) -> bool {
     fields.iter().enumerate().any(is_repeated)
 }
 
-/// Keeps the last of the fields that have one name, as a query of Loki does.
+/// Keeps only the last of the fields with the same name, as a Loki query does.
 #[inline]
 pub(super) fn keep_last(fields: &mut Vec<Label>) {
     if has_repeats(fields) {
@@ -85,7 +85,7 @@ pub(super) fn keep_last(fields: &mut Vec<Label>) {
     }
 }
 
-/// As [`keep_last`], for a caller that has found repeats already.
+/// Like [`keep_last`], for a caller that already knows that there are repeats.
 #[cold]
 pub(super) fn remove_repeats(fields: &mut Vec<Label>) {
     let mut seen = HashSet::new();
@@ -119,7 +119,7 @@ pub(super) fn number_repeats(fields: &mut [Label], texts: &mut Texts) -> Result<
 pub(super) struct Room {
     pub(super) fields: usize,
     pub(super) memory_bytes: usize,
-    /// The name of the field that has those without room, as a JSON object.
+    /// The name of the field that holds all fields that don't fit, as a JSON object.
     pub(super) joined_name: &'static str,
 }
 

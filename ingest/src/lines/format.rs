@@ -11,7 +11,7 @@ use super::time::Time;
 use super::{json_lines, loki, loki_json, otlp, syslog};
 use crate::{DecodeError, push};
 
-/// What a request with lines is written in. The numbers are a part of fingerprints, on which all versions must agree.
+/// The format of a request with lines. The numbers are part of fingerprints, on which all versions must agree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LineFormat {
     /// Loki's `PushRequest` as protobuf. Senders compress it as a snappy block, which the caller decompresses.
@@ -20,7 +20,7 @@ pub enum LineFormat {
     LokiJson = 2,
     /// OpenTelemetry's `ExportLogsServiceRequest` as protobuf.
     Otlp = 3,
-    /// The same as JSON.
+    /// OpenTelemetry's `ExportLogsServiceRequest` as JSON.
     OtlpJson = 4,
     /// A JSON object or any other text on each line, or a list of objects.
     JsonLines = 5,
@@ -42,7 +42,7 @@ pub struct Additions<'a> {
 }
 
 impl LineFormat {
-    /// The name of its protocol in metrics.
+    /// Returns the name of the format's protocol in metrics.
     pub const fn protocol(self) -> &'static str {
         match self {
             LineFormat::Loki | LineFormat::LokiJson => "loki",
@@ -62,10 +62,11 @@ impl LineFormat {
         self.decode_with(body, context, Additions::default())
     }
 
-    /// Like [`LineFormat::decode`], and adds to each line. The fingerprint doesn't cover the additions.
+    /// Like [`LineFormat::decode`], but applies the additions to each line. The fingerprint doesn't cover the
+    /// additions.
     ///
     /// # Errors
-    /// The same.
+    /// As for `decode`.
     pub fn decode_with(
         self,
         body: &[u8],
@@ -117,17 +118,17 @@ impl LineFormat {
     }
 }
 
-/// Reads a body of [`LineFormat::Bulk`]. Beside the parameters of JSON lines, it takes `_index` and `pipeline` for the actions
-/// that name none.
+/// Reads a body of [`LineFormat::Bulk`]. Besides the parameters of JSON lines, it takes `_index` and `pipeline` for the
+/// actions that name none.
 ///
 /// # Errors
-/// As [`LineFormat::decode`]. A line that should be an action and is none makes the body unreadable.
+/// As [`LineFormat::decode`]. A line that should be an action and isn't one makes the whole body unreadable.
 pub fn decode_bulk(body: &[u8], context: &LineContext<'_>) -> Result<DecodedBulk, DecodeError> {
     let (text, builder) = (valid_text(body, context)?, Builder::new(context, body.len()));
     bulk::decode(&text, body, context.parameters, LineFormat::Bulk as u64, builder)
 }
 
-/// The body with U+FFFD for invalid UTF-8, which a parser of JSON would refuse.
+/// Returns the body with invalid UTF-8 replaced by U+FFFD, because a JSON parser would refuse it.
 fn valid_text<'a>(body: &'a [u8], context: &LineContext<'_>) -> Result<Cow<'a, str>, DecodeError> {
     let text = push::text(body)?;
     if let Ok(valid) = std::str::from_utf8(text) {

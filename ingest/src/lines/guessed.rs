@@ -1,23 +1,25 @@
-//! The rule for a time that was read from a line, and that its sender doesn't vouch for: a line that is written now can be
-//! found now. The agent, syslog, Kafka and JSON lines share it.
+//! Decides whether to trust a time that was parsed from a line and that its sender doesn't vouch for. The goal is that
+//! a line that is written now can be found at the current time. The agent, syslog, Kafka and JSON lines share this
+//! rule.
 
 use jiff::Timestamp;
 
 const MINUTE_NS: u64 = 60_000_000_000;
-/// How far a clock may be ahead.
+/// How far a sender's clock may be ahead.
 pub const MAX_AHEAD_NS: u64 = 10 * MINUTE_NS;
 /// The start of 1971. A clock that was never set counts from 1970.
 pub const MIN_SET_NS: u64 = 365 * 24 * 60 * MINUTE_NS;
-/// September 2001. No backlog is older, and many clocks begin in 2000.
+/// A time in September 2001. No backlog is older than this, and many clocks that were never set begin in 2000.
 pub(super) const MIN_BACKLOG_NS: u64 = 1_000_000_000 * 1_000_000_000;
-/// A line that arrives later than this is late.
+/// A line counts as late if it arrives more than this long after its stated time.
 const MAX_DELAY_NS: u64 = MINUTE_NS;
 /// Zones differ by multiples of this.
 const ZONE_STEP_NS: u64 = 30 * MINUTE_NS;
-/// No zones are further apart. Half an hour is left out, because outages are far more often that long.
+/// The possible distances between two time zones. Half an hour is excluded, because a delay of that length is far more
+/// often an outage.
 const ZONE_DISTANCES_NS: std::ops::RangeInclusive<u64> = 60 * MINUTE_NS..=26 * 60 * MINUTE_NS;
 
-/// The structured metadata with the time of a line that is stored at its arrival instead.
+/// The name of the structured metadata that keeps the stated time of a line that is stored at its arrival time instead.
 pub const STATED_TIME: &str = "stated_time";
 
 /// A time that a line states.
@@ -25,18 +27,18 @@ pub const STATED_TIME: &str = "stated_time";
 pub struct Guess {
     /// Nanoseconds since the Unix epoch.
     pub time_ns: u64,
-    /// Whether the line says in which zone it is.
+    /// Whether the line names its time zone.
     pub has_zone: bool,
 }
 
-/// What a [`Guess`] looks like, given the arrival of its line.
+/// How a [`Guess`] compares with the arrival time of its line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// It is about the time of the arrival.
+    /// The time is close to the arrival.
     Recent,
-    /// It is earlier, as in a backlog.
+    /// The time is earlier than the arrival, as in a backlog.
     Late,
-    /// It would be recent in another zone. That is chance if the lines around it are late.
+    /// The time would be recent in another zone. This is a coincidence if the lines around it are late.
     OtherZone,
     /// The line can't be from that time.
     Implausible,
@@ -46,7 +48,8 @@ impl Guess {
     /// Judges the time of a line that can't have been written before `earliest_ns`.
     #[inline]
     pub fn verdict(self, earliest_ns: u64, arrival_ns: u64) -> Verdict {
-        // An arrival in 1970 says nothing. A message of Kafka has one if its producer's clock is not set.
+        // An arrival time in 1970 can't be used for comparison. A Kafka message has one if its producer's clock is not
+        // set.
         if arrival_ns < MIN_SET_NS {
             return Verdict::Recent;
         }
@@ -67,7 +70,7 @@ impl Guess {
         }
     }
 
-    /// The value of [`STATED_TIME`].
+    /// Formats the time as the value of [`STATED_TIME`].
     pub fn stated(self) -> String {
         let time = Timestamp::from_nanosecond(self.time_ns.into());
         time.map_or_else(|_| self.time_ns.to_string(), |time| time.to_string())

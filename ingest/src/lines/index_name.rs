@@ -4,7 +4,7 @@ const SEPARATORS: [char; 3] = ['-', '_', '.'];
 /// The digits of the counter that a rollover appends, as in `logs-000001`.
 const ROLLOVER_DIGITS: usize = 6;
 
-/// The name without the date and the rollover counter at its end. A version, as in `filebeat-8.19.0`, stays.
+/// Returns the name without the date and the rollover counter at its end. A version, as in `filebeat-8.19.0`, is kept.
 pub(super) fn without_date(name: &str) -> &str {
     // Elasticsearch fills in the date of a name such as `<logs-{now/d}>`.
     if let Some((stem, _)) = name.strip_prefix('<').and_then(|name| name.split_once('{')) {

@@ -14,14 +14,15 @@ use crate::push::json::{Json, of_request};
 use crate::push::scan::unit_by_size;
 use crate::push::sink::PushError;
 
-/// Where loggers and shippers put the time. The first that is one counts.
+/// The fields in which loggers and shippers put the time. The first one that holds a valid time is used.
 const TIME_FIELDS: [&str; 5] = ["@timestamp", "time", "timestamp", "ts", "date"];
-/// How deep objects are followed. A deeper one is a value.
+/// How deep nested objects are flattened. A deeper object is kept as a single value.
 const MAX_DEPTH: usize = 8;
-/// The most fields that one parameter names, and the most fixed labels. Each is compared with every field of every line.
+/// The limit on the fields that one parameter names, and on the fixed labels. Each is compared with every field of
+/// every line.
 const MAX_PATHS: usize = MAX_LABELS;
 
-/// The parameters of a request. A path is like `a.b` for `{"a": {"b": 1}}` or `{"a.b": 1}`.
+/// The parameters of a request. The path `a.b` matches both `{"a": {"b": 1}}` and `{"a.b": 1}`.
 #[derive(Default)]
 pub(super) struct Options<'a> {
     pub(super) time: Vec<&'a str>,
@@ -70,7 +71,8 @@ impl<'a> Options<'a> {
         Ok(options)
     }
 
-    /// Other parameters, such as a token, don't make a request a different one.
+    /// Hashes the parameters that affect decoding, for the fingerprint. Other parameters, such as a token, don't make a
+    /// request a different one.
     pub(super) fn hash(&self, seed: u64) -> u64 {
         let lists = [&self.time, &self.message, &self.labels, &self.extra_labels];
         let texts = lists.into_iter().flat_map(|list| list.iter().chain([&""]));
@@ -110,7 +112,8 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
     .map_err(of_request)
 }
 
-/// A carriage return alone ends a line only between objects. In other texts it redraws a line.
+/// Splits a body into lines. A lone carriage return ends a line only between objects, because in other texts it redraws
+/// a line.
 fn lines_of(body: &str) -> impl Iterator<Item = &str> {
     let has_only_returns = !body.contains('\n') && body.contains("}\r{");
     let end = if has_only_returns { '\r' } else { '\n' };
@@ -121,7 +124,7 @@ fn lines_of(body: &str) -> impl Iterator<Item = &str> {
 /// A path, and its value in the current line.
 pub(super) type Wanted<'a> = (&'a [u8], Option<Json<'a>>);
 
-/// The streams of a request by the values of their labels, as these are written.
+/// The streams of a request, keyed by the raw text of their label values.
 #[derive(Default)]
 pub(super) struct Sources {
     known: HashMap<Vec<u8>, Source>,
@@ -138,7 +141,7 @@ impl Sources {
         self.key.clear();
         for value in values {
             self.key.extend_from_slice(value.as_bytes());
-            // This byte is not in UTF-8.
+            // The separator 0xff never occurs in UTF-8.
             self.key.push(0xff);
         }
         if !self.known.contains_key(&self.key) {
@@ -190,7 +193,7 @@ impl<'a> Reader<'a, '_> {
     }
 }
 
-/// Sets the values of all wanted paths to those of a line, which may be no object.
+/// Sets the values of all wanted paths from one line. `object` is `None` if the line is not a JSON object.
 pub(super) fn find_all<'a>(
     object: Option<Json<'a>>,
     buffer: &mut Vec<u8>,
@@ -224,7 +227,7 @@ fn find<'a>(
     })
 }
 
-/// The labels of a line's fields, and then the fixed ones.
+/// Returns the labels from a line's fields, followed by the fixed ones.
 pub(super) fn labels<'a>(
     of_line: impl Iterator<Item = Wanted<'a>>,
     extra_labels: &[&str],
@@ -242,7 +245,7 @@ pub(super) fn labels<'a>(
     Ok(labels)
 }
 
-/// The first valid time with its field, or else the first invalid one.
+/// Returns the first valid time and the field that has it, or else the first invalid time.
 pub(super) fn time<'a>(
     candidates: &[Wanted<'a>],
     is_guessed: bool,
@@ -252,9 +255,9 @@ pub(super) fn time<'a>(
     for field in candidates.iter().filter_map(|(_, value)| *value) {
         let text = field.loose_text(buffer);
         match Time::parse(text, unit_by_size) {
-            // In a field that only may have the time, a small number is a duration or a count.
+            // In a field that is only guessed to hold the time, a small number is a duration or a count.
             Time::Own(..MIN_BACKLOG_NS) if is_guessed && !text.contains(&b':') => {}
-            // A day without a time of day is a part of the message.
+            // A date without a time of day is part of the message.
             Time::Own(_) if is_guessed && matches!(text, [_, _, _, _, b'-', _, _, b'-', _, _]) => {}
             time @ Time::Own(_) => return (time, Some(field)),
             time if matches!(first, Time::Missing) => first = time,

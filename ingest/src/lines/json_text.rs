@@ -7,12 +7,13 @@ use crate::push::otlp::fields::any_value::{ARRAY, BOOL, BYTES, DOUBLE, INT, KVLI
 use crate::push::otlp::{MAX_LINE_VALUE_DEPTH, value_text};
 use crate::texts::TRUNCATION_MARK;
 
-/// The most keys of a map. They are held in memory to be sorted.
+/// The limit on the keys of a map, which are held in memory to be sorted.
 const MAX_KEYS: usize = 10_000;
 
-/// The start of a text, and its length.
+/// A JSON text of which only the start is kept, along with its full length.
 pub(super) struct JsonText {
-    /// Slightly more than the limit, so that whoever truncates it sees that it is too long.
+    /// The start of the text. It may slightly exceed the limit, so that the code that truncates it sees that it is too
+    /// long.
     pub(super) start: Vec<u8>,
     pub(super) bytes: usize,
     /// Whether a value was too deep, or a map too large.
@@ -36,7 +37,7 @@ impl JsonText {
         self.bytes += text.len();
     }
 
-    /// Writes what separates the item at `position` from the one before.
+    /// Writes a comma unless the item at `position` is the first.
     fn comma(&mut self, position: usize) {
         if position > 0 {
             self.put(b",");
@@ -65,7 +66,7 @@ impl JsonText {
                     let digit = |digit: u8| b"0123456789abcdef"[usize::from(digit)];
                     self.put(&[b'\\', b'u', b'0', b'0', digit(byte >> 4), digit(byte & 15)]);
                 }
-                // These are the separators of lines and of paragraphs.
+                // Escape the line separator U+2028 and the paragraph separator U+2029.
                 (0xe2, [0x80, last @ (0xa8 | 0xa9), rest @ ..]) => {
                     self.put(if *last == 0xa8 { b"\\u2028" } else { b"\\u2029" });
                     text = rest;
@@ -104,7 +105,7 @@ impl JsonText {
         Ok(())
     }
 
-    /// The keys are sorted, and the last value of a key wins.
+    /// Writes a map with its keys sorted. The last value of a repeated key wins.
     fn map(&mut self, mut sent: Message<'_>, depth: usize) -> Result<(), DecodeError> {
         let mut pairs = Vec::new();
         while let Some(pair) = sent.next_of(LIST_VALUES)? {

@@ -5,9 +5,10 @@ use quorate_line::{Label, quoted};
 use super::builder::Builder;
 use crate::{DecodeError, METRIC_NAME_LABEL};
 
-/// A string that can't be read becomes the value of one label, so that its lines are kept and can be found.
+/// Parses a label string. One that can't be parsed becomes the value of a single label, so that its lines are kept and
+/// can be found.
 pub(super) fn read(text: &[u8], builder: &mut Builder) -> Result<Vec<Label>, DecodeError> {
-    // Most streams have this many at most, with the service that may be added.
+    // Most streams have at most this many labels, including the service that may be added.
     let mut labels = Vec::with_capacity(8);
     let (mut of_name, mut of_value) = (Vec::new(), Vec::new());
     let text = text.trim_ascii();
@@ -33,7 +34,7 @@ pub(super) fn read(text: &[u8], builder: &mut Builder) -> Result<Vec<Label>, Dec
     }
 }
 
-/// The first name and value, and what follows their comma.
+/// Parses the first label. Returns its name, its value, and the text after its comma.
 #[inline]
 fn pair<'a: 'b, 'b>(
     text: &'a [u8],
@@ -58,13 +59,14 @@ fn pair<'a: 'b, 'b>(
     }
 }
 
-/// What the string at the start says, and what follows it.
+/// Parses the quoted string at the start of `text`. Returns its content and the rest of the text.
 #[inline]
 fn string<'a: 'b, 'b>(text: &'a [u8], buffer: &'b mut Vec<u8>) -> Option<(&'b [u8], &'a [u8])> {
     match text {
         [quote @ (b'"' | b'\''), rest @ ..] => {
             let (content, rest) = quoted::split(rest, *quote)?;
-            // Vector escapes nothing. One wrong escape in `C:\logs\app.log` shows that `\a` is none either.
+            // Vector escapes nothing, so one invalid escape disables unescaping. In `C:\logs\app.log`, `\l` shows that
+            // `\a` is not an escape either.
             Some((quoted::unescaped_if_valid(content, buffer), rest))
         }
         [b'`', rest @ ..] => memchr::memchr(b'`', rest).map(|end| (&rest[..end], &rest[end + 1..])),

@@ -41,7 +41,7 @@ fn entry(mut message: Message<'_>, source: &Source, builder: &mut Builder) -> Re
                 let [name, value] = pair.parts()?;
                 builder.field(name.bytes(), value.bytes())?;
             }
-            // The samples of remote write have numbers in these fields.
+            // This catches a remote write request, whose samples have numbers in these fields.
             (ENTRY_TIMESTAMP | ENTRY_LINE | ENTRY_METADATA, _) => {
                 let what = "the body is not Loki's PushRequest: an entry has a field of another type";
                 return Err(DecodeError::Unreadable(what.into()));

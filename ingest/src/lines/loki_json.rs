@@ -31,7 +31,7 @@ struct Reader<'a> {
     builder: &'a mut Builder,
     of_name: Vec<u8>,
     of_value: Vec<u8>,
-    /// Why it has stopped. Serde's errors can't carry that.
+    /// Why the reader has stopped. Serde's errors can't carry this.
     error: Option<PushError>,
 }
 
@@ -142,7 +142,8 @@ impl Reader<'_> {
     }
 }
 
-/// Lines in a field of another name, as in Loki's first API, must not be acknowledged and lost.
+/// Fails if the `wanted` field is missing and an unknown field is present. Lines in a field with another name, as in
+/// Loki's first API, must not be acknowledged and then lost.
 fn check_field<E: de::Error>(wanted: &str, is_there: bool, unknown: Option<Json<'_>>) -> Result<(), E> {
     match unknown.filter(|_| !is_there) {
         Some(name) => {
@@ -192,7 +193,7 @@ impl<'de> Visitor<'de> for Walk<'_, '_> {
         Ok(())
     }
 
-    /// Serde's own error would repeat the string, however long it is.
+    /// Rejects a string without quoting it. Serde's own error would repeat the string, however long it is.
     fn visit_str<E: de::Error>(self, _: &str) -> Result<(), E> {
         Err(E::invalid_type(Unexpected::Other("string"), &self))
     }

@@ -103,7 +103,8 @@ impl Reader<'_> {
                 }
             }
         }
-        // Here Loki takes the first fitting attribute of the resource, not the first of its list. A service of its own wins.
+        // For OTLP, Loki takes the service from the first matching attribute in the resource's order, not in the order
+        // of its own list. An explicit service name wins.
         let is_service = |(name, value): &&Label| SERVICE_LABELS.contains(&&**name) && !value.is_empty();
         if let Some((_, service)) = labels.iter().find(is_service) {
             labels.insert(0, (SERVICE_NAME.into(), service.clone()));
@@ -116,7 +117,7 @@ impl Reader<'_> {
     }
 
     fn source(&mut self, resource: &Resource, scope: Message<'_>) -> Result<Source, DecodeError> {
-        // The resource is copied and read again for each of its scopes, also what the limits then leave out.
+        // The resource is copied and read again for each of its scopes, including the parts that the limits then drop.
         let copied = resource.labels.iter().chain(&resource.metadata);
         let copied_bytes = copied.map(|(name, value)| size_of::<Label>() + name.len() + value.len());
         self.builder.texts.spend(copied_bytes.sum())?;
@@ -133,7 +134,7 @@ impl Reader<'_> {
 
     fn record(&mut self, message: Message<'_>, source: &Source) -> Result<(), DecodeError> {
         let fields = Fields::<13>::of(message)?;
-        // A span has its trace id in this field, and a metric its name.
+        // This catches other signals: a span has its trace id in this field, and a metric its name.
         if fields.counts[record::TIME] > 0 {
             let what = "only log records are taken here; send spans to /v1/traces and metrics to /v1/metrics";
             return Err(DecodeError::Unreadable(what.into()));
@@ -203,7 +204,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The text of an `AnyValue` that is an array or a map.
+    /// Returns an `AnyValue` as JSON text if it is an array or a map, and `None` otherwise.
     #[inline]
     fn json(
         &mut self,

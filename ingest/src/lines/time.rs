@@ -18,7 +18,7 @@ pub(super) enum Time {
         earliest_ns: u64,
     },
     Missing,
-    /// What was sent in place of a time that a query can ask for.
+    /// The text that was sent as the time, if it isn't a time that a query can ask for.
     Invalid(String),
 }
 
@@ -27,7 +27,7 @@ impl Time {
         matches!(self, Time::Own(_) | Time::Guessed { .. })
     }
 
-    /// Makes a guess of a valid time.
+    /// Turns a valid time into `Time::Guessed`, and leaves other values unchanged.
     #[inline]
     pub(super) fn into_guess(self, has_zone: bool, earliest_ns: u64) -> Time {
         let Time::Own(time_ns) = self else {
@@ -37,7 +37,8 @@ impl Time {
         Time::Guessed { guess, earliest_ns }
     }
 
-    /// Senders write 0 for no time. Loki's API has no way to ask for a time that an `i64` can't hold.
+    /// Converts Unix nanoseconds. 0 is `Missing`, because senders write it for no time. A time that an `i64` can't hold
+    /// is `Invalid`, because Loki's API can't ask for it.
     #[inline]
     pub(super) fn of_ns(time_ns: i128) -> Time {
         match i64::try_from(time_ns) {
@@ -47,7 +48,7 @@ impl Time {
         }
     }
 
-    /// Reads a date or a number. `unit_of` returns the nanoseconds in the unit of a number.
+    /// Parses a date or a number. For a number, `unit_of` returns how many nanoseconds its unit has.
     #[inline]
     pub(super) fn parse(text: &[u8], unit_of: fn(i128) -> i128) -> Time {
         let time_ns = match scan::digits(text) {
@@ -66,8 +67,8 @@ impl Time {
     }
 }
 
-/// The nanoseconds in the unit of a number that ought to count nanoseconds. If it would be in 1970, and another unit makes
-/// it a time from 2001 to 2096, the sender has used that unit.
+/// Returns how many nanoseconds the unit of a number has, for a number that ought to count nanoseconds. If it would be
+/// in 1970, and another unit makes it a time from 2001 to 2096, the sender is assumed to have used that unit.
 #[inline]
 pub(super) fn unit_of_nanoseconds(number: i128) -> i128 {
     match number {
@@ -87,10 +88,11 @@ pub(super) fn has_zone(time: &[u8]) -> bool {
     time[colon..].iter().any(|byte| b"Zz+-".contains(byte))
 }
 
-/// The digits of a fraction are read exactly, because a float has no room for nanoseconds.
+/// Parses a number with a fraction or an exponent into nanoseconds. The digits of a fraction are read exactly, because
+/// a float lacks the precision for nanoseconds.
 fn fraction_ns(text: &str, unit_of: fn(i128) -> i128) -> Option<i128> {
     if text.contains(['e', 'E']) {
-        // A float is displayed without an exponent.
+        // Formatting the float removes the exponent.
         return fraction_ns(&text.parse::<f64>().ok()?.to_string(), unit_of);
     }
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
@@ -100,13 +102,14 @@ fn fraction_ns(text: &str, unit_of: fn(i128) -> i128) -> Option<i128> {
     Some(whole * unit + i128::from(scan::digits(fraction)?) * unit / 10_i128.pow(fraction.len() as u32))
 }
 
-/// A date without an offset is in UTC.
+/// Parses a date and time into Unix nanoseconds. One without an offset is taken as UTC.
 fn date_ns(text: &str) -> Option<i128> {
     let in_utc = || Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
     Some(scan::date(text).or_else(in_utc)?.as_nanosecond())
 }
 
-/// Whether the times in a request tell it from another with the same lines. Only then is an equal request a repeat.
+/// Tracks whether the times in a request distinguish it from another request with the same lines. Only then can an
+/// equal request be treated as a resend.
 #[derive(Default)]
 pub(super) struct StatedTimes {
     first_ns: Option<u64>,

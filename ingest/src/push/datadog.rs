@@ -15,9 +15,10 @@ use super::sink::{PushError, Sink, TOO_MANY_LABELS};
 use crate::DecodeError;
 use crate::message::{Field, Message};
 
-/// PromQL would read a falling sum as a counter reset, and count its whole value as an increase.
+/// The error for a negative count. PromQL would read a falling sum as a counter reset, and count its whole value as an
+/// increase.
 pub(super) const NEGATIVE_COUNT: &str = "a count is negative; send what can fall as a gauge";
-/// The value of a tag that has none.
+/// The label value for a tag without a value.
 pub(super) const NO_VALUE: &[u8] = b"no_label_value";
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
@@ -161,12 +162,13 @@ pub(super) fn counter(sink: &mut Sink<'_>, name: &[u8], labels: &LabelSet) -> Re
     Ok(())
 }
 
-/// Name and value of `name:value`, or of a name alone.
+/// Splits a tag of the form `name:value`. A tag with only a name gets `NO_VALUE`.
 pub(super) fn split_tag(tag: &[u8]) -> (&[u8], &[u8]) {
     split_once(tag, b':').unwrap_or((tag, NO_VALUE))
 }
 
-/// Tags as labels, by name. A name may come several times: `role:a` and `role:b` are `role="a,b"`.
+/// Converts tags to labels, sorted by name. The values of a repeated name are joined: `role:a` and `role:b` become
+/// `role="a,b"`.
 pub(super) fn joined(tags: &LabelSet) -> Result<LabelSet, &'static str> {
     if tags.len() > MAX_LABELS {
         return Err(TOO_MANY_LABELS);

@@ -8,7 +8,8 @@ use super::scan::{date, ms_by_size, ms_of_seconds};
 use super::sink::{PushError, Sink};
 use crate::DecodeError;
 
-/// Where Logstash, Fluentd, Vector and Fluent Bit put the time. The first that an event has counts.
+/// The fields in which Logstash, Fluentd, Vector and Fluent Bit put the time. The first of them that an event has is
+/// used.
 const TIME_FIELDS: [&str; 4] = ["@timestamp", "time", "timestamp", "date"];
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
@@ -66,7 +67,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
     })
 }
 
-/// Visits all that is no object, with its path: `a.b` in `{"a": {"b": 1}}`.
+/// Visits every value that is not an object, with its path, such as `a.b` in `{"a": {"b": 1}}`.
 fn leaves<'a>(
     object: Json<'a>,
     path: &mut String,

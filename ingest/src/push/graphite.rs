@@ -26,7 +26,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
 /// Path, value and time.
 type Fields<'a> = (&'a [u8], &'a [u8], Option<&'a [u8]>);
 
-/// A line whose path has blanks, as the names of disks and services do.
+/// Splits a line whose path contains blanks, as the names of disks and services do.
 #[cold]
 fn with_blanks(line: &[u8]) -> Option<Fields<'_>> {
     fn last_word(text: &[u8]) -> Option<(&[u8], &[u8])> {
@@ -34,12 +34,12 @@ fn with_blanks(line: &[u8]) -> Option<Fields<'_>> {
     }
     let (rest, time) = last_word(line)?;
     let (path, value) = last_word(rest)?;
-    // A number in the path is more likely a part of the value, or of a line that has lost its end.
+    // A number in the path is more likely a part of the value, or of a line that has lost its line ending.
     let is_clear = words(path).skip(1).all(|word| number(word).is_none());
     is_clear.then_some((path, value, Some(time)))
 }
 
-/// Adds a sample. Time and value are `None` if they are no numbers.
+/// Adds a sample. The time and the value are `None` if they are not numbers.
 #[inline]
 pub(super) fn point(
     sink: &mut Sink<'_>,
@@ -57,7 +57,7 @@ pub(super) fn point(
         ms => ms,
     };
     if value.is_nan() {
-        // That is how senders say that there is no value.
+        // Senders use NaN to say that there is no value.
         sink.decoded.skipped += 1;
         return Ok(());
     }

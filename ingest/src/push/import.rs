@@ -7,7 +7,7 @@ use super::labels::LabelSet;
 use super::sink::{PushError, Sink};
 use crate::{DecodeError, METRIC_NAME_LABEL, MetadataField, MetadataRef, TextEntries, TextEntry};
 
-/// `{"metric": {"__name__": "up"}, "values": [1], "timestamps": [1700000000000]}`
+/// Reads JSON lines such as `{"metric": {"__name__": "up"}, "values": [1], "timestamps": [1700000000000]}`.
 pub(super) fn decode_json_lines(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     let mut labels = LabelSet::default();
     json::records(body, sink, |sink, series| {
@@ -76,7 +76,7 @@ pub(super) fn decode_text(body: &[u8], sink: &mut Sink<'_>) -> Result<(), Decode
     family.describe(sink)
 }
 
-/// What the last lines have said of a metric.
+/// The metadata that the preceding lines have given for a metric.
 #[derive(Default)]
 struct Family<'a> {
     name: Cow<'a, str>,

@@ -27,7 +27,7 @@ pub(super) fn decode(body: &[u8], pairs_backslashes: bool, sink: &mut Sink<'_>) 
         let length = memchr::memchr(b'\n', start).map_or(start.len(), |end| end + 1);
         let line = start[..length].trim_ascii();
         if !line.is_empty() && !line.starts_with(b"#") {
-            // A text in quotes may go on in the next lines.
+            // A quoted text may continue in the following lines.
             let beyond = |rest: &[u8]| start.get(length..start.len() - rest.len()).unwrap_or_default();
             let mut outcome = reader.point(sink);
             if matches!(outcome, Err(PushError::Item(_)))
@@ -77,17 +77,19 @@ struct Reader<'a> {
     labels: LabelSet,
     /// Fields are buffered until the timestamp, which comes last. `None` is a string field.
     fields: Vec<(Cow<'a, [u8]>, Option<f64>)>,
-    /// For InfluxDB 1 and 2, `\\` is two backslashes, so no tag can end with one. A line that they refuse is read again
-    /// with `\\` as one backslash, as its sender must have meant it. InfluxDB 3 reads every line so.
+    /// Whether `\\` is read as one backslash. InfluxDB 1 and 2 read it as two, so no tag can end with a backslash. A
+    /// line that they would refuse is read again with this set, as its sender must have meant it. InfluxDB 3 reads
+    /// every line this way.
     pairs_backslashes: bool,
 }
 
-/// What a backslash escapes in tags, and in the names of measurements and fields. Before anything else it is itself.
+/// The characters that a backslash escapes in tags, and (below) in the names of measurements and fields. Before any
+/// other character, a backslash stands for itself.
 const ESCAPED_IN_TAGS: &[u8] = b", =";
 const ESCAPED_IN_NAMES: &[u8] = b", =\"";
 
 impl<'a> Reader<'a> {
-    /// Reads a point with the end of its line.
+    /// Reads a point, including the end of its line.
     fn point(&mut self, sink: &mut Sink<'_>) -> Result<(), PushError> {
         let measurement = self.measurement();
         self.labels.clear();
@@ -125,7 +127,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// A line that begins with a blank is indented, unless a field follows: then it has no measurement.
+    /// Reads the measurement. Leading blanks are indentation, unless a field follows them, in which case the line has
+    /// no measurement.
     fn measurement(&mut self) -> Cow<'a, [u8]> {
         let is_indented = !self.until(|byte| byte != b' ' && byte != b'\t').is_empty();
         let start = self.rest;
@@ -138,14 +141,15 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A name with the `=` behind it.
+    /// Reads a name and the `=` after it.
     #[inline]
     fn key(&mut self, escaped: &[u8]) -> Option<Cow<'a, [u8]>> {
         let name = self.text(b'=', escaped);
         self.take(b'=').then_some(name)
     }
 
-    /// It may have a bare `=`, but not behind `\\,` or `\\ `: there the next tag or a field has begun.
+    /// Reads the value of a tag. It may contain an unescaped `=`, but not after `\\,` or `\\ `, because there the next
+    /// tag or a field has begun.
     #[inline]
     fn tag_value(&mut self) -> Result<Cow<'a, [u8]>, &'static str> {
         let start = self.rest;
@@ -162,7 +166,7 @@ impl<'a> Reader<'a> {
         Ok(value)
     }
 
-    /// Up to a comma, a blank or `end`, unless a backslash is before it.
+    /// Reads text up to the first unescaped comma, blank or `end`.
     #[inline]
     fn text(&mut self, end: u8, escaped: &[u8]) -> Cow<'a, [u8]> {
         let stops = |byte| matches!(byte, b',' | b' ' | b'\n' | b'\\') || byte == end;
@@ -194,7 +198,7 @@ impl<'a> Reader<'a> {
             .ok_or("a field is no number, boolean or text in quotes")
     }
 
-    /// What is left of a text in quotes.
+    /// Reads the rest of a quoted text, after its opening quote.
     fn quoted(&mut self) -> Result<&'a [u8], &'static str> {
         let start = self.rest;
         loop {

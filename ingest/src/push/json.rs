@@ -39,7 +39,8 @@ impl<'a> Json<'a> {
         self.0
     }
 
-    /// What a string says, nothing for `null`, and any other value as it is written. No escape is an error.
+    /// Returns the content of a string, an empty slice for `null`, and the raw text of any other value. Invalid escapes
+    /// are not an error.
     #[inline]
     pub(crate) fn loose_text<'b>(self, buffer: &'b mut Vec<u8>) -> &'b [u8]
     where
@@ -68,7 +69,7 @@ impl<'a> Json<'a> {
         self.0.starts_with('"')
     }
 
-    /// What a string says, or a number or boolean as it is written.
+    /// Returns the content of a string, or the raw text of a number or boolean.
     pub(crate) fn text(self) -> Option<Cow<'a, str>> {
         match self.0.as_bytes() {
             [b'{' | b'[' | b'n', ..] => None,
@@ -84,12 +85,12 @@ impl<'a> Json<'a> {
         parser.deserialize_bytes(StringBytes).ok()
     }
 
-    /// A number, in quotes or not.
+    /// Returns the value as a number. It may be in quotes.
     pub(crate) fn number(self) -> Option<f64> {
         scan::number(self.text()?.as_bytes().trim_ascii())
     }
 
-    /// A whole number, in quotes or not, also as `1.0` or `1e3`.
+    /// Returns the value as a whole number. It may be in quotes, or be written like `1.0` or `1e3`.
     pub(crate) fn integer(self) -> Option<i64> {
         let whole = || {
             self.number()
@@ -122,7 +123,7 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// The fields of these names.
+    /// Returns the values of the fields with these names. A missing field is `null`.
     pub(crate) fn get<const N: usize>(self, names: [&str; N]) -> Result<[Json<'a>; N], PushError> {
         let mut found = [NULL; N];
         self.fields(|name, value| {
@@ -134,7 +135,8 @@ impl<'a> Json<'a> {
         Ok(found)
     }
 
-    /// The items of a list that has one for each sample.
+    /// Returns the items of a list that has one item for each sample. Fails if the request has no room for that many
+    /// samples.
     pub(super) fn column(self, sink: &Sink<'_>) -> Result<Vec<Json<'a>>, PushError> {
         let mut items = Vec::new();
         self.items(|item| {
@@ -152,7 +154,7 @@ impl<'a> Json<'a> {
         Ok(())
     }
 
-    /// Reads each item of a list, or the value itself if it is no list.
+    /// Reads each item of a list, or the value itself if it is not a list.
     pub(super) fn records<'s>(
         self,
         sink: &mut Sink<'s>,
@@ -193,7 +195,8 @@ fn not_json(body: &[u8], error: &serde_json::Error) -> DecodeError {
     })
 }
 
-/// The message for a parser that stopped at a bare word, which Python and others write for special numbers.
+/// Returns the error message for a parser that stopped at a bare word such as `NaN`, which Python and others write for
+/// special numbers.
 fn bare_word(text: &[u8], error: &serde_json::Error) -> Option<&'static str> {
     let line = text
         .split(|byte| *byte == b'\n')
@@ -211,7 +214,7 @@ fn bare_word(text: &[u8], error: &serde_json::Error) -> Option<&'static str> {
     })
 }
 
-/// An error outside of all items is one of the request.
+/// Converts an error that occurred outside of any item into an error of the whole request.
 pub(crate) fn of_request(error: PushError) -> DecodeError {
     match error {
         PushError::Item(what) => DecodeError::Unreadable(format!("the body can't be read: {what}")),
@@ -231,7 +234,8 @@ pub(super) fn records<'a, 's>(
     };
     let trimmed = body.trim_ascii_start();
     let first_line = trimmed.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    // A first value that is sound up to such a word in a later line is spread over lines.
+    // If the first line is incomplete and the error is a bare word in a later line, the body is one value that spans
+    // several lines.
     let is_spread =
         bare_word(body, &error).is_some() && Json::read(first_line).is_err_and(|error| error.is_eof());
     if trimmed.starts_with(b"[") || is_spread {
@@ -257,7 +261,7 @@ impl Visitor<'_> for StringBytes {
     }
 }
 
-/// Takes name and value. Items of lists have no name.
+/// A callback that takes a name and a value. Items of lists have no name.
 type Each<'f, 'a> = &'f mut dyn FnMut(Json<'a>, Json<'a>) -> Result<(), PushError>;
 
 struct Walk<'f, 'a> {

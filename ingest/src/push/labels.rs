@@ -4,13 +4,13 @@ use std::ops::Range;
 
 use crate::raw_labels::put_label;
 
-/// A series with more labels is refused, whatever the tenant may have.
+/// A series with more labels is refused, whatever the tenant's limit is.
 pub(super) const MAX_LABELS: usize = 1_024;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct LabelSet {
     bytes: Vec<u8>,
-    /// Name and value of each.
+    /// The ranges of each label's name and value in `bytes`.
     spans: Vec<(Range<usize>, Range<usize>)>,
 }
 
@@ -53,7 +53,7 @@ impl LabelSet {
         self.truncate(0);
     }
 
-    /// Keeps the first `len`.
+    /// Keeps only the first `len` labels.
     pub(super) fn truncate(&mut self, len: usize) {
         self.spans.truncate(len);
         self.bytes
@@ -66,7 +66,7 @@ impl LabelSet {
     }
 }
 
-/// Appends `name` with `_` for each character that is no letter or digit of ASCII, and none of `kept`.
+/// Appends `name`, replacing with `_` each character that is neither an ASCII letter or digit nor in `kept`.
 #[inline]
 pub(super) fn put_escaped(out: &mut Vec<u8>, name: &[u8], kept: &[u8]) {
     let escape = |byte: &u8| {
@@ -79,7 +79,7 @@ pub(super) fn put_escaped(out: &mut Vec<u8>, name: &[u8], kept: &[u8]) {
     if name.is_ascii() {
         out.extend(name.iter().map(escape))
     } else {
-        // Only the first byte of each character.
+        // Keep only the first byte of each character, so that it becomes a single `_`.
         out.extend(name.iter().filter(|byte| **byte & 0xc0 != 0x80).map(escape))
     }
 }

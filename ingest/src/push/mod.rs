@@ -1,6 +1,7 @@
-//! The formats that agents push beside remote write. `docs/reference/protocols.md` says which series each one gives.
+//! The formats that agents push besides remote write. `docs/reference/protocols.md` says which series each one
+//! produces.
 //!
-//! A line or data point that can't be read never costs the others: it goes to [`Batch::refused`].
+//! A line or data point that can't be read doesn't affect the others. It goes to [`Batch::refused`].
 
 mod collectd;
 mod csv;
@@ -24,16 +25,16 @@ use self::sink::Sink;
 use crate::canonical::shown;
 use crate::{Batch, DecodeError, DecodeLimits};
 
-/// What a body is written in.
+/// The format of a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
     /// OpenTelemetry's `ExportMetricsServiceRequest` as protobuf.
     Otlp,
-    /// The same as JSON.
+    /// OpenTelemetry's `ExportMetricsServiceRequest` as JSON.
     OtlpJson,
     /// InfluxDB's line protocol.
     Influx,
-    /// The same as InfluxDB 3 reads it: two backslashes are one.
+    /// The line protocol as InfluxDB 3 reads it, with `\\` standing for one backslash.
     Influx3,
     /// Graphite's lines.
     Graphite,
@@ -57,7 +58,7 @@ pub enum Format {
     Collectd,
     /// Datadog's series as JSON, version 1 or 2.
     DatadogJson,
-    /// Version 2 as protobuf.
+    /// Datadog's series as protobuf, version 2.
     Datadog,
     /// Zabbix's `sender data` or `agent data`, without its header.
     Zabbix,
@@ -65,7 +66,7 @@ pub enum Format {
     ZabbixConnector,
 }
 
-/// How series are named: the same for all requests of a node.
+/// How series are named. These settings are the same for all requests of a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Naming {
     /// The settings for OpenTelemetry.
@@ -78,7 +79,7 @@ pub struct Naming {
     pub influx_databases: Vec<String>,
 }
 
-/// What a decoder knows beside the body.
+/// What a decoder needs besides the body.
 #[derive(Debug, Clone, Copy)]
 pub struct Context<'a> {
     /// The time of samples that have none, in ms since the Unix epoch.
@@ -113,10 +114,11 @@ impl<'a> Context<'a> {
     }
 }
 
-/// What a body held beside that which is in the batch.
+/// Facts about a decoded body that are not in the batch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Decoded {
-    /// Values that the format allows and that are no numbers, such as texts. They are no error of the sender.
+    /// The number of values that the format allows but that are not numbers, such as texts. They are not an error of
+    /// the sender.
     pub skipped: u64,
     /// Data points of OpenTelemetry. One may give many samples.
     pub points: u64,
@@ -125,7 +127,7 @@ pub struct Decoded {
 }
 
 impl Format {
-    /// The name of its protocol in metrics.
+    /// Returns the name of the format's protocol in metrics.
     pub const fn protocol(self) -> &'static str {
         match self {
             Format::Otlp | Format::OtlpJson => "otlp",
@@ -184,7 +186,7 @@ impl Format {
     }
 }
 
-/// A text without the byte order mark that programs on Windows begin with.
+/// Strips the byte order mark that programs on Windows put at the start of a text.
 pub(crate) fn text(body: &[u8]) -> Result<&[u8], DecodeError> {
     match body {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(DecodeError::Unreadable(

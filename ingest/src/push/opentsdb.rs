@@ -12,7 +12,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         let mut words = words(line);
         let (name, time, value) = match std::array::from_fn(|_| words.next()) {
             [Some(b"put"), Some(name), Some(time), Some(value)] => (name, time, value),
-            // Clients ask this to see whether the connection lives. The listener responds.
+            // Clients send this to check that the connection is alive. The listener responds to it.
             [Some(b"version"), None, ..] => return Ok(()),
             _ => return Err("expected put, a name, a time, a value and tags".into()),
         };
@@ -46,7 +46,7 @@ fn point(
 ) -> Result<(), PushError> {
     let timestamp_ms = time.and_then(|time| match time {
         0.0 => Some(sink.context.now_ms),
-        // What doesn't fit into 32 bits is milliseconds.
+        // A time that doesn't fit into 32 bits is in milliseconds.
         4_294_967_296.0.. => Some(time as i64),
         _ => ms_of_seconds(time),
     });

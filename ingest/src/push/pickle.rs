@@ -11,7 +11,8 @@ use super::scan::{integer, number, split_once};
 use super::sink::Sink;
 use crate::DecodeError;
 
-/// Memory for each byte of a pickle. An instruction of one byte can make a list, or an entry in a table that doubles.
+/// The most memory that each byte of a pickle can take. An instruction of one byte can create a list, or an entry in a
+/// table that then doubles.
 pub(super) const MAX_GROWTH: usize = 112;
 
 const CUT: &str = "it is cut short";
@@ -37,7 +38,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             )?;
             continue;
         };
-        // One long path may be named again and again.
+        // A pickle can refer to one long path many times, so count the path for each use.
         sink.spend(path.len())?;
         let outcome = graphite::point(
             sink,
@@ -54,7 +55,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
 #[derive(Debug, Clone, Copy)]
 enum Value {
     Number(f64),
-    /// By its position in [`Machine::texts`].
+    /// A text, by its index in [`Machine::texts`].
     Text(usize),
     /// A list or tuple, by its position in [`Machine::lists`].
     List(usize),
@@ -71,7 +72,7 @@ struct Machine<'a> {
 }
 
 impl<'a> Machine<'a> {
-    /// Returns which list is the result.
+    /// Runs the pickle, and returns the index of the list that is its result.
     fn run(&mut self) -> Result<usize, &'static str> {
         loop {
             match self.take(1)?[0] {
@@ -204,13 +205,13 @@ impl<'a> Machine<'a> {
             .rfold(0, |sum, byte| sum << 8 | u64::from(*byte)))
     }
 
-    /// Bytes after their number, which takes `width` bytes.
+    /// Reads a length of `width` bytes, and then that many bytes.
     fn counted(&mut self, width: usize) -> Result<&'a [u8], &'static str> {
         let length = self.unsigned(width)?;
         self.take(length as usize)
     }
 
-    /// Path, time and value.
+    /// Returns the path, the time and the value of a point.
     fn point(&self, point: Value) -> Option<(&[u8], Value, Value)> {
         let pair = |value| match value {
             Value::List(list) => <[Value; 2]>::try_from(&self.lists[list][..]).ok(),
@@ -231,7 +232,7 @@ impl<'a> Machine<'a> {
     }
 }
 
-/// A number in two's complement, its lowest byte first.
+/// Decodes a little-endian number in two's complement.
 fn signed(bytes: &[u8]) -> Result<f64, &'static str> {
     if bytes.len() > 16 {
         return Err("a whole number has more than 128 bits");
@@ -240,7 +241,7 @@ fn signed(bytes: &[u8]) -> Result<f64, &'static str> {
     Ok(bytes.iter().rfold(sign, |sum, byte| sum << 8 | i128::from(*byte)) as f64)
 }
 
-/// A text of protocol 0, which has Python's escapes.
+/// Decodes a text of protocol 0, which has Python's escapes.
 fn unescape(mut text: &[u8]) -> Option<Vec<u8>> {
     let mut plain = Vec::with_capacity(text.len());
     while let Some((before, rest)) = split_once(text, b'\\') {

@@ -1,6 +1,6 @@
 //! Words, numbers and times in lines of text.
 
-/// What blanks and tabs separate.
+/// Splits a line into words at blanks and tabs.
 #[inline]
 pub(super) fn words(mut line: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
@@ -11,7 +11,7 @@ pub(super) fn words(mut line: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// What is before and after the first `separator`.
+/// Splits a text at the first `separator`, which is dropped.
 #[inline]
 pub(super) fn split_once(text: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
     memchr::memchr(separator, text).map(|at| (&text[..at], &text[at + 1..]))
@@ -33,7 +33,8 @@ pub(super) fn integer(text: &[u8]) -> Option<i64> {
     }
 }
 
-/// Most numbers are only digits, and 19 of them always fit.
+/// Parses a number that consists only of digits, as most do. It may have up to 19 digits, which always fit into a
+/// `u64`.
 #[inline]
 pub(crate) fn digits(text: &[u8]) -> Option<u64> {
     if text.is_empty() || text.len() > 19 {
@@ -50,7 +51,7 @@ pub(super) fn ms_of_seconds(seconds: f64) -> Option<i64> {
     seconds.is_finite().then(|| (seconds * 1e3).round() as i64)
 }
 
-/// A time in s, ms, µs or ns. From 1973 on, its size says which.
+/// Converts a Unix time in s, ms, µs or ns to milliseconds. For times from 1973 on, the magnitude reveals the unit.
 pub(super) fn ms_by_size(time: i64) -> i64 {
     match time {
         100_000_000_000_000_000.. => time / 1_000_000,
@@ -60,7 +61,7 @@ pub(super) fn ms_by_size(time: i64) -> i64 {
     }
 }
 
-/// The nanoseconds in the unit of such a time.
+/// Returns how many nanoseconds the unit of a Unix time has, judging by its magnitude as `ms_by_size` does.
 pub(crate) fn unit_by_size(time: i128) -> i128 {
     match time {
         100_000_000_000_000_000.. => 1,
@@ -70,7 +71,7 @@ pub(crate) fn unit_by_size(time: i128) -> i128 {
     }
 }
 
-/// A time with an offset, as in RFC 3339 or as Ruby writes it.
+/// Parses a time with an offset, as in RFC 3339 or as Ruby writes it.
 pub(crate) fn date(text: &str) -> Option<jiff::Timestamp> {
     let as_in_ruby = |_| jiff::Timestamp::strptime("%F %T%.f %z", text);
     text.parse().or_else(as_in_ruby).ok()

@@ -1,4 +1,4 @@
-//! Where decoders put what they have read. It keeps the limits of a request for all of them.
+//! Collects what the decoders have read, and enforces the limits of a request for all of them.
 
 use std::borrow::Cow;
 
@@ -12,7 +12,7 @@ use crate::refused::refuse;
 use crate::text::check_line_ends;
 use crate::{Batch, DecodeError, HistogramRef, InvalidReason, METRIC_NAME_LABEL, MetadataRef, Start};
 
-/// Why a line, a data point or an element isn't taken.
+/// Why a line, a data point or an element isn't accepted.
 #[derive(Debug)]
 pub(crate) enum PushError {
     /// This item is invalid; the others may be valid.
@@ -46,7 +46,7 @@ pub(super) struct Sink<'a> {
 }
 
 impl<'a> Sink<'a> {
-    /// Replaces what `batch` holds by what `decode` puts in, or by nothing if that fails.
+    /// Replaces the content of `batch` with what `decode` adds. The batch is left empty if `decode` fails.
     pub(super) fn fill(
         batch: &'a mut Batch,
         context: &Context<'a>,
@@ -101,7 +101,7 @@ impl<'a> Sink<'a> {
         }
     }
 
-    /// Begins a series. Its name comes in pieces.
+    /// Begins a series, whose name is the concatenation of the pieces in `name`.
     #[inline]
     pub(super) fn series(&mut self, name: &[&[u8]], labels: &LabelSet) -> Result<(), PushError> {
         let max = self.context.limits.max_series_per_request;
@@ -221,7 +221,8 @@ impl<'a> Sink<'a> {
             .push_metadata(&MetadataRef { family, ..*metadata }, self.context.limits)
     }
 
-    /// Notes what is wrong with an item, if anything. Its sender finds it by kind, number and text.
+    /// Records an item as refused if `outcome` is an error of that item. The message names the item's kind, number and
+    /// text, so that the sender can find it. An error of the whole request is returned.
     #[inline]
     pub(super) fn settle(
         &mut self,

@@ -70,7 +70,7 @@ struct Series {
     name: String,
     labels: LabelSet,
     samples: Vec<(i64, f64)>,
-    /// The first that was found.
+    /// The first error that was found.
     error: Option<&'static str>,
 }
 
@@ -107,7 +107,8 @@ impl Series {
     }
 }
 
-/// The attributes of these names; missing ones are empty. Another one is an error, since it may be a misspelt one.
+/// Returns the values of the attributes with these names. Missing ones are empty. Any other attribute is an error,
+/// since it may be a misspelling.
 fn attributes<const N: usize>(
     element: &BytesStart<'_>,
     names: [&str; N],

@@ -1,4 +1,5 @@
-//! What Zabbix's senders and active agents say to a server, and what a server's connector passes on.
+//! Reads the messages that Zabbix's senders and active agents send to a server, and those that a server's connector
+//! forwards.
 
 use std::borrow::Cow;
 
@@ -13,7 +14,7 @@ use crate::DecodeError;
 /// What a message is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Request {
-    /// It brings values: [`super::Format::Zabbix`] reads them.
+    /// The message carries values, which [`super::Format::Zabbix`] reads.
     Data,
     /// An agent asks which items it should send.
     ActiveChecks,
@@ -25,7 +26,7 @@ impl Request {
     /// Classifies a message without its header.
     ///
     /// # Errors
-    /// If it is no JSON, or a request of another kind, as proxies send them.
+    /// If it is not JSON, or is another kind of request, such as those that proxies send.
     pub fn of(body: &[u8]) -> Result<Request, DecodeError> {
         let [request] = Json::parse(body)?.get(["request"]).map_err(of_request)?;
         match request.text().as_deref() {
@@ -39,7 +40,7 @@ impl Request {
     }
 }
 
-/// The id of an item. It follows from the key, so it is the same on every node and after every restart.
+/// Returns the id of an item. It is derived from the key, so it is the same on every node and after every restart.
 pub fn item_id(key: &str) -> i64 {
     (xxh3_64(key.as_bytes()) >> 16).cast_signed() + 1
 }

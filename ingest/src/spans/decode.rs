@@ -11,10 +11,10 @@ use crate::canonical::shown;
 use crate::message::{Fields, Message};
 use crate::{DecodeError, push};
 
-/// Reads an `ExportTraceServiceRequest` or a `TracesData`. An invalid span is rejected, and never costs the others.
+/// Reads an `ExportTraceServiceRequest` or a `TracesData`. An invalid span is rejected without affecting the others.
 ///
 /// # Errors
-/// If the bytes are no such message, or if its spans take more than `max_memory_bytes`.
+/// If the bytes are not such a message, or if its spans take more than `max_memory_bytes`.
 pub fn decode_protobuf(
     bytes: &[u8],
     limits: &SpanLimits,
@@ -28,8 +28,8 @@ pub fn decode_protobuf(
     Ok(decoder.finish())
 }
 
-/// Reads the same in OTLP's JSON. Meanwhile it also holds the request as protobuf, which is smaller than `bytes` unless
-/// the request is malformed.
+/// Like `decode_protobuf`, for OTLP's JSON. While decoding, it also holds the request as protobuf, which is smaller
+/// than `bytes` unless the request is malformed.
 ///
 /// # Errors
 /// As [`decode_protobuf`].
@@ -43,7 +43,7 @@ pub fn decode_json(
 }
 
 impl<const N: usize> Fields<'_, N> {
-    /// The attributes in a field, and the count of dropped ones, which OTLP always has in the next field.
+    /// Reads the attributes in a field, and the count of dropped ones, which OTLP always has in the next field.
     #[inline]
     fn attributes(
         &self,
@@ -54,7 +54,7 @@ impl<const N: usize> Fields<'_, N> {
         Ok((list, add_dropped(self.numbers[number + 1], dropped)))
     }
 
-    /// The same for events or links. `read` returns `None` for one that is dropped.
+    /// Like `attributes`, for events or links. `read` returns `None` for an item that is dropped.
     #[inline]
     fn items<T>(
         &self,
@@ -78,7 +78,7 @@ impl<const N: usize> Fields<'_, N> {
 
 type SpanFields<'a> = Fields<'a, 17>;
 
-/// A stream, and what its spans need to know of it.
+/// A stream, with the facts about it that are needed to add its spans.
 pub(super) struct Source {
     stream: Arc<Stream>,
     memory_bytes: usize,
@@ -104,7 +104,8 @@ impl Decoder {
         self.decoded
     }
 
-    /// Reads a `Resource` and an `InstrumentationScope`. It also counts their bytes, which the caller keeps.
+    /// Reads a `Resource` and an `InstrumentationScope`. Their bytes count towards the memory limit too, because the
+    /// caller keeps them.
     pub(super) fn source_of(&mut self, resource: &[u8], scope: &[u8]) -> Result<Source, DecodeError> {
         self.reader.texts.spend(resource.len() + scope.len())?;
         let of_resource = self.resource(Message::new(resource), Message::default())?;
@@ -170,7 +171,8 @@ impl Decoder {
         })
     }
 
-    /// Adds a `Span`, or rejects it. `defect` is what its translation from another format has found.
+    /// Adds a `Span`, or rejects it. `defect` is the reason for rejection that its translation from another format has
+    /// found, if any.
     pub(super) fn add(
         &mut self,
         message: Message<'_>,
@@ -234,7 +236,7 @@ fn ids(span: &SpanFields<'_>) -> Result<Ids, &'static str> {
     }
 }
 
-/// An empty id is zero.
+/// Parses an id with `read`. An empty id is read as zero.
 fn optional_id<T: Default>(bytes: &[u8], read: fn(&[u8]) -> Option<T>) -> Option<T> {
     if bytes.is_empty() {
         Some(T::default())
@@ -294,7 +296,7 @@ fn event(message: Message<'_>, reader: &mut ValueReader) -> Result<Option<Event>
     }))
 }
 
-/// OpenTelemetry allows a link to have empty or zero ids, since its attributes may still be of use.
+/// Reads a link. OpenTelemetry allows a link to have empty or zero ids, since its attributes may still be of use.
 fn link(message: Message<'_>, reader: &mut ValueReader) -> Result<Option<Link>, DecodeError> {
     let fields = Fields::<7>::of(message)?;
     let trace_id = optional_id(fields.bytes(1), TraceId::from_bytes);

@@ -18,8 +18,8 @@ impl SpanLimits {
         attribute_bytes: 2_048,
         attributes: 128,
     };
-    /// A span that still takes more [memory](Span::memory_bytes) with its stream is rejected, because it has to fit into one
-    /// entry of a log.
+    /// A span that still takes more [memory](Span::memory_bytes) than this together with its stream is rejected,
+    /// because it has to fit into one log entry.
     pub const SPAN_BYTES: usize = 512 << 10;
 }
 
@@ -30,9 +30,9 @@ pub struct DecodedSpans {
     pub spans: Vec<Span>,
     /// How many spans were rejected permanently.
     pub rejected: u64,
-    /// Why the first of them was rejected.
+    /// Why the first rejected span was rejected.
     pub first_rejection: Option<String>,
-    /// How many of `spans` lost something to the limits.
+    /// How many of `spans` were truncated to fit the limits.
     pub truncated: u64,
     /// About how much memory `spans` take.
     pub memory_bytes: usize,

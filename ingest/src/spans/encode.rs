@@ -16,7 +16,8 @@ pub(super) fn grouped(spans: &[Span]) -> Vec<ResourceSpans<'_>> {
     let mut groups: Vec<ResourceSpans<'_>> = Vec::new();
     let (mut by_address, mut resources, mut scopes) = (HashMap::new(), HashMap::new(), HashMap::new());
     for span in spans {
-        // Equal streams may have different addresses. Their bytes are compared, since floats have no hash.
+        // Equal streams may have different addresses, so a stream at a new address is compared by its encoded bytes. It
+        // can't be hashed directly, since floats have no hash.
         let (resource, scope) = *by_address.entry(Arc::as_ptr(&span.stream)).or_insert_with(|| {
             let (mut of_resource, mut of_scope) = (Writer::default(), Writer::default());
             of_resource.resource(&span.stream, |_| {});
@@ -36,8 +37,8 @@ pub(super) fn grouped(spans: &[Span]) -> Vec<ResourceSpans<'_>> {
     groups
 }
 
-/// A `TracesData`, which has the same bytes as an `ExportTraceServiceRequest` and as Tempo's `Trace`. Spans are grouped by
-/// resource and scope, and keep their order within a group.
+/// Encodes spans as a `TracesData`, which has the same bytes as an `ExportTraceServiceRequest` and as Tempo's `Trace`.
+/// Spans are grouped by resource and scope, and keep their order within a group.
 pub fn encode_protobuf(spans: &[Span]) -> Vec<u8> {
     let mut out = Writer::default();
     for scopes in grouped(spans) {
@@ -54,7 +55,7 @@ pub fn encode_protobuf(spans: &[Span]) -> Vec<u8> {
     out.0
 }
 
-/// Fields with default values are left out, except in an `AnyValue`.
+/// A protobuf writer. Fields with default values are left out, except in an `AnyValue`.
 #[derive(Default)]
 pub(super) struct Writer(pub(super) Vec<u8>);
 
@@ -115,7 +116,7 @@ impl Writer {
         }
     }
 
-    /// A `ResourceSpans`.
+    /// Writes the content of a `ResourceSpans`.
     fn resource(&mut self, stream: &Stream, scopes: impl FnOnce(&mut Writer)) {
         self.message(1, |out| {
             out.message(1, |out| {
@@ -126,7 +127,7 @@ impl Writer {
         });
     }
 
-    /// A `ScopeSpans`.
+    /// Writes the content of a `ScopeSpans`.
     fn scope(&mut self, stream: &Stream, spans: impl FnOnce(&mut Writer)) {
         self.message(2, |out| {
             out.message(1, |out| {
@@ -183,7 +184,7 @@ impl Writer {
         self.flags(6, link.flags);
     }
 
-    /// The count of dropped attributes is always in the next field.
+    /// Writes attributes into `field`, and the count of dropped ones into the next field, where OTLP always has it.
     fn attributes(&mut self, field: u32, attributes: &[Attribute], dropped: u32) {
         for attribute in attributes {
             self.attribute(field, &attribute.key, &attribute.value);

@@ -5,7 +5,7 @@ use super::decoded::{DecodedSpans, SpanLimits};
 use super::zipkin;
 use crate::DecodeError;
 
-/// What a request with spans is written in.
+/// The format of a request with spans.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SpanFormat {
     /// See [`decode_protobuf`].

@@ -16,11 +16,11 @@ use crate::DecodeError;
 use crate::push::json::{Json, of_request};
 use crate::push::sink::PushError;
 
-/// Reads a response of Jaeger's first API, `{"data":[…]}`, or one trace of it. An invalid span is rejected, and never costs the
-/// others.
+/// Reads a response of Jaeger's first API, `{"data":[…]}`, or one trace of it. An invalid span is rejected without
+/// affecting the others.
 ///
 /// # Errors
-/// If the bytes are no such JSON, or if its spans take more than `max_memory_bytes`.
+/// If the bytes are not such JSON, or if its spans take more than `max_memory_bytes`.
 pub fn decode_jaeger(
     bytes: &[u8],
     limits: &SpanLimits,
@@ -94,7 +94,8 @@ fn translate(
     logs.items(|log| out.span.message(11, |out| write_event(log, out)))
 }
 
-/// As in Jaeger, the parent is the first `CHILD_OF` within the trace, else the first `FOLLOWS_FROM`, which is also a link.
+/// Writes the parent and the links of a span. As in Jaeger, the parent is the first `CHILD_OF` within the trace, or
+/// else the first `FOLLOWS_FROM`, which also becomes a link.
 fn write_references(references: Json<'_>, own_trace: TraceId, out: &mut Writer) -> Result<(), PushError> {
     let (mut parent, mut predecessor) = (None, None);
     references.items(|reference| {

@@ -24,7 +24,7 @@ pub(super) struct Translated {
 /// The state of one request.
 pub(super) struct Translator {
     decoder: Decoder,
-    /// By their resource and scope, so that spans share their streams.
+    /// The sources by their encoded resource and scope, so that spans share their streams.
     sources: HashMap<(Vec<u8>, Vec<u8>), Source>,
 }
 
@@ -73,7 +73,7 @@ pub(super) fn text_of(value: Json<'_>) -> Result<String, PushError> {
     }
 }
 
-/// Converts microseconds, which are 0 if they are missing.
+/// Converts microseconds to nanoseconds. A missing value is 0.
 pub(super) fn nanoseconds(micros: Json<'_>) -> Result<u64, PushError> {
     if micros.is_null() {
         return Ok(0);
@@ -102,7 +102,7 @@ pub(super) fn status_of(code: &str) -> Status {
     Status::from_name(&name).unwrap_or_default()
 }
 
-/// A value by its type in JSON. Lists and objects are kept as their text.
+/// Converts a JSON value according to its type. Lists and objects are kept as their text.
 pub(super) fn value_of(value: Json<'_>) -> Result<Value, PushError> {
     Ok(match value.raw() {
         "null" => Value::Empty,

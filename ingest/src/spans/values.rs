@@ -15,10 +15,10 @@ pub const MAX_VALUE_DEPTH: usize = 8;
 
 /// What an item of an array or map counts towards [`SpanLimits::attribute_bytes`], besides its texts.
 const ITEM_BYTES: usize = 8;
-/// In a longer list, a repeated key is found by its hash.
+/// Up to this many keys are scanned for repeats. In a longer list, repeats are found by hashing.
 const MAX_SCANNED_KEYS: usize = 32;
 
-/// The name of the limit of a request's memory, in errors.
+/// What errors call the limit on a request's memory.
 pub(super) const MEMORY_LIMIT: &str = "the bytes of memory for its spans (send fewer spans in each request)";
 
 /// Adds to one of OTLP's counts of what was dropped.
@@ -36,7 +36,7 @@ struct Distinct {
 }
 
 impl Distinct {
-    /// The last value of a key wins, as in OpenTelemetry's SDKs.
+    /// Adds an attribute. The last value of a repeated key wins, as in OpenTelemetry's SDKs.
     #[inline]
     fn put(&mut self, key: Text, value: Value) {
         let list = &mut self.list;
@@ -109,7 +109,7 @@ impl ValueReader {
         Ok((kept.list, kept.dropped))
     }
 
-    /// The same for a `Resource`. Its service is kept whatever the limits are, since spans are found by it.
+    /// Like `attributes`, for a `Resource`. Its service is kept whatever the limits are, since spans are found by it.
     pub(super) fn resource(&mut self, resource: Message<'_>) -> Result<(Vec<Attribute>, usize), DecodeError> {
         let (mut rest, mut sent, mut service) = (resource, 0, None);
         while let Some(attribute) = rest.next_of(1)? {
@@ -136,7 +136,7 @@ impl ValueReader {
         self.value(value, 0, &mut left_bytes)
     }
 
-    /// Reads an `AnyValue`. All that is nested in one attribute shares `left_bytes`.
+    /// Reads an `AnyValue`. All values that are nested in one attribute share the budget `left_bytes`.
     fn value(
         &mut self,
         mut message: Message<'_>,

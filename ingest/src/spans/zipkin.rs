@@ -20,7 +20,8 @@ use crate::{DecodeError, push};
 pub const ZIPKIN_SHARED: &str = "zipkin.shared";
 /// The attribute by which the Collector marks a span that was sent without a timestamp.
 const START_ABSENT: &str = "otel.zipkin.absentField.startTime";
-/// Such a span starts here until [`estimate_starts`]. No timestamp in microseconds has this value.
+/// The placeholder start of a span without a timestamp, until [`estimate_starts`] replaces it. No timestamp in
+/// microseconds converts to this value.
 const ABSENT_START_NS: u64 = 1;
 
 /// The tags that describe the resource: what precedes their first dot, and what may follow it.
@@ -64,7 +65,7 @@ const RESOURCE_TAGS: &[(&str, &str)] = &[
     ("webengine", "name version description"),
 ];
 
-/// Reads a list of spans. An invalid span is rejected, and never costs the others.
+/// Reads a list of spans. An invalid span is rejected without affecting the others.
 pub(super) fn decode(
     bytes: &[u8],
     limits: &SpanLimits,
@@ -149,7 +150,7 @@ fn translate(span: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
     annotations.items(|annotation| out.span.message(11, |out| write_event(annotation, out)))
 }
 
-/// Keeps a kind that Zipkin doesn't have as an attribute.
+/// Returns the kind of a span. An unknown kind is kept as the attribute `zipkin.kind`.
 fn kind_of(sent: &str, tags: Json<'_>, span: &mut Writer) -> Result<Kind, PushError> {
     let name = sent.trim().to_ascii_lowercase();
     if let Some(kind) = Kind::from_name(&name) {
@@ -168,7 +169,7 @@ fn kind_of(sent: &str, tags: Json<'_>, span: &mut Writer) -> Result<Kind, PushEr
     })
 }
 
-/// Returns the keys of the attributes that it has written.
+/// Writes the local and the remote endpoint as attributes, and returns the keys that it has written.
 fn write_endpoints(
     local: Json<'_>,
     remote: Json<'_>,
@@ -196,7 +197,7 @@ fn write_endpoints(
         }
     }
     let [peer] = remote.get(["serviceName"])?;
-    // The Collector has replaced the second key by the first. Service graphs know the second.
+    // Write both keys: the Collector has replaced the second with the first, but service graphs know the second.
     for key in ["service.peer.name", "peer.service"] {
         write(key, Value::from(&*text_of(peer)?));
     }
@@ -210,7 +211,7 @@ fn write_tags(tags: Json<'_>, kind: Kind, written: &[&str], out: &mut Translated
             return Ok(());
         }
         let value = text_of(value)?;
-        // Whatever its value is: Zipkin's tracers put the message there.
+        // The tag `error` marks a failure whatever its value is, because Zipkin's tracers put the message there.
         has_failed |= key == "error";
         if key == "error" && value != "true" && message.is_empty() {
             message.clone_from(&value);
@@ -315,8 +316,9 @@ fn event_of_sdk(annotation: &str) -> Option<(String, Packed<'_>)> {
         .then(|| (name.to_owned(), Packed(attributes, 0)))
 }
 
-/// Tracers send late tags and annotations as a span without a timestamp, which would stretch its trace back to 1970. It gets the
-/// time of its first annotation, else the start of a span with its id, else the first start of its trace in the request.
+/// Gives a start to each span that lacks one. Tracers send late tags and annotations as a span without a timestamp,
+/// which would stretch its trace back to 1970. Such a span gets the time of its first annotation, or else the start of
+/// a span with its id, or else the earliest start of its trace in the request.
 fn estimate_starts(spans: &mut [Span]) {
     let is_absent = |span: &Span| span.start_ns == ABSENT_START_NS;
     if !spans.iter().any(is_absent) {
@@ -336,8 +338,9 @@ fn estimate_starts(spans: &mut [Span]) {
     }
 }
 
-/// Tracers may send a span in parts, and all but one of them lack its timestamp or its duration. With the very same start, they
-/// would be taken for copies, of which only one is shown. So the content of such a part adds less than a microsecond to its start.
+/// Shifts the start of a partial span by less than a microsecond, by a hash of its content. Tracers may send a span in
+/// parts, all but one of which lack the timestamp or the duration. With exactly the same start, the parts would be
+/// treated as copies, of which only one is shown.
 fn keep_apart(span: &mut Span) {
     if span.duration_ns == 0 || find(&span.attributes, START_ABSENT).is_some() {
         let content = format!("{:?}", (&span.name, span.status, &span.attributes, &span.events));

@@ -1,4 +1,4 @@
-//! One line of either text format, and a place in it.
+//! A cursor over one line of either text format.
 
 use std::borrow::Cow;
 
@@ -19,7 +19,7 @@ pub(super) struct Line<'a> {
 }
 
 impl<'a> Line<'a> {
-    /// A line. `number` counts from 1. It may end as on Windows.
+    /// Starts at the beginning of a line, which may end with CR as on Windows. `number` counts from 1.
     pub(super) fn new(text: &'a str, number: usize) -> Self {
         Line {
             text: text.strip_suffix('\r').unwrap_or(text),
@@ -28,7 +28,7 @@ impl<'a> Line<'a> {
         }
     }
 
-    /// The metric's name and its labels, the name first.
+    /// Reads a metric's name and its labels, with the name first.
     pub(super) fn series(&mut self) -> Result<Vec<TextLabel<'a>>, TextError> {
         let mut labels = Vec::new();
         let name = self.name(is_metric_name_byte);
@@ -75,12 +75,13 @@ impl<'a> Line<'a> {
                 _ => {}
             }
         }
-        // It has no end. The parser knows why.
+        // The label set has no closing brace. Run the full parser to get the precise error.
         self.pos = start;
         self.series().map(|_| &self.text[start..self.pos])
     }
 
-    /// Like [`Line::unchecked_series`], if that would return `expected`, which it has returned for another line.
+    /// A fast path for [`Line::unchecked_series`]: consumes `expected` if that function would return it. `expected`
+    /// must be a text that it has returned for another line.
     pub(super) fn take_series(&mut self, expected: &str) -> Option<&'a str> {
         let start = self.pos;
         if !self.rest().starts_with(expected) {
@@ -99,7 +100,7 @@ impl<'a> Line<'a> {
         Some(&self.text[start..end])
     }
 
-    /// What stands in braces, added to `labels`.
+    /// Reads the labels in braces, and adds them to `labels`.
     pub(super) fn label_set(&mut self, labels: &mut Vec<TextLabel<'a>>) -> Result<(), TextError> {
         if !self.take(b'{') {
             return Err(self.error("expected '{'"));
@@ -110,7 +111,7 @@ impl<'a> Line<'a> {
             if self.take(b'}') {
                 return Ok(());
             }
-            // Prometheus takes labels without a comma between them, so some targets leave it out.
+            // Prometheus accepts labels without a comma between them, so some targets leave it out.
             let start = self.pos;
             self.label(labels).map_err(|error| {
                 if lacks_comma {
@@ -124,7 +125,7 @@ impl<'a> Line<'a> {
         }
     }
 
-    /// `name="value"`, `"name"="value"`, or `"metric name"`.
+    /// Reads one of `name="value"`, `"name"="value"` and `"metric name"`.
     fn label(&mut self, labels: &mut Vec<TextLabel<'a>>) -> Result<(), TextError> {
         let start = self.pos;
         let quoted = self.peek() == Some(b'"');
@@ -167,8 +168,8 @@ impl<'a> Line<'a> {
         Ok(())
     }
 
-    /// A string in double quotes, with the escapes `\\`, `\"` and `\n`. Any other backslash stands for itself, as
-    /// Prometheus has it: paths of Windows come so.
+    /// Reads a string in double quotes, with the escapes `\\`, `\"` and `\n`. As in Prometheus, any other backslash
+    /// stands for itself, because targets write Windows paths that way.
     fn quoted(&mut self) -> Result<Cow<'a, str>, TextError> {
         let start = self.pos + 1;
         self.pos = start;
@@ -177,7 +178,7 @@ impl<'a> Line<'a> {
         loop {
             let rest = &self.text[self.pos..];
             let Some(at) = rest.find(['"', '\\']) else {
-                // As in `path="C:\"`.
+                // The closing quote may have been escaped by mistake, as in `path="C:\"`.
                 let swallowed = self.text[start..].contains("\\\"");
                 let what = if swallowed {
                     "a string without closing quote; a backslash before the closing quote is written twice"
@@ -206,7 +207,7 @@ impl<'a> Line<'a> {
         }
     }
 
-    /// The next word as a number.
+    /// Reads the next word as a number.
     pub(super) fn value(&mut self) -> Result<f64, TextError> {
         self.skip_blanks();
         let start = self.pos;
@@ -227,7 +228,7 @@ impl<'a> Line<'a> {
         Ok(value)
     }
 
-    /// What `read` makes of the next word; `None` where the line ends.
+    /// Parses the next word with `read`. Returns `None` at the end of the line.
     pub(super) fn optional<T>(
         &mut self,
         read: impl FnOnce(&str) -> Option<T>,
@@ -253,7 +254,7 @@ impl<'a> Line<'a> {
         }
     }
 
-    /// A metric's name by itself, perhaps in quotes.
+    /// Reads a metric's name without labels. It may be in quotes.
     pub(super) fn family(&mut self) -> Option<Cow<'a, str>> {
         self.skip_blanks();
         let name = match self.peek() {
@@ -263,7 +264,7 @@ impl<'a> Line<'a> {
         (!name.is_empty()).then_some(name)
     }
 
-    /// The longest name of bytes that `accepts` at the position within the name.
+    /// Reads the longest run of bytes that `accepts` allows. `accepts` gets each byte and its index within the name.
     fn name(&mut self, accepts: fn(usize, u8) -> bool) -> &'a str {
         let rest = &self.text[self.pos..];
         let len = rest
@@ -275,7 +276,7 @@ impl<'a> Line<'a> {
         &rest[..len]
     }
 
-    /// All up to the next blank.
+    /// Reads up to the next blank.
     pub(super) fn word(&mut self) -> &'a str {
         let rest = &self.text[self.pos..];
         let len = (0..rest.len())
@@ -285,7 +286,7 @@ impl<'a> Line<'a> {
         &rest[..len]
     }
 
-    /// All that is left.
+    /// Returns the unread rest of the line.
     pub(super) fn rest(&self) -> &'a str {
         &self.text[self.pos..]
     }
@@ -320,7 +321,8 @@ impl<'a> Line<'a> {
     }
 }
 
-/// The length of the blank that UTF-8 text begins with. No-break spaces come along when text is copied from a web page.
+/// Returns the length of the blank at the start of UTF-8 text, if there is one. No-break spaces count, because text
+/// that is copied from a web page contains them.
 fn blank_len(text: &[u8]) -> Option<usize> {
     match text {
         [b' ' | b'\t', ..] => Some(1),
@@ -329,7 +331,7 @@ fn blank_len(text: &[u8]) -> Option<usize> {
     }
 }
 
-/// What a backslash and this byte stand for.
+/// Returns the character that a backslash followed by `byte` stands for.
 fn escaped(byte: u8) -> Option<char> {
     match byte {
         b'\\' => Some('\\'),
@@ -339,7 +341,7 @@ fn escaped(byte: u8) -> Option<char> {
     }
 }
 
-/// A text without its escapes, which are those of strings.
+/// Resolves the escapes in a text, which are the same as in quoted strings.
 pub(super) fn unescape(text: &str) -> Cow<'_, str> {
     if !text.contains('\\') {
         return Cow::Borrowed(text);

@@ -40,7 +40,7 @@ pub struct TextSample<'a> {
     pub timestamp_ms: i64,
     /// The value.
     pub value: f64,
-    /// The line, from 1.
+    /// The number of the line, counting from 1.
     pub line: usize,
 }
 
@@ -56,7 +56,7 @@ impl TextSample<'_> {
     }
 }
 
-/// A line that says what a metric is: `# HELP`, `# TYPE` or `# UNIT`.
+/// A line with a metric's metadata: `# HELP`, `# TYPE` or `# UNIT`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TextDescription<'a> {
     /// The metric's name, without the suffixes of its series.
@@ -70,9 +70,9 @@ pub struct TextDescription<'a> {
 pub enum MetadataField<'a> {
     /// The help text.
     Help(Cow<'a, str>),
-    /// Its type, a position in [`METRIC_TYPES`].
+    /// The metric's type, as an index into [`METRIC_TYPES`].
     Type(i32),
-    /// The unit of its values.
+    /// The unit of the metric's values.
     Unit(Cow<'a, str>),
 }
 
@@ -89,15 +89,16 @@ pub enum TextEntry<'a> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}, column {column}: {what}")]
 pub struct TextError {
-    /// From 1.
+    /// The number of the line, counting from 1.
     pub line: usize,
-    /// From 1, in characters.
+    /// The column in characters, counting from 1.
     pub column: usize,
     /// What is wrong there.
     pub what: &'static str,
 }
 
-/// Refuses lines that end as on old Macs. They would be one line, and all behind a comment or a tag would be lost.
+/// Refuses lines that end with CR alone, as on old Macs. They would be read as one line, and everything after a comment
+/// or a tag would be lost.
 pub(crate) fn check_line_ends(text: &[u8]) -> Result<(), &'static str> {
     match text.strip_suffix(b"\r") {
         Some(rest) if rest.contains(&b'\r') && !rest.contains(&b'\n') => {
@@ -124,7 +125,7 @@ pub struct TextEntries<'a> {
 }
 
 impl<'a> TextEntries<'a> {
-    /// Of `input`; `default_ts_ms` (ms since the Unix epoch) is for samples without a timestamp.
+    /// Starts reading `input`. Samples without a timestamp get `default_ts_ms` (ms since the Unix epoch).
     pub fn new(input: &'a str, default_ts_ms: i64) -> Self {
         TextEntries {
             lines: input.split('\n').enumerate(),
@@ -154,12 +155,12 @@ impl<'a> Iterator for TextEntries<'a> {
     }
 }
 
-/// The samples of [`TextEntries`] alone.
+/// Like [`TextEntries`], but yields only the samples.
 #[derive(Debug, Clone)]
 pub struct TextParser<'a>(TextEntries<'a>);
 
 impl<'a> TextParser<'a> {
-    /// Of `input`; `default_ts_ms` (ms since the Unix epoch) is for samples without a timestamp.
+    /// Starts reading `input`. Samples without a timestamp get `default_ts_ms` (ms since the Unix epoch).
     pub fn new(input: &'a str, default_ts_ms: i64) -> Self {
         TextParser(TextEntries::new(input, default_ts_ms))
     }
@@ -191,7 +192,7 @@ fn sample(mut line: Line<'_>, number: usize, default_ts_ms: i64) -> Result<TextS
     })
 }
 
-/// Reads a line that begins with `#`. `None` if it is a comment, one that only looks like a description among them.
+/// Reads a line that begins with `#`. Returns `None` for a comment, including one that only resembles a description.
 fn description<'a>(line: &mut Line<'a>) -> Option<TextDescription<'a>> {
     line.take(b'#').then_some(())?;
     line.skip_blanks();
@@ -293,7 +294,7 @@ mod tests {
             (r"C:\Apps\x", r"C:\Apps\x"),
             (r"C:\\Apps\\x", r"C:\Apps\x"),
             (r"\d+\ü\\", r"\d+\ü\"),
-            // As Prometheus has it: a new line, whatever was meant.
+            // As in Prometheus, `\n` is a newline, whatever was meant.
             (r"C:\new", "C:\new"),
         ] {
             let line = format!("m{{path=\"{written}\"}} 1");

@@ -10,7 +10,7 @@ pub struct TextExemplar<'a> {
     pub labels: Vec<TextLabel<'a>>,
     /// The value observed.
     pub value: f64,
-    /// Milliseconds since the Unix epoch; without it, the sample's time counts.
+    /// The time in milliseconds since the Unix epoch. Without it, the sample's time is used.
     pub timestamp_ms: Option<i64>,
 }
 
@@ -82,8 +82,8 @@ pub(super) fn exemplar<'a>(line: &mut Line<'a>) -> Result<TextExemplar<'a>, Text
     })
 }
 
-/// Seconds with up to three digits behind the point, and more that are cut off, as Prometheus does.
-/// Also whole numbers with an exponent, as programs print large ones.
+/// Parses seconds into milliseconds. As in Prometheus, digits beyond the third after the point are cut off. Numbers
+/// with an exponent are accepted too, because programs print large numbers that way.
 pub(super) fn parse_seconds(text: &str) -> Option<i64> {
     if text.bytes().any(|byte| matches!(byte, b'e' | b'E')) {
         let ms = (text.parse::<f64>().ok()? * 1_000.0).round();

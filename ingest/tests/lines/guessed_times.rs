@@ -4,7 +4,8 @@ use quorate_ingest::lines::syslog::{self, Frame, Zone};
 
 use super::*;
 
-/// The `stated_time` of each line. Exactly the lines that have one must be stored at their arrival, and counted.
+/// Returns the `stated_time` of each line. Asserts that exactly the lines with one are stored at their arrival time,
+/// and are counted.
 fn stated(decoded: &DecodedLines) -> Vec<Option<&str>> {
     let stated = Vec::from_iter(
         decoded

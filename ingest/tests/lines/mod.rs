@@ -25,10 +25,10 @@ const CONTEXT: LineContext<'static> = LineContext {
 };
 
 const LOKI: &[u8] = include_bytes!("../../fuzz/seeds/loki/push.pb");
-/// The same request.
+/// The request in `LOKI`, as JSON.
 const LOKI_JSON: &[u8] = include_bytes!("../../fuzz/seeds/loki_json/push.json");
 const OTLP_JSON: &[u8] = include_bytes!("../push/samples/logs.json");
-/// The same request, written by OpenTelemetry's package for Python.
+/// The request in `OTLP_JSON`, as protobuf written by OpenTelemetry's package for Python.
 const OTLP: &[u8] = include_bytes!("../push/samples/logs.pb");
 const SAMPLES: [(LineFormat, &[u8]); 6] = [
     (LineFormat::Loki, LOKI),
@@ -51,14 +51,14 @@ fn push(labels: Value, values: Value) -> String {
     json!({"streams": [{"stream": labels, "values": values}]}).to_string()
 }
 
-/// The only line of such a push.
+/// Decodes a push of one entry, and returns its only line.
 fn pushed(labels: Value, entry: Value) -> Line {
     decode(LineFormat::LokiJson, push(labels, json!([entry])))
         .lines
         .remove(0)
 }
 
-/// A field of protobuf that has a length.
+/// Encodes a length-delimited protobuf field.
 fn field(number: u8, content: &[u8]) -> Vec<u8> {
     let mut bytes = vec![number << 3 | 2];
     prost::encoding::encode_varint(content.len() as u64, &mut bytes);

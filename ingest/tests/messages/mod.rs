@@ -1,4 +1,4 @@
-//! Messages of remote write as prost has them, and how to make any of them up.
+//! The messages of remote write as prost types, and strategies that generate arbitrary ones.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -143,7 +143,7 @@ pub(crate) fn field(number: u32, payload: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// The fields, some unknown ones, in any order.
+/// Generates the given fields mixed with some unknown ones, in any order.
 pub(crate) fn with_extras(fields: Vec<Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
     vec(unknown_field(), 0..3)
         .prop_map(move |extras| [fields.clone(), extras].concat())

@@ -15,7 +15,7 @@ const LIMITS: DecodeLimits = DecodeLimits {
     ..DecodeLimits::DEFAULT
 };
 
-/// What means something in one of the formats, or is at the edge of a number.
+/// Byte strings that have a meaning in one of the formats, or are edge cases of numbers.
 const PIECES: [&[u8]; 14] = [
     b"\n",
     b"\\",

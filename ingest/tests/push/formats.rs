@@ -315,13 +315,13 @@ fn parameters_and_settings_change_the_series() {
 #[test]
 fn backslashes_are_read_as_influxdb_1_reads_them() {
     for (line, series) in [
-        // InfluxDB 1.6 stores these so.
+        // InfluxDB 1.6 stores these lines this way.
         (r"m,t=D:\\ free v=1", r"m_v{t=D:\ free}"),
         (r"m,t=a\\,b v=1", r"m_v{t=a\,b}"),
         (r"m,t=\\srv\share v=1", r"m_v{t=\\srv\share}"),
         (r"m,t=a\\\ b,u=a\\=b v=1", r"m_v{t=a\\ b u=a\=b}"),
         (r#"m\"x,t\\ x=a\"b v\\x=1"#, r#"m"x_v\\x{t\ x=a\"b}"#),
-        // It refuses these, whose senders double each backslash.
+        // InfluxDB 1.6 refuses these lines, whose senders double each backslash.
         (r"m,t=C:\\ v=1", r"m_v{t=C:\}"),
         (r"m,t=C:\\a\\,u=x v=1", r"m_v{t=C:\a\ u=x}"),
         (r"m v\\=1", r"m_v\{}"),

@@ -24,7 +24,7 @@ fn read(format: Format, body: impl AsRef<[u8]>) -> Vec<String> {
     read_with(format, body, "", &Naming::default())
 }
 
-/// What a body gives with the parameters of `query`, or its error.
+/// Decodes a body with the parameters in `query`, and returns its series or its error as text.
 fn read_with(format: Format, body: impl AsRef<[u8]>, query: &str, naming: &Naming) -> Vec<String> {
     let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
     let parameters: Vec<_> = pairs.map(|(name, value)| (name.into(), value.into())).collect();

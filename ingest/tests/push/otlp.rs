@@ -5,13 +5,13 @@ use serde_json::{Value, json};
 
 use super::*;
 
-/// The same request, the second as OpenTelemetry's library encodes it.
+/// One request in both encodings. The protobuf is as OpenTelemetry's library encodes it.
 pub(super) const SAMPLES: [(Format, &[u8]); 2] = [
     (Format::OtlpJson, include_bytes!("samples/otlp.json")),
     (Format::Otlp, include_bytes!("samples/otlp.pb")),
 ];
 
-/// What both samples give, with `…` for the labels of the target.
+/// Returns the series that both samples produce, with `…` for the labels of the target.
 fn translated(otlp: Translation) -> Vec<String> {
     let naming = Naming {
         otlp,

@@ -71,7 +71,7 @@ fn without_memory_known_counters_still_count() {
     assert!(add(&mut gathered, b"d:1|c").is_empty());
 }
 
-/// What is refused of these lines, then what a flush gives.
+/// Adds `lines` and flushes. Returns what was refused, followed by what the flush produces.
 fn once(lines: &str) -> Vec<String> {
     let mut gathered = Gathered::new(1 << 20);
     [add(&mut gathered, lines.as_bytes()), flush(&mut gathered, 0)].concat()

@@ -15,7 +15,7 @@ const SMALL: SpanLimits = SpanLimits {
     attributes: 2,
 };
 
-/// What both formats make of a span, and whether it counts as truncated.
+/// Returns the span as both formats decode it within `limits`, and whether it counts as truncated.
 fn within(limits: SpanLimits, span: Span) -> (Span, bool) {
     let spans = [span];
     let mut decoded = decode_protobuf(&encode_protobuf(&spans), &limits, 1 << 20).unwrap();

@@ -13,7 +13,7 @@ use quorate_span::{Kind, Span, SpanId, Status, TraceId};
 use serde_json::json;
 
 const JSON: &[u8] = include_bytes!("../push/samples/spans.json");
-/// The same request, written by OpenTelemetry's package for Python.
+/// The request in `JSON`, as protobuf written by OpenTelemetry's package for Python.
 const PROTOBUF: &[u8] = include_bytes!("../push/samples/spans.pb");
 
 fn span() -> Span {

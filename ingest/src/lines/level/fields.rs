@@ -1,4 +1,4 @@
-//! The fields in which loggers put the level, and which of several counts.
+//! The fields in which loggers put the level, and which of several takes precedence.
 
 use quorate_attribute::Text;
 use quorate_line::Label;
@@ -10,7 +10,7 @@ use crate::push::scan;
 /// The structured metadata that has OTLP's number of the level.
 pub(in crate::lines) const SEVERITY_NUMBER: &str = "severity_number";
 
-/// In any case, and the best first.
+/// The names of the fields that hold a level, in order of precedence. They are matched case-insensitively.
 const NAMES: [&str; 18] = [
     "level",
     "severity",
@@ -25,21 +25,23 @@ const NAMES: [&str; 18] = [
     "level_name",
     "@l",
     "@level",
-    // The two before, as names of metadata.
+    // The two previous names as they are normalized for metadata.
     "key_l",
     "key_level",
     "error_severity",
     "syslog_severity",
     "priority",
 ];
-/// A label or metadata with one of the first names gives its value as the level, even if no table has it.
+/// A label or metadata with one of this many first `NAMES` supplies its value as the level, even if it is not a known
+/// level.
 const VERBATIM_NAMES: usize = 3;
 
 /// A field whose name is one of [`NAMES`].
 #[derive(Clone, Copy)]
 pub(in crate::lines) struct LevelField {
     rank: usize,
-    /// Only the journal writes `PRIORITY` in capitals. Other priorities are those of jobs or tickets.
+    /// Whether the name is `PRIORITY` in capitals, which only the journal writes. Other priorities belong to jobs or
+    /// tickets.
     is_of_journal: bool,
 }
 
@@ -56,7 +58,8 @@ impl LevelField {
     }
 }
 
-/// Whether a label of this name is about the lines. The priority of a stream is that of its workload.
+/// Whether a label with this name can describe the level of the lines. A stream's `priority` label describes its
+/// workload instead.
 #[inline]
 pub(in crate::lines) fn is_label(name: &str) -> bool {
     !name.eq_ignore_ascii_case("priority")
@@ -86,7 +89,8 @@ impl Best {
     }
 }
 
-/// A number ranks after all words, because libraries use the same numbers for different levels.
+/// Returns the level in a field, with its rank. A number ranks after all words, because libraries use the same numbers
+/// for different levels.
 #[inline]
 fn ranked_level(field: LevelField, value: &[u8]) -> Option<(usize, Level)> {
     let rank = field.rank;
@@ -112,7 +116,7 @@ fn of_name(name: &[u8]) -> Option<Level> {
     }
 }
 
-/// Go's `slog` names a level between two others by its distance from one, as in `WARN+2`.
+/// Strips the offset from a level such as `WARN+2`, which is how Go's `slog` names a level between two others.
 #[inline]
 fn without_distance(value: &[u8]) -> &[u8] {
     match value {
@@ -121,10 +125,10 @@ fn without_distance(value: &[u8]) -> &[u8] {
     }
 }
 
-/// What labels or metadata say.
+/// The level that labels or metadata state.
 pub(in crate::lines) enum Stated<'a> {
     Known(Level),
-    /// A level of the sender's own, such as `audit`.
+    /// A level that is specific to the sender, such as `audit`.
     Other(&'a Text),
 }
 

@@ -1,4 +1,4 @@
-//! Finds the level of a line. All ways in share these tables.
+//! Finds the level of a line. All ingestion protocols share these tables.
 
 mod fields;
 mod names;

@@ -31,11 +31,12 @@ const LONGEST_WORD: usize = 13;
 #[derive(Clone, Copy)]
 pub(super) struct Word {
     pub(super) level: Level,
-    /// Whether it also names a level within a sentence. The other words have further meanings, as in "stack trace".
+    /// Whether the word also names a level within a sentence. The other words have further meanings, as in "stack
+    /// trace".
     pub(super) counts_in_prose: bool,
 }
 
-/// Looks a word up in any case.
+/// Looks a word up, ignoring case.
 #[inline]
 pub(super) fn word(word: &[u8]) -> Option<Word> {
     if !(3..=LONGEST_WORD).contains(&word.len()) {
@@ -67,12 +68,12 @@ pub(super) fn word(word: &[u8]) -> Option<Word> {
     })
 }
 
-/// Whether loggers write this word for a level, in any case.
+/// Whether loggers use this word for a level, ignoring case.
 pub fn is_level_name(name: &[u8]) -> bool {
     word(name).is_some()
 }
 
-/// The level of a capital that klog, Android, MongoDB, Ruby or Telegraf writes.
+/// Returns the level of a capital letter that klog, Android, MongoDB, Ruby or Telegraf writes.
 pub(super) fn of_letter(letter: u8) -> Option<Level> {
     match letter {
         b'V' => Some(Trace),
@@ -91,7 +92,8 @@ pub(in crate::lines) fn of_severity(severity: u64) -> Option<Level> {
     Some(word(name.as_bytes())?.level)
 }
 
-/// The numbers of pino and Bunyan are below 100, and those of Monolog begin there.
+/// Returns the level of a logger's numeric level. The numbers of pino and Bunyan are below 100, and those of Monolog
+/// begin at 100.
 pub(super) fn of_logger_number(number: u64) -> Option<Level> {
     match number {
         10 => Some(Trace),

@@ -10,11 +10,11 @@ use super::words;
 /// The fields of JSON in which Docker, shippers and Loki's `pack` wrap the line of a program.
 const WRAPPING_FIELDS: [&[u8]; 3] = [b"log", b"message", b"_entry"];
 
-/// What the fields of a line say.
+/// What the fields of a line reveal about its level.
 #[derive(Default)]
 struct Fields<'a> {
     best: Best,
-    /// The level that the format means if no field has one.
+    /// The level that the format implies if no field has one.
     implied: Option<Level>,
     /// The content of the first of the [`WRAPPING_FIELDS`], with its escapes.
     wrapped: Option<&'a [u8]>,
@@ -46,14 +46,15 @@ fn of_format<'a>(text: &'a str, fields: &mut Fields<'a>) -> Option<Level> {
     fields.best.level().or(fields.implied)
 }
 
-/// The level of a line within a string of JSON. Only one wrapping is opened, which bounds the work.
+/// Returns the level of a line that is wrapped in a JSON string. Only one layer is unwrapped, which bounds the work.
 fn of_wrapped(content: &[u8]) -> Option<Level> {
     let mut buffer = Vec::new();
     let text = str::from_utf8(quoted::unescaped(content, &mut buffer)).ok()?;
     of_format(text.trim_ascii_end(), &mut Fields::default())
 }
 
-/// Redis writes a process id, a role, the time and a sign for the level: `7:M 05 Mar 2024 14:07:09.250 # text`.
+/// Returns the level of a Redis line. Redis writes a process id, a role, the time and a symbol for the level: `7:M 05
+/// Mar 2024 14:07:09.250 # text`.
 #[inline]
 fn of_redis(text: &[u8]) -> Option<Level> {
     const TIME_BYTES: usize = "05 Mar 2024 14:07:09.250".len();
@@ -69,7 +70,7 @@ fn of_redis(text: &[u8]) -> Option<Level> {
     }
 }
 
-/// The place of the first `=`. One in a header's brackets, as in `[req=7]`, counts only if there is no other.
+/// Returns the offset of the first `=`. One in a header's brackets, as in `[req=7]`, counts only if there is no other.
 fn first_field(text: &[u8]) -> Option<usize> {
     let first = memchr::memchr(b'=', text)?;
     let bracket = memchr::memrchr2(b'[', b']', &text[..first]);
@@ -80,11 +81,11 @@ fn first_field(text: &[u8]) -> Option<usize> {
     Some(memchr::memchr(b'=', &text[end..]).map_or(first, |at| end + at))
 }
 
-/// Offers the fields of the outermost object, without checking that the text is valid. Of the inner objects, it reads the
-/// `log` of the Elastic Common Schema, and the `record` of loguru.
+/// Offers the fields of the outermost object to `fields`, without checking that the text is valid JSON. The only nested
+/// objects that it reads are `log` of the Elastic Common Schema and `record` of loguru.
 fn in_json<'a>(mut rest: &'a [u8], fields: &mut Fields<'a>) -> Option<()> {
     let best = &mut fields.best;
-    // The fields of an object count while all objects around it are among those that are read.
+    // An object's fields are read only if all enclosing objects are read too.
     let (mut depth, mut read_depth) = (0_usize, 0);
     let mut is_in_level = false;
     while !best.is_final() {
@@ -127,7 +128,7 @@ fn in_json<'a>(mut rest: &'a [u8], fields: &mut Fields<'a>) -> Option<()> {
     Some(())
 }
 
-/// The content of the string at the start, or the number there.
+/// Returns the content of the string at the start of `json`, or the digits there.
 fn scalar(json: &[u8]) -> Option<&[u8]> {
     if let [b'"', rest @ ..] = json {
         return Some(quoted::split(rest, b'"')?.0);
@@ -136,7 +137,7 @@ fn scalar(json: &[u8]) -> Option<&[u8]> {
     Some(&json[..digits.count()])
 }
 
-/// Offers the fields before the first syntax error.
+/// Offers the logfmt fields to `best`, up to the first syntax error.
 fn in_logfmt(text: &str, best: &mut Best) -> Option<()> {
     let (mut pairs, mut buffer) = (Pairs::of(text), Vec::new());
     while !best.is_final() {

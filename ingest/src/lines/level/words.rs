@@ -3,12 +3,12 @@
 use super::names::{self, Level};
 
 const ESCAPE: u8 = 0x1b;
-/// How the code of a colour begins: as it is, in JSON, and after rsyslog.
+/// The beginnings of an ANSI colour code: raw, escaped in JSON, and escaped by rsyslog.
 const COLOUR_STARTS: [&[u8]; 3] = [b"\x1b[", b"\\u001b[", b"#033["];
 
 pub(super) struct Found {
     pub(super) level: Level,
-    /// Whether it is written as loggers write a level, and not as a word of a sentence.
+    /// Whether the word is written as loggers write a level, and not as a word of a sentence.
     pub(super) is_marked: bool,
 }
 
@@ -17,11 +17,12 @@ struct Place<'a> {
     before: &'a [u8],
     word: &'a [u8],
     after: &'a [u8],
-    /// Whether nothing but numbers, times and punctuation is before it.
+    /// Whether only numbers, times and punctuation precede the word.
     is_first: bool,
 }
 
-/// Characters of two bytes from `À` on are letters. The others are punctuation, or of scripts that put no spaces between words.
+/// Whether a byte can be part of a word. Two-byte characters from `À` on count as letters. The other non-ASCII
+/// characters are punctuation, or belong to scripts that put no spaces between words.
 #[inline]
 fn is_in_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | 0x80..=0xbf | 0xc3..=0xdf)
@@ -53,7 +54,8 @@ pub(super) fn first(text: &[u8]) -> Option<Found> {
     None
 }
 
-/// How many bytes to skip at one that begins no word. Colours, escapes, paths and URLs are skipped as a whole.
+/// Returns how many bytes to skip at a byte that begins no word. Colour codes, escapes, paths and URLs are skipped as a
+/// whole.
 #[inline]
 fn separator_length(before: &[u8], rest: &[u8]) -> usize {
     match (before, rest) {
@@ -71,7 +73,7 @@ fn separator_length(before: &[u8], rest: &[u8]) -> usize {
     }
 }
 
-/// The length of the code of a colour with which a text begins, if it does.
+/// Returns the length of the colour code at the start of a text, if there is one.
 pub fn colour_length(text: &[u8]) -> Option<usize> {
     let start = COLOUR_STARTS.iter().find(|start| text.starts_with(start))?;
     let code = &text[start.len()..];
@@ -84,7 +86,7 @@ pub fn colour_length(text: &[u8]) -> Option<usize> {
         .then_some(start.len() + numbers + 1)
 }
 
-/// The text between the codes that set a colour and reset it.
+/// Returns the text between the codes that set a colour and reset it.
 #[inline]
 pub fn without_colours(mut text: &[u8]) -> &[u8] {
     while let Some(length) = colour_length(text) {
@@ -99,7 +101,7 @@ impl Place<'_> {
     #[inline]
     fn as_word(&self) -> Option<Found> {
         let word = names::word(self.word)?;
-        // It is the name of a field, or HTTP's method TRACE.
+        // Here the word is the name of a field, or the HTTP method TRACE.
         if matches!(self.after, [b'=', ..] | [b'"', b':', ..])
             || self.word == b"TRACE" && self.after.starts_with(b" /")
         {
@@ -117,7 +119,7 @@ impl Place<'_> {
         })
     }
 
-    /// As in `[error]`, `[info ]`, `<warn>`, `|info|` and Apache's `[core:error]`.
+    /// Whether the word is enclosed as in `[error]`, `[info ]`, `<warn>`, `|info|` or Apache's `[core:error]`.
     fn is_in_brackets(&self) -> bool {
         let sides = (self.before.trim_ascii_end(), self.after.trim_ascii_start());
         matches!(
@@ -126,14 +128,14 @@ impl Place<'_> {
         )
     }
 
-    /// As in `error.log`, `x-debug-id` and `app/info`.
+    /// Whether the word is part of a longer name, as in `error.log`, `x-debug-id` and `app/info`.
     fn is_in_name(&self) -> bool {
         let is_continued = matches!(self.after, [b'.' | b'-' | b'/' | b'@', next, ..] if is_in_word(*next));
         is_continued || matches!(self.before, [.., b'.' | b'-' | b'/' | b'\\' | b'$' | b'@'])
     }
 
-    /// As in klog's `E0305 `, CockroachDB's `E240305 `, Telegraf's `W! `, APT's `E: `, Xorg's `(EE)`, Android's
-    /// `14:07:09.250 812 812 D ` and Gitea's `[E]`.
+    /// Reads the word as a one-letter level, as in klog's `E0305 `, CockroachDB's `E240305 `, Telegraf's `W! `, APT's
+    /// `E: `, Xorg's `(EE)`, Android's `14:07:09.250 812 812 D ` and Gitea's `[E]`.
     #[inline]
     fn as_letter(&self) -> Option<Found> {
         let (letter, rest) = self.word.split_first()?;

@@ -2,7 +2,7 @@
 
 /// Only this much of a longer message is kept.
 pub const MAX_FRAME_BYTES: usize = 256 << 10;
-/// A longer number is no length.
+/// The most digits of a frame's length. A longer number is not treated as a length.
 const MAX_DIGITS: usize = 9;
 /// A buffer up to this size is kept for the next message.
 const KEPT_BYTES: usize = 4 << 10;
@@ -72,7 +72,7 @@ impl Framer {
         (self.state, self.cut_bytes) = (State::Start, 0);
     }
 
-    /// Looks at a byte at the start of a frame. Returns whether it has used it.
+    /// Examines a byte at the start of a frame. Returns whether the byte was consumed.
     fn begin(&mut self, byte: u8) -> bool {
         match (&self.message[..], byte) {
             ([], b'\n' | b'\r' | 0) => return true,

@@ -6,7 +6,7 @@ use crate::push::scan;
 /// The byte order mark that RFC 5424 puts before a text in UTF-8.
 const BOM: &[u8] = b"\xef\xbb\xbf";
 
-/// A part that the message lacks is empty.
+/// The parts of a syslog message. A part that the message lacks is empty.
 pub(super) struct Message<'a> {
     pub(super) time: Time,
     pub(super) host: &'a [u8],
@@ -15,9 +15,9 @@ pub(super) struct Message<'a> {
     pub(super) msgid: &'a [u8],
     /// The number that Cisco's devices put first.
     pub(super) sequence: &'a [u8],
-    /// What they may write in place of the time.
+    /// The uptime, which Cisco's devices may write instead of the time.
     pub(super) uptime: &'a [u8],
-    /// The card that has logged, on Cisco's IOS XR.
+    /// The card that logged the message, on Cisco's IOS XR.
     pub(super) node_id: &'a [u8],
     /// Well-formed elements of RFC 5424.
     pub(super) structured_data: &'a [u8],
@@ -45,18 +45,18 @@ pub(super) fn without_bom(text: &[u8]) -> &[u8] {
     text.strip_prefix(BOM).unwrap_or(text)
 }
 
-/// Splits after the first bytes that are `wanted`.
+/// Splits a text after its leading run of `wanted` bytes.
 pub(super) fn split_while(text: &[u8], wanted: impl Fn(&u8) -> bool) -> (&[u8], &[u8]) {
     text.split_at(text.iter().take_while(|byte| wanted(byte)).count())
 }
 
-/// What comes before the first space, and what comes after it.
+/// Splits a text at its first space, which is dropped.
 pub(super) fn word(text: &[u8]) -> (&[u8], &[u8]) {
     let (word, rest) = split_while(text, |byte| *byte != b' ');
     (word, rest.get(1..).unwrap_or_default())
 }
 
-/// The number of at most `max_digits` that a text begins with, and the rest.
+/// Parses the number of at most `max_digits` digits at the start of a text. Returns it and the rest.
 pub(super) fn number(text: &[u8], max_digits: usize) -> Option<(i32, &[u8])> {
     let (digits, rest) = split_while(text, u8::is_ascii_digit);
     if !(1..=max_digits).contains(&digits.len()) {

@@ -12,7 +12,7 @@ use crate::lines::builder::{Builder, Source};
 use crate::lines::decoded::{DecodedLines, LineContext};
 use crate::lines::level::{self, LEVELS, SEVERITIES};
 
-/// By their numbers.
+/// The names of the facilities, indexed by their numbers.
 const FACILITIES: [&str; 24] = [
     "kern",
     "user",
@@ -50,9 +50,9 @@ pub fn level_of_severity(severity: usize) -> Option<&'static str> {
 pub struct Frame<'a> {
     /// The message, without its length.
     pub message: &'a [u8],
-    /// How many bytes are missing at its end.
+    /// How many bytes were cut from the end of the message.
     pub cut_bytes: usize,
-    /// Where it came from. This is also the host of a message that names none.
+    /// The address that the message came from. It also serves as the host of a message that names none.
     pub sender: Option<IpAddr>,
 }
 

@@ -38,7 +38,7 @@ fn time<'a>(text: &'a [u8], times: &Times<'_>) -> Option<(Time, &'a [u8])> {
     })
 }
 
-/// Skips a space, a colon and a space, as far as they are there.
+/// Skips a space, a colon and another space, each only if it is there.
 fn after_separator(mut text: &[u8]) -> &[u8] {
     text = text.strip_prefix(b" ").unwrap_or(text);
     match text {
@@ -52,7 +52,7 @@ fn is_host(name: &[u8]) -> bool {
     (1..=MAX_NAME_BYTES).contains(&name.len()) && name.iter().all(is_allowed) && !name.ends_with(b":")
 }
 
-/// Takes the word after the time, unless it is a tag or the whole text.
+/// Takes the word after the time as the host, unless it is a tag or the whole text.
 fn host(message: &mut Message<'_>) {
     let start = message.text.trim_ascii_start();
     let (first, rest) = word(start);
@@ -152,14 +152,14 @@ fn tag(message: &mut Message<'_>) {
         [b':'] | [b':', b' ', ..] => (&b""[..], rest),
         _ => return,
     };
-    // A number is a counter, which would make a stream of each message.
+    // A number here is a counter. As an app name, it would put each message into its own stream.
     let is_name = app.len() <= MAX_NAME_BYTES && !app.iter().all(u8::is_ascii_digit);
     if is_name && procid.len() <= MAX_NAME_BYTES {
         (message.app, message.procid, message.text) = (app, procid, after_separator(rest));
     }
 }
 
-/// The kind of one of Cisco's messages, such as `LINK-3-UPDOWN` in `%LINK-3-UPDOWN: Interface…`.
+/// Returns the kind of a Cisco message, such as `LINK-3-UPDOWN` in `%LINK-3-UPDOWN: Interface…`.
 fn mnemonic(text: &[u8]) -> Option<&[u8]> {
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
     let (name, rest) = split_while(text.strip_prefix(b"%")?, is_allowed);

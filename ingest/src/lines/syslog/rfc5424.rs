@@ -20,7 +20,7 @@ pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>
         let is_over = rest.is_empty();
         (part, rest) = word(rest);
         match part {
-            // An empty part is no error, because rsyslog writes one for a message without a tag.
+            // An empty part is not an error, because rsyslog writes one for a message without a tag.
             _ if is_over => None,
             b"-" => Some(&b""[..]),
             _ => Some(part),
@@ -31,10 +31,10 @@ pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>
         [b'-'] => (&b""[..], &b""[..]),
         [b'-', b' ', text @ ..] => (&b""[..], text),
         _ => match elements(rest, &mut |_, _, _| {}) {
-            // Without a text, the elements are all that there is to read.
+            // Without a text, the elements also serve as the text, since they are all there is to read.
             Some([] | [b' ']) => (rest, rest),
             Some([b' ', text @ ..]) => (&rest[..rest.len() - text.len()], text),
-            // Heroku sends no such part at all. A malformed one stays in the text too.
+            // Heroku omits the structured data entirely. Malformed structured data stays in the text too.
             _ => (&b""[..], rest),
         },
     };
@@ -56,8 +56,8 @@ fn name(text: &[u8]) -> Option<(&[u8], &[u8])> {
     (1..=MAX_NAME_BYTES).contains(&name.len()).then_some((name, rest))
 }
 
-/// Calls `found` with the element, the name and the escaped value of each parameter, and returns the rest. An element
-/// without parameters has one without a name.
+/// Calls `found` with the element, the name and the escaped value of each parameter, and returns the rest of the text.
+/// An element without parameters is reported as one parameter with an empty name.
 fn elements<'a>(
     mut text: &'a [u8],
     found: &mut impl FnMut(&'a [u8], &'a [u8], &'a [u8]),
@@ -65,7 +65,8 @@ fn elements<'a>(
     loop {
         let (id, mut rest) = name(text.strip_prefix(b"[")?)?;
         if rest.starts_with(b"]") {
-            // A text like `[main] started` is no element. Those without `@` are registered, and have parameters.
+            // A text like `[main] started` is not an element. Element ids without `@` are registered ones, which have
+            // parameters.
             id.contains(&b'@').then(|| found(id, b"", b"true"))?;
         }
         while let Some(parameter) = rest.strip_prefix(b" ") {
@@ -109,7 +110,8 @@ pub(super) fn add_fields(structured_data: &[u8], builder: &mut Builder) -> Resul
     Ok(())
 }
 
-/// Before any other character, a backslash stands for itself.
+/// Appends a parameter value to `plain`, with `\"`, `\\` and `\]` unescaped. Before any other character, a backslash
+/// stands for itself.
 fn unescape(mut value: &[u8], plain: &mut Vec<u8>) {
     while let [b'\\', byte @ (b'"' | b'\\' | b']'), rest @ ..] | [byte, rest @ ..] = value {
         plain.push(*byte);

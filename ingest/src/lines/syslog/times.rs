@@ -1,4 +1,4 @@
-//! The times of messages. Those of RFC 3164 have neither a year nor a zone.
+//! Parses the times of messages. Times in RFC 3164 have neither a year nor a zone.
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -11,9 +11,10 @@ use crate::lines::calendar;
 use crate::lines::guessed::{MAX_AHEAD_NS, MIN_BACKLOG_NS};
 use crate::lines::time::{Time, has_zone};
 
-/// A time without a year is in the year that brings it this near to the arrival, and is implausible if none does.
+/// A time without a year gets the year that puts it within this distance of its arrival. It is implausible if no year
+/// does.
 const MAX_DISTANCE_S: i64 = 31 * 86_400;
-/// No time of RFC 3339 is longer.
+/// The greatest length of an RFC 3339 time.
 const MAX_TIME_BYTES: usize = 40;
 
 /// The time zone of senders whose times name none.
@@ -38,7 +39,7 @@ impl Zone {
     }
 }
 
-/// Reads times, and completes them by the time of their arrival.
+/// Parses times, and fills in their missing parts from the time of arrival.
 pub(super) struct Times<'a> {
     zone: &'a TimeZone,
     now: Timestamp,
@@ -94,7 +95,7 @@ impl<'a> Times<'a> {
         }
         let utc = TimeZone::UTC;
         let zone = if is_utc { &utc } else { self.zone };
-        // Each has at most two digits. 60 is a leap second.
+        // Each part has at most two digits, so it fits into an `i8`. The second 60 is a leap second.
         let second = second - i32::from(second == 60);
         let [day, hour, minute, second] = [day, hour, minute, second].map(|part| part as i8);
         let in_year = |year| {
@@ -111,8 +112,8 @@ impl<'a> Times<'a> {
         Some((time.into_guess(is_utc, earliest_ns), rest))
     }
 
-    /// The earliest plausible time of a message. A clock that is not set begins with the first hour of some year, and it is
-    /// trusted only while it is about right.
+    /// Returns the earliest plausible time of a message. A clock that was never set begins with the first hour of some
+    /// year, so a time that may come from one is trusted only if it is close to the arrival.
     fn earliest_ns(&self, may_be_unset: bool, has_year: bool) -> u64 {
         let now_ns = u64::try_from(self.now.as_nanosecond()).unwrap_or(0);
         match (may_be_unset, has_year) {
@@ -122,7 +123,8 @@ impl<'a> Times<'a> {
         }
     }
 
-    /// A number after the time may also begin the text, so it is a year only if it is about the current one.
+    /// Parses a year after the time. A number there may also begin the text, so it counts as a year only if it is
+    /// within one of the current year.
     fn trailing_year<'t>(&self, text: &'t [u8]) -> (Option<i16>, &'t [u8]) {
         match text.strip_prefix(b" ").and_then(|text| number(text, 4)) {
             Some((year, rest @ [b' ' | b':', ..])) if year.abs_diff(self.year.into()) <= 1 => {
@@ -132,7 +134,8 @@ impl<'a> Times<'a> {
         }
     }
 
-    /// When clocks are set back, an hour comes twice. The one that is nearer to the arrival counts.
+    /// Converts a local time to an instant. When clocks are set back, an hour occurs twice, and the occurrence nearer
+    /// to the arrival is used.
     fn instant(&self, local: DateTime, zone: &TimeZone) -> Option<Timestamp> {
         let both = [
             zone.to_ambiguous_timestamp(local).earlier(),
@@ -157,7 +160,8 @@ fn leading_year(text: &[u8]) -> (Option<i16>, &[u8]) {
     }
 }
 
-/// The nanoseconds of a fraction like `.123`, or 0 if the text doesn't begin with one.
+/// Parses a fraction like `.123` into nanoseconds, which are 0 if the text doesn't begin with a dot. Also returns the
+/// rest of the text.
 fn fraction(text: &[u8]) -> Option<(i32, &[u8])> {
     let Some(digits) = text.strip_prefix(b".") else {
         return Some((0, text));
@@ -166,7 +170,8 @@ fn fraction(text: &[u8]) -> Option<(i32, &[u8])> {
     (length > 0).then_some((nanoseconds.cast_signed(), &digits[length..]))
 }
 
-/// Skips a zone like the one in ` CET: %SYS-5-…`, and says whether it is UTC. Other abbreviations have several meanings.
+/// Skips a zone like the one in ` CET: %SYS-5-…`, and returns whether it is UTC. Other abbreviations are not
+/// interpreted, because they have several meanings.
 fn cisco_zone(text: &[u8]) -> (bool, &[u8]) {
     let (name, rest) = split_while(
         text.strip_prefix(b" ").unwrap_or_default(),

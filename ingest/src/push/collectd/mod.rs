@@ -1,4 +1,4 @@
-//! What collectd's `write_http` sends, JSON or `PUTVAL`, under the names that its `write_prometheus` gives.
+//! Reads what collectd's `write_http` sends, as JSON or `PUTVAL`, and names the series as its `write_prometheus` does.
 
 mod sources;
 
@@ -22,7 +22,7 @@ struct Identifier {
 }
 
 impl Identifier {
-    /// Plugin and type come with their instances.
+    /// Builds the identifier. The plugin and the type are each given as a pair of name and instance.
     fn new(
         host: &str,
         (plugin, plugin_instance): (&str, &str),
@@ -56,7 +56,7 @@ impl Identifier {
     }
 }
 
-/// `PUTVAL host/plugin-instance/type-instance interval=10 1700000000.5:1:2`
+/// Reads a line such as `PUTVAL host/plugin-instance/type-instance interval=10 1700000000.5:1:2`.
 fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), PushError> {
     const SHAPE: &str = "expected PUTVAL host/plugin/type time:value";
     let mut rest = std::str::from_utf8(line).map_err(|_| "it is not UTF-8")?;
@@ -98,7 +98,7 @@ fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), PushError> {
             identifier.series(ending, "", sink)?;
             sink.sample(timestamp_ms, value)?;
         } else {
-            // In JSON it would be `null`.
+            // In collectd's JSON, this value would be `null`.
             sink.decoded.skipped += 1;
         }
     }

@@ -1,6 +1,7 @@
-//! What the values of collectd's types are called. `PUTVAL` doesn't say it.
+//! The names of the values of collectd's types, which `PUTVAL` doesn't include.
 
-/// How the name of each value ends, for the types that collectd 5.12 comes with. Most types have one gauge.
+/// Returns the name suffix of each value of a type, for the types that collectd 5.12 comes with. Most types have one
+/// gauge.
 #[rustfmt::skip]
 pub(super) fn endings(type_name: &str) -> &'static [&'static str] {
     match type_name {

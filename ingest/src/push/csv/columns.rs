@@ -12,7 +12,8 @@ use crate::push::scan::{integer, ms_of_seconds, number};
 
 const MAX_LAYOUT_BYTES: usize = 100;
 
-/// The pieces of Go's layouts as `strptime` has them. Of two that begin alike, the longer one comes first.
+/// The pieces of Go's time layouts, each with its `strptime` equivalent. If one piece is a prefix of another, the
+/// longer one comes first.
 const LAYOUT_PIECES: [(&str, &str); 28] = [
     ("January", "%B"),
     ("Jan", "%b"),
@@ -44,7 +45,7 @@ const LAYOUT_PIECES: [(&str, &str); 28] = [
     ("%", "%%"),
 ];
 
-/// Each column by its index, which begins at 0.
+/// The meaning of the columns, each with its index, counting from 0.
 #[derive(Default)]
 pub(super) struct Columns<'a> {
     pub(super) metrics: Vec<(usize, &'a str)>,
@@ -56,7 +57,7 @@ pub(super) struct Columns<'a> {
 
 pub(super) enum TimeFormat {
     Seconds,
-    /// This many units make a millisecond.
+    /// A Unix time in a unit of which this many make a millisecond.
     Finer(i64),
     Rfc3339,
     /// Patterns of `strptime`: one for each way to write the zone.
@@ -118,7 +119,7 @@ impl TimeFormat {
 
     pub(super) fn ms(&self, text: &[u8]) -> Result<i64, &'static str> {
         match self {
-            // Spreadsheets round long numbers to the like of 1.7E+09.
+            // Refuse exponents, because spreadsheets round long numbers to something like 1.7E+09.
             TimeFormat::Seconds => number(text)
                 .filter(|_| !text.iter().any(u8::is_ascii_alphabetic))
                 .and_then(ms_of_seconds)

@@ -1,4 +1,4 @@
-//! CSV, with columns as VictoriaMetrics names them. What could be read in two ways is refused.
+//! Reads CSV, with columns specified as in VictoriaMetrics. Ambiguous input is refused.
 
 mod columns;
 mod rows;
@@ -21,7 +21,7 @@ const DELIMITERS: [(&str, u8); 4] = [
     ("pipe", b'|'),
 ];
 const DECIMAL_SIGNS: [(&str, u8); 2] = [("point", b'.'), ("comma", b',')];
-/// What programs and people write for a value that they lack.
+/// What programs and people write for a missing value.
 const MISSING: [&str; 24] = [
     "n/a",
     "na",
@@ -65,7 +65,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             let behind = table.row.read(start);
             let is_comment = line.starts_with(b"#") && table.width.is_none() && !table.is_data();
             if table.row.has_wrong_quotes || is_comment {
-                // The lines that a quote has swallowed are read again.
+                // The lines that an unclosed quote has consumed are read again, so they count towards the work limit.
                 sink.spend(rest.len().saturating_sub(behind.len()))?;
             } else {
                 rest = behind;
@@ -90,7 +90,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
     // Exports often begin with the newest row, after which the older ones would be out of order.
     sink.sort_single_samples();
     match header.or(comment) {
-        // It may as well be the only row, with a wrong value.
+        // What looked like a header may just as well be the only row, with an invalid value.
         Some((number, line)) if !table.has_data => {
             let outcome = Err("it has no number, and no row with values follows".into());
             sink.settle(outcome, ("line", number, line))
@@ -168,7 +168,7 @@ impl<'a> Table<'a> {
             && time.is_none_or(|(index, format)| format.ms(cell(index)).is_ok())
     }
 
-    /// Some programs write their header as a comment.
+    /// Checks a comment as a header if it looks like one, because some programs write their header as a comment.
     fn check_comment(&self) -> Result<(), PushError> {
         if self.row.width >= self.columns.width && self.is_header() {
             return self.check_header();
@@ -176,7 +176,8 @@ impl<'a> Table<'a> {
         Ok(())
     }
 
-    /// A header comes before all values, and has words where other rows have values and times.
+    /// Whether the row is a header. A header comes before all values, and has words where other rows have values and
+    /// times.
     fn is_header(&self) -> bool {
         if self.has_data || self.row.filled_width == 0 {
             return false;
@@ -191,7 +192,7 @@ impl<'a> Table<'a> {
             .metrics
             .iter()
             .map(|(index, _)| self.row.cell(*index));
-        // A column may be called `Na`, if the format calls it so too.
+        // A column may be called `Na`, which otherwise marks a missing value, if the format uses that name too.
         let is_name = |(index, name): &(usize, &str)| {
             let cell = self.row.cell(*index);
             is_word(cell) && (!is_missing(cell) || cell.eq_ignore_ascii_case(name.as_bytes()))
@@ -205,7 +206,8 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// Fails if the header has a name of the format in another column: the values would get wrong names.
+    /// Fails if the header has one of the format's names in a different column, because the values would get the wrong
+    /// names.
     fn check_header(&self) -> Result<(), PushError> {
         let indexes: HashMap<_, _> = (0..self.row.width.min(MAX_COLUMNS))
             .map(|index| (self.row.cell(index).to_ascii_lowercase(), index))
@@ -294,7 +296,7 @@ fn may_have_thousands(cell: &[u8]) -> bool {
     digits.len() <= 7 && matches!(digits, [b'1'..=b'9', .., b'.', _, _, _])
 }
 
-/// Excel takes the delimiter from a first line like `sep=;`.
+/// Returns the delimiter from a first line like `sep=;`, which Excel honours.
 fn announced_delimiter(line: &[u8]) -> Option<u8> {
     match line.strip_prefix(b"sep=")? {
         [] => Some(b'\t'),
@@ -306,7 +308,7 @@ fn announced_delimiter(line: &[u8]) -> Option<u8> {
     }
 }
 
-/// The character that a parameter names or contains.
+/// Returns the character that a parameter chooses from `signs`, either by its name or literally.
 fn choice(context: &Context<'_>, parameter: &str, signs: &[(&str, u8)]) -> Result<Option<u8>, DecodeError> {
     let Some(given) = context.parameter(parameter) else {
         return Ok(None);

@@ -1,10 +1,10 @@
-//! The rows and cells of CSV. `csv_core` takes any bytes, so the quotes of each cell are checked here.
+//! The rows and cells of CSV. `csv_core` accepts any bytes, so the quotes of each cell are checked here.
 
 use std::ops::Range;
 
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
-/// Cells beyond these are only counted, and no format can name them.
+/// The limit on columns. Further cells are only counted, and no format can name them.
 pub(super) const MAX_COLUMNS: usize = 4_096;
 
 /// Holds one row at a time.
@@ -14,13 +14,13 @@ pub(super) struct Row {
     /// The texts of the cells, and room for more.
     texts: Vec<u8>,
     cells: Vec<Range<usize>>,
-    /// How many cells it has.
+    /// The number of cells in the row.
     pub(super) width: usize,
-    /// The same without the empty ones at its end.
+    /// The number of cells, not counting empty ones at the end of the row.
     pub(super) filled_width: usize,
-    /// A cell lacks its closing quote, or goes on after it.
+    /// Whether a cell lacks its closing quote, or continues after it.
     pub(super) has_wrong_quotes: bool,
-    /// A comma between two cells could be a decimal comma between other delimiters, as in `a;1,5`.
+    /// Whether a comma between two cells could be a decimal comma in a row with another delimiter, as in `a;1,5`.
     pub(super) may_split_a_number: bool,
 }
 
@@ -38,7 +38,7 @@ impl Row {
         }
     }
 
-    /// The text of a cell, without its quotes and the blanks around them. The first is number 0.
+    /// Returns the text of a cell, without its quotes and the blanks around them. `index` counts from 0.
     pub(super) fn cell(&self, index: usize) -> &[u8] {
         self.cells
             .get(index)
@@ -74,7 +74,8 @@ impl Row {
         }
     }
 
-    /// Puts the text of a cell after `end`. Returns the cell as it is written, and whether it ends its row.
+    /// Writes the text of the next cell into `texts` at `end`, and advances `end`. Returns the raw cell, and whether it
+    /// ends its row.
     fn read_cell<'a>(&mut self, rest: &mut &'a [u8], end: &mut usize) -> (&'a [u8], bool) {
         let all = *rest;
         loop {
@@ -93,7 +94,7 @@ impl Row {
     }
 }
 
-/// Whether what follows an opening quote ends with the closing one, and has all others in pairs.
+/// Whether the text after an opening quote ends with the closing quote, and all its other quotes are doubled.
 fn is_closed(text: &[u8]) -> bool {
     text.strip_suffix(b"\"").is_some_and(|inner| {
         let mut runs = inner.chunk_by(|one, next| one == next);

@@ -15,7 +15,7 @@ use crate::push::labels::{LabelSet, MAX_LABELS};
 use crate::push::sink::{PushError, TOO_MANY_LABELS};
 use crate::{DecodeError, METRIC_NAME_LABEL};
 
-/// What `job` and `instance` are made of.
+/// The resource attributes from which `job` and `instance` are built.
 const IDENTIFYING: [&[u8]; 3] = [b"service.namespace", b"service.name", b"service.instance.id"];
 
 /// Key and value.
@@ -26,7 +26,7 @@ pub(super) struct Resource {
     promoted: ByName,
     /// `job` and `instance`.
     target: ByName,
-    /// `None` if it would carry no information, or no series could be joined with it.
+    /// The labels of `target_info`. `None` if it would carry no information, or no series could be joined with it.
     pub(super) target_info: Option<LabelSet>,
 }
 
@@ -81,7 +81,7 @@ impl Resource {
             .sum()
     }
 
-    /// For the points of a `ScopeMetrics`.
+    /// Returns the labels that all points of a `ScopeMetrics` share.
     pub(super) fn shared(
         &self,
         of_scope: Message<'_>,
@@ -119,7 +119,8 @@ pub(super) struct PointLabels {
 }
 
 impl PointLabels {
-    /// Of the attributes in `field` of a point, at most `max`. They can't have the name `reserved`.
+    /// Reads the labels of a point from the attributes in `field`, of which there may be at most `max`. None of them
+    /// may have the name `reserved`.
     pub(super) fn read(
         &mut self,
         (point, field): (Message<'_>, u32),
@@ -162,7 +163,7 @@ impl Shared {
     }
 }
 
-/// Values of keys that get the same name are joined by `;`.
+/// Converts attributes to labels. The values of keys that translate to the same name are joined by `;`.
 fn by_name<'a>(
     sorted: impl IntoIterator<Item = &'a Attribute<'a>>,
     prefix: &[u8],
@@ -188,7 +189,7 @@ fn label_set(all: ByName) -> LabelSet {
     labels
 }
 
-/// The attributes in `field`, by key.
+/// Returns the attributes in `field`, sorted by key.
 pub(super) fn sorted(message: Message<'_>, field: u32) -> Result<Vec<Attribute<'_>>, DecodeError> {
     pairs(message, field)?
         .into_iter()
@@ -237,7 +238,7 @@ pub(crate) fn text(value: Message<'_>) -> Result<Cow<'_, [u8]>, DecodeError> {
     Ok(made.into_bytes().into())
 }
 
-/// As JavaScript writes it, and the OpenTelemetry Collector.
+/// Formats a float as JavaScript and the OpenTelemetry Collector do.
 fn float_text(value: f64) -> String {
     match value.abs() {
         f64::INFINITY => value.to_string().replace("inf", "Infinity"),

@@ -12,10 +12,10 @@ pub(super) const HISTOGRAM_EXPLICIT_BOUNDS: u32 = 7;
 pub(super) const EXPONENTIAL_BUCKET_COUNTS: u32 = 2;
 pub(super) const SUMMARY_QUANTILE_VALUES: u32 = 6;
 pub(super) const EXEMPLAR_FILTERED_ATTRIBUTES: u32 = 7;
-/// Of an `ArrayValue` and of a `KeyValueList`.
+/// The field with the values of an `ArrayValue` and of a `KeyValueList`.
 pub(crate) const LIST_VALUES: u32 = 1;
 
-/// `Metric`.
+/// The fields of a `Metric`.
 pub(super) mod metric {
     pub(crate) const NAME: u32 = 1;
     pub(crate) const DESCRIPTION: u32 = 2;
@@ -27,7 +27,7 @@ pub(super) mod metric {
     pub(crate) const SUMMARY: u32 = 11;
 }
 
-/// `AnyValue`.
+/// The fields of an `AnyValue`.
 pub(crate) mod any_value {
     pub(crate) const STRING: u32 = 1;
     pub(crate) const BOOL: u32 = 2;

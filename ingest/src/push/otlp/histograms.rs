@@ -12,14 +12,14 @@ const TOO_LARGE: &str = "a bucket's count or index is too large";
 const COARSEST: i32 = -4;
 const FINEST: i32 = 8;
 const CUSTOM: i32 = -53;
-/// What Prometheus takes where none is given.
+/// The zero threshold that Prometheus uses if none is given.
 const ZERO_THRESHOLD: f64 = 1e-128;
 
 /// The buckets of a `HistogramDataPoint`.
 pub(super) struct Explicit {
-    /// Without `+Inf`.
+    /// The upper bounds of the buckets, without `+Inf`.
     pub(super) bounds: Vec<f64>,
-    /// One for each bound, and one for what is above all.
+    /// One count for each bound, and one for the values above the last bound.
     pub(super) counts: Vec<u64>,
 }
 
@@ -76,7 +76,8 @@ impl Native {
             let counts = buckets
                 .repeated(EXPONENTIAL_BUCKET_COUNTS, wire::varint, MAX_BUCKETS)?
                 .ok_or(TOO_MANY)?;
-            // OpenTelemetry's bucket 0 begins at 1, where that of Prometheus ends.
+            // OpenTelemetry's bucket 0 begins at the value 1, where Prometheus's bucket 0 ends, so indexes shift by
+            // one.
             let indexes = (i64::from(sint32(offset))..).map(|index| (index >> halvings) + 1);
             Side::of(indexes.zip(counts))
         };
@@ -123,7 +124,8 @@ struct Side {
 }
 
 impl Side {
-    /// Of (index, count), ascending. Counts of one index are added, empty buckets are left out.
+    /// Builds a side from pairs of index and count, in ascending order of index. Counts with the same index are added,
+    /// and empty buckets are left out.
     fn of(buckets: impl Iterator<Item = (i64, u64)>) -> Result<Side, PushError> {
         let filled: Vec<_> = buckets.filter(|(_, count)| *count > 0).collect();
         let (mut side, mut end, mut before) = (Side::default(), 0, 0);

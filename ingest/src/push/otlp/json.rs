@@ -1,4 +1,4 @@
-//! OpenTelemetry's JSON, written again as protobuf. So there is one translation for both.
+//! Converts OpenTelemetry's JSON to protobuf, so that one translation serves both encodings.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -11,21 +11,21 @@ use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 
 /// How deep arrays and maps in a log record are nested at most. A deeper one is truncated.
 pub(crate) const MAX_LINE_VALUE_DEPTH: usize = 20;
-/// What [`MAX_DEPTH`] messages leave for the attribute of a point.
+/// The error for an attribute of a point that is nested deeper than a limit of [`MAX_DEPTH`] messages allows.
 const TOO_DEEP: &str =
     "an attribute is nested too deeply: JSON takes 8 levels of maps; flatten it, or send protobuf";
 const SEVERITY_PREFIX: &str = "SEVERITY_NUMBER_";
 
-/// What a field holds: a scalar, or from `Request` on a message.
+/// The type of a field. The variants from `Request` on are messages, and the earlier ones are scalars.
 #[derive(Clone, Copy)]
 enum Type {
     Text,
     Hex,
-    /// The id of a trace or span. One that is not hexadecimal costs only its span.
+    /// The id of a trace or span. If it is not hexadecimal, only its span is rejected.
     Id,
-    /// The same in a log record, which is kept however it is written.
+    /// The id of a trace or span in a log record. The record is kept however the id is written.
     LineId,
-    /// The time of a log record, which is kept however large it is.
+    /// The time of a log record. The record is kept however large the time is.
     LineTime,
     Base64,
     Varint,
@@ -67,7 +67,7 @@ enum Type {
     List(&'static Type),
 }
 
-/// Number and type of a field of a message, if the translation uses it.
+/// Returns the number and type of a field of a message, if the translation uses it.
 fn field(message: Type, name: &str) -> Option<(u32, Type)> {
     Some(match (message, name) {
         (Request, "resourceMetrics") => (1, ResourceMetrics),
@@ -137,7 +137,7 @@ fn field(message: Type, name: &str) -> Option<(u32, Type)> {
     })
 }
 
-/// The same for the fields that only spans use.
+/// Like `field`, for the fields that only spans use.
 fn field_of_spans(message: Type, name: &str) -> Option<(u32, Type)> {
     Some(match (message, name) {
         (TraceRequest, "resourceSpans") => (1, ResourceSpans),
@@ -176,7 +176,7 @@ fn field_of_spans(message: Type, name: &str) -> Option<(u32, Type)> {
     })
 }
 
-/// The same for the fields that only log records use.
+/// Like `field`, for the fields that only log records use.
 fn field_of_lines(message: Type, name: &str) -> Option<(u32, Type)> {
     Some(match (message, name) {
         (LogsRequest, "resourceLogs") => (1, ResourceLogs),
@@ -217,7 +217,8 @@ pub(super) fn metrics_to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u
     to_protobuf(Request, body, max_bytes, "max_decompressed_bytes")
 }
 
-/// The protobuf may take `max_bytes`, which errors call `limit`, or as much as the body.
+/// Converts a request with spans to protobuf. The result may take `max_bytes` or as much as the body, whichever is
+/// more. `limit` is what errors call that limit.
 pub(crate) fn spans_to_protobuf(
     body: &[u8],
     max_bytes: usize,
@@ -226,7 +227,7 @@ pub(crate) fn spans_to_protobuf(
     to_protobuf(TraceRequest, body, max_bytes.max(body.len()), limit)
 }
 
-/// The same for log records.
+/// Like `spans_to_protobuf`, for log records.
 pub(crate) fn lines_to_protobuf(
     body: &[u8],
     max_bytes: usize,
@@ -352,7 +353,7 @@ impl Writer {
                 }
                 Err(what) => return Err(what.into()),
             },
-            // No id has a single byte.
+            // Write an invalid id as a single byte. No id has that length, so the decoder rejects the span.
             Id => self.out.extend(hex(&text()?).unwrap_or_else(|| vec![0])),
             Hex => self
                 .out
@@ -375,7 +376,7 @@ impl Writer {
     }
 }
 
-/// Whether a field of a request holds its data. That of another signal must not be acknowledged.
+/// Whether a top-level field holds the data of a signal. Data of another signal must not be acknowledged.
 fn is_signal(name: &str) -> bool {
     matches!(
         &*camel_case(name),

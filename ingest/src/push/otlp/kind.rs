@@ -1,6 +1,6 @@
 //! The types of OpenTelemetry's metrics.
 
-/// Protobuf numbers fields from 1.
+/// Stands for a field that doesn't exist. Protobuf numbers fields from 1, so it matches none.
 const NO_FIELD: u32 = 0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// As in [`crate::MetadataRef::kind`].
+    /// Returns the metric type's number, as in [`crate::MetadataRef::kind`].
     pub(super) fn metadata(self) -> i32 {
         match self {
             Kind::Counter => 1,

@@ -24,9 +24,10 @@ use crate::{DecodeError, MetadataRef};
 const DELTA: u64 = 1;
 const CUMULATIVE: u64 = 2;
 
-/// `target_info` has a sample this often: half of what queries look back.
+/// The interval between samples of `target_info`, which is half of the lookback of queries.
 const TARGET_INFO_STEP_MS: i64 = 150_000;
-/// It is filled in for a day at most, so that one wrong time doesn't make millions of samples.
+/// The longest range that is filled with samples of `target_info`, so that one wrong time doesn't produce millions of
+/// samples.
 const TARGET_INFO_SPAN_MS: i64 = 86_400_000;
 
 /// How names and labels are made. The default is that of Prometheus.
@@ -145,7 +146,7 @@ fn walk_metric(
     Ok(())
 }
 
-/// The series that holds the attributes of a resource, for as long as the resource has points.
+/// Adds the series that holds the attributes of a resource, with samples over the time range of the resource's points.
 fn target_info(
     resource: &Resource,
     (first_ms, last_ms): (i64, i64),

@@ -5,10 +5,10 @@ use super::kind::Kind;
 use crate::push::labels::put_escaped;
 use crate::push::scan::split_once;
 
-/// A translated name with its unit. Used again for each metric.
+/// A translated name with its unit. The buffers are reused for each metric.
 #[derive(Default)]
 pub(super) struct MetricName {
-    /// Empty if nothing is left of the name that was sent.
+    /// The translated name. It is empty if nothing is left of the name that was sent.
     pub(super) name: Vec<u8>,
     pub(super) unit: Vec<u8>,
 }
@@ -49,7 +49,8 @@ impl MetricName {
         }
     }
 
-    /// `By/s` is `bytes_per_second`. Returns how much of it is before `_per`.
+    /// Spells out a unit in `self.unit`, so that `By/s` becomes `bytes_per_second`. Returns the length of the part
+    /// before `_per`.
     fn spell_unit(&mut self, unit: &[u8], keep_utf8: bool) -> usize {
         let sides: [&[u8]; 2] = split_once(unit, b'/').unwrap_or((unit, b"")).into();
         // Braces hold a remark, as in `{request}`.
@@ -93,7 +94,7 @@ fn join<'a>(out: &mut Vec<u8>, words: impl IntoIterator<Item = &'a [u8]>) {
     }
 }
 
-/// `name` without `word` and the separator before it, if it ends so.
+/// Strips `word` and the separator before it from the end of `name`, if they are there.
 fn without_word<'a>(name: &'a [u8], word: &[u8]) -> &'a [u8] {
     match name.strip_suffix(word) {
         Some([stem @ .., gap]) if !word.is_empty() && !stem.is_empty() && gap.is_ascii_punctuation() => stem,
@@ -120,7 +121,7 @@ fn unit_word(unit: &[u8]) -> &[u8] {
         b"KiBy" => b"kibibytes",
         b"MiBy" => b"mebibytes",
         b"GiBy" => b"gibibytes",
-        // As Prometheus spells it.
+        // The misspelling is Prometheus's.
         b"TiBy" => b"tibibytes",
         b"A" => b"amperes",
         b"Cel" => b"celsius",
@@ -147,7 +148,7 @@ fn per_word(unit: &[u8]) -> &[u8] {
     }
 }
 
-/// Replaces `out` by the name of the label that an attribute gives.
+/// Replaces the content of `out` with the label name for an attribute's key.
 #[inline]
 pub(super) fn label_name(key: &[u8], translation: &Translation, out: &mut Vec<u8>) {
     out.clear();

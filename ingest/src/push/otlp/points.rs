@@ -10,11 +10,11 @@ use crate::push::datadog::NEGATIVE_COUNT;
 use crate::push::labels::LabelSet;
 use crate::push::sink::{PushError, Sink};
 
-/// The value that ends a series.
+/// The stale marker, which ends a series.
 const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 /// The most characters of an exemplar's labels.
 const MAX_EXEMPLAR_CHARS: usize = 128;
-/// Exemplars of a point beyond these are left out. SDKs send at most one for each bucket.
+/// The limit on a point's exemplars. Further ones are left out. SDKs send at most one for each bucket.
 const MAX_EXEMPLARS: usize = 1_024;
 
 /// What the points of a metric have in common.
@@ -30,7 +30,7 @@ pub(super) struct Metric<'a> {
 #[derive(Default)]
 pub(super) struct Points {
     labels: PointLabels,
-    /// The first and the last time of those that were taken.
+    /// The first and the last time of the points that were accepted.
     pub(super) times_ms: Option<(i64, i64)>,
 }
 
@@ -154,7 +154,7 @@ impl Point<'_, '_> {
         }
     }
 
-    /// A delta that isn't finite would end its sum.
+    /// Fails if the value is a delta that isn't finite, because that would ruin the running sum.
     fn check(&self, value: Option<f64>) -> Result<(), &'static str> {
         match value {
             Some(value) if self.metric.is_delta && !value.is_finite() => Err("a delta is not finite"),
@@ -162,7 +162,7 @@ impl Point<'_, '_> {
         }
     }
 
-    /// A sample of a series with one more label.
+    /// Adds a sample to a series that has one additional label.
     fn labelled(&mut self, suffix: &[u8], (name, number): (&str, f64), value: f64) -> Result<(), PushError> {
         let before = self.labels.len();
         match number {

@@ -10,17 +10,18 @@ const PARTIAL_SUCCESS: u32 = 1;
 const NUMBER: u32 = 1;
 const TEXT: u32 = 2;
 
-/// An `ExportMetricsServiceResponse`. `rejected` is the number of points that aren't stored, and why.
+/// Encodes an `ExportMetricsServiceResponse`. `rejected` is the number of points that aren't stored, and why.
 pub fn response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
     export_response("rejectedDataPoints", rejected, as_json)
 }
 
-/// An `ExportTraceServiceResponse`. `rejected` is the number of spans that aren't stored, and why; with 0, it is a warning.
+/// Encodes an `ExportTraceServiceResponse`. `rejected` is the number of spans that aren't stored, and why. With the
+/// number 0, the message is a warning.
 pub fn spans_response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
     export_response("rejectedSpans", rejected, as_json)
 }
 
-/// An `ExportLogsServiceResponse`. No line is rejected, so its partial success can only be a warning.
+/// Encodes an `ExportLogsServiceResponse`. No line is rejected, so its partial success can only be a warning.
 pub fn lines_response(warning: Option<String>, as_json: bool) -> Vec<u8> {
     export_response("rejectedLogRecords", warning.map(|warning| (0, warning)), as_json)
 }
@@ -38,7 +39,7 @@ fn export_response(count_name: &str, rejected: Option<(u64, String)>, as_json: b
     }
 }
 
-/// A `google.rpc.Status`.
+/// Encodes a `google.rpc.Status`.
 pub fn status(code: u64, message: &str, as_json: bool) -> Vec<u8> {
     if as_json {
         json!({"code": code, "message": message}).to_string().into()

@@ -8,7 +8,7 @@ use crate::push::datadog::{NEGATIVE_COUNT, NO_VALUE, joined, split_tag};
 use crate::push::labels::LabelSet;
 use crate::push::scan::{integer, ms_by_size, number, split_once};
 
-/// Most bytes of a name and its tags.
+/// The size limit of a name together with its tags.
 const MAX_SERIES_BYTES: usize = 8 << 10;
 const MALFORMED: &str = "expected name:value|type";
 
@@ -24,7 +24,7 @@ pub(super) enum Kind {
 pub(super) struct Line<'a> {
     pub(super) name: Cow<'a, [u8]>,
     pub(super) labels: LabelSet,
-    /// DogStatsD's `|T`.
+    /// The time from DogStatsD's `|T`, if there is one.
     pub(super) time_ms: Option<i64>,
     pub(super) parts: SmallVec<[ValueGroup<'a>; 1]>,
 }
@@ -32,7 +32,7 @@ pub(super) struct Line<'a> {
 /// Values with one type and rate. `a:1|c:20:30|ms|@0.5` has two parts.
 pub(super) struct ValueGroup<'a> {
     pub(super) kind: Kind,
-    /// For how many events each value stands.
+    /// The number of events that each value stands for.
     pub(super) weight: f64,
     values: &'a [u8],
 }
@@ -49,7 +49,7 @@ impl<'a> Line<'a> {
         }
         let has_tags_in_name = name.len() < head.len();
         let (mut parts, mut time_ms) = (SmallVec::<[ValueGroup<'a>; 1]>::new(), None);
-        // Values that wait for their type. A colon after a type or a rate begins the next ones.
+        // The values whose type has not been read yet. A colon after a type or a rate begins the next values.
         let mut waiting = Some(values);
         for section in sections {
             let (word, next) = split_once(section, b':').map_or((section, None), |(a, b)| (a, Some(b)));
@@ -111,7 +111,7 @@ impl<'a> ValueGroup<'a> {
         })
     }
 
-    /// The member of a set may have colons, or be empty. Other empty values are skipped.
+    /// Returns the values. The member of a set may contain colons, or be empty. Other empty values are skipped.
     pub(super) fn values(&self) -> impl Iterator<Item = &'a [u8]> {
         self.values
             .split(|byte| *byte == b':' && self.kind != Kind::Set)

@@ -16,15 +16,16 @@ use super::sink::{PushError, Sink};
 use super::{Context, Decoded};
 use crate::{Batch, BucketSpan, DecodeError, HistogramRef, WireCount};
 
-/// Each bucket of a timer is 9 % wider than the one before.
+/// The histogram schema of timers, in which each bucket is 9 % wider than the one before.
 const SCHEMA: i32 = 3;
 const ZERO_THRESHOLD: f64 = 1e-128;
-/// About what a series takes beside its texts, and a label, a bucket or a member of a set.
+/// The approximate memory of a series besides its texts. `CELL_BYTES` is that of a label, a bucket or a member of a
+/// set.
 const SERIES_BYTES: usize = 512;
 const CELL_BYTES: usize = 32;
 const FULL: &str = "the memory for StatsD is used up; raise sockets.statsd_max_bytes";
 
-/// What has come since the last flush.
+/// The events that have been aggregated since the last flush.
 #[derive(Debug)]
 pub struct Gathered {
     series: HashMap<Vec<u8>, Series>,
@@ -39,7 +40,7 @@ pub struct Series {
     identity: Arc<(Vec<u8>, LabelSet)>,
     state: State,
     heard_ms: i64,
-    /// The time that its lines name. It is flushed once then.
+    /// The time that the series' lines state, if any. Such a series is flushed only once.
     time_ms: Option<i64>,
 }
 
@@ -47,7 +48,7 @@ pub struct Series {
 enum State {
     Counter(f64),
     Gauge(f64),
-    /// Hashes of its members.
+    /// The hashes of the set's members.
     Set(HashSet<u64>),
     Timer(Timer),
 }
@@ -56,7 +57,7 @@ enum State {
 struct Timer {
     sum: f64,
     zero_count: f64,
-    /// Counts by index: of negative values, and of positive ones.
+    /// The bucket counts by index, first for negative values and then for positive ones.
     sides: [BTreeMap<i32, f64>; 2],
 }
 
@@ -70,10 +71,10 @@ impl Gathered {
         }
     }
 
-    /// Takes lines in. `batch` gets no series, only [`Batch::refused`].
+    /// Adds lines to the aggregation. `batch` gets no series, only [`Batch::refused`].
     ///
     /// # Errors
-    /// If a parameter of `context` is wrong, or the ends of all lines.
+    /// If a parameter of `context` is invalid, or all lines have the wrong line ending.
     pub fn add(
         &mut self,
         lines: &[u8],
@@ -95,13 +96,14 @@ impl Gathered {
         })
     }
 
-    /// Takes the values of one kind in.
+    /// Adds the values of one kind from a line.
     fn gather(&mut self, line: &Line<'_>, kind: Kind, context: &Context<'_>) -> Result<(), &'static str> {
         let (name, labels) = (&*line.name, &line.labels);
         let mut key = Vec::with_capacity(16 + name.len() + labels.bytes().len());
         key.push(kind as u8);
         key.extend(line.time_ms.unwrap_or(0).to_le_bytes());
-        // Names that become the same must be gathered as one: a series takes one delta at a time.
+        // Names that become equal when escaped must be aggregated as one, because a series accepts only one delta per
+        // time.
         if context.naming.escape_names {
             put_escaped(&mut key, name, b"")
         } else {
@@ -114,7 +116,7 @@ impl Gathered {
         let is_full = self.used_bytes >= self.max_bytes;
         let series = match self.series.entry(key) {
             Entry::Occupied(known) => known.into_mut(),
-            // Half is kept for the buckets and members of the series that are there.
+            // Half of the memory is reserved for the buckets and members of the existing series.
             Entry::Vacant(_) if self.used_bytes >= self.max_bytes / 2 => return Err(FULL),
             Entry::Vacant(new) => {
                 let series = Series {
@@ -134,7 +136,8 @@ impl Gathered {
         self.used_bytes -= series.bytes();
         for part in line.parts.iter().filter(|part| part.kind == kind) {
             for value in part.values() {
-                // Only DogStatsD has times, and there the sign of a gauge is that of its value.
+                // Only DogStatsD has times, and there the sign of a gauge is part of its value, so the value replaces
+                // the old one.
                 if kind == Kind::Gauge && line.time_ms.is_some() {
                     series.state = State::new(kind);
                 }
@@ -145,8 +148,8 @@ impl Gathered {
         Ok(())
     }
 
-    /// Takes out what has come, for [`fill`]. Series go on, as gauges or with nothing to add, unless they were last
-    /// heard of before `forget_before_ms`.
+    /// Takes out what has been aggregated, for [`fill`]. Series stay for the next flush, gauges with their value and
+    /// the others empty, unless their last line arrived before `forget_before_ms` or stated a time.
     pub fn flush(&mut self, forget_before_ms: i64) -> Vec<Series> {
         let taken = self.series.values_mut().map(|series| Series {
             identity: series.identity.clone(),
@@ -160,7 +163,7 @@ impl Gathered {
             },
         });
         let mut taken: Vec<_> = taken.collect();
-        // A sum shows each delta at its own time only if they come in order.
+        // A sum shows each delta at its own time only if the deltas arrive in time order.
         taken.sort_unstable_by_key(|series| series.time_ms.unwrap_or(i64::MAX));
         self.series
             .retain(|_, series| series.time_ms.is_none() && series.heard_ms >= forget_before_ms);
@@ -169,10 +172,10 @@ impl Gathered {
     }
 }
 
-/// Replaces what `batch` holds by flushed series, at their own time or that of `context`.
+/// Replaces the content of `batch` with flushed series, each at its own time or else that of `context`.
 ///
 /// # Errors
-/// If they are more than a request may have.
+/// If there are more series than a request may have.
 pub fn fill(flushed: &[Series], context: &Context<'_>, batch: &mut Batch) -> Result<Decoded, DecodeError> {
     Sink::fill(batch, context, context.naming.escape_names, |sink| {
         (1..).zip(flushed).try_for_each(|(position, series)| {

@@ -1,7 +1,7 @@
-//! The body that a scraped target responds with, in any of Prometheus's three formats.
+//! Reads the body that a scraped target responds with, in any of Prometheus's three formats.
 //!
-//! A target shows mostly the same series each time. So a sample names its series by a text that a scraper can look up,
-//! and its labels are read only on demand.
+//! A target exposes mostly the same series each time. So a sample identifies its series by a text that a scraper can
+//! look up, and its labels are parsed only on demand.
 
 mod protobuf;
 #[cfg(test)]
@@ -21,7 +21,7 @@ pub enum ExpositionFormat {
     Text,
     /// OpenMetrics text.
     OpenMetrics,
-    /// Messages `io.prometheus.client.MetricFamily`, each behind its length.
+    /// `io.prometheus.client.MetricFamily` messages, each preceded by its length.
     Protobuf {
         /// Whether native histograms are read.
         native_histograms: bool,
@@ -39,12 +39,12 @@ pub enum ExpositionError {
     /// A message is wrong.
     #[error(transparent)]
     Protobuf(#[from] DecodeError),
-    /// The [`ExpositionReader`] wants no more, and says why.
+    /// The [`ExpositionReader`] has stopped the reading, for this reason.
     #[error("{0}")]
     Refused(String),
 }
 
-/// What a sample says.
+/// The value of a sample.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum ExpositionValue<'a> {
     /// A number.
@@ -62,7 +62,7 @@ pub struct ExpositionSample<'a> {
     pub value: ExpositionValue<'a>,
     /// Milliseconds since the Unix epoch, if the target says when it measured.
     pub timestamp_ms: Option<i64>,
-    /// Observations behind it.
+    /// The exemplars of the sample.
     pub exemplars: &'a [TextExemplar<'a>],
     line: usize,
     /// `le` in histograms, `quantile` in summaries.
@@ -70,10 +70,11 @@ pub struct ExpositionSample<'a> {
 }
 
 impl<'a> ExpositionSample<'a> {
-    /// The labels, the metric name first. Bounds are spelled one way in all formats, as Prometheus 3 does: `le="1.0"`.
+    /// Parses the labels, with the metric name first. Bounds are spelled the same way for all formats, as Prometheus 3
+    /// does: `le="1.0"`.
     ///
     /// # Errors
-    /// If [`ExpositionSample::series`] is no series.
+    /// If [`ExpositionSample::series`] is not a valid series.
     pub fn labels(&self) -> Result<Vec<TextLabel<'a>>, TextError> {
         let mut line = Line::new(self.series, self.line);
         let mut labels = line.series()?;
@@ -90,17 +91,17 @@ impl<'a> ExpositionSample<'a> {
     }
 }
 
-/// Takes what a body holds, in its order.
+/// Receives the content of a body, in order.
 pub trait ExpositionReader {
-    /// A sample. An error ends the reading.
+    /// Receives a sample. An error ends the reading.
     fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError>;
-    /// What a metric is.
+    /// Receives a piece of a metric's metadata.
     fn description(&mut self, description: TextDescription<'_>);
     /// Whether the descriptions in text are read. Without them, [`ExpositionSample::labels`] leaves bounds as written.
     fn needs_descriptions(&self) -> bool {
         true
     }
-    /// The series that probably comes next, which spares the search for its end in text. It must be the
+    /// Returns the series that probably comes next, which saves searching for its end in a text format. It must be the
     /// [`ExpositionSample::series`] of an earlier sample in the same format, whose labels were valid.
     fn expected_series(&self) -> Option<&str> {
         None
@@ -190,7 +191,7 @@ fn read_text(
     Ok(())
 }
 
-/// Timestamp and exemplar.
+/// Reads the optional timestamp and exemplar that follow a value.
 fn behind_value<'a>(
     line: &mut Line<'a>,
     is_openmetrics: bool,
@@ -220,7 +221,7 @@ fn bound_label_of(kind: i32) -> Option<&'static str> {
     }
 }
 
-/// OpenMetrics's canonical number: Go's `%g`, and `.0` behind a whole number.
+/// Formats a bound as OpenMetrics's canonical number: Go's `%g`, with `.0` after a whole number.
 fn show_bound(number: f64) -> String {
     if number == 0.0 {
         return "0.0".into();

@@ -21,7 +21,7 @@ use crate::text::line::{NORMAL_NAN_BITS, TextLabel};
 use crate::text::{MAX_TEXT_LABELS, MetadataField, TextDescription, TextExemplar, metric_type};
 use crate::{BucketSpan, DecodeError, HistogramRef, WireCount};
 
-/// By the number of a family's type: its name, and the field of `Metric` that holds the values.
+/// For each family type, indexed by its number: the type's name, and the field of `Metric` that holds the values.
 const TYPES: [(&str, u32); 6] = [
     ("counter", 3),
     ("gauge", 2),
@@ -30,7 +30,7 @@ const TYPES: [(&str, u32); 6] = [
     ("histogram", 7),
     ("gaugehistogram", 7),
 ];
-/// Of a native histogram. Client libraries keep ten.
+/// The limit on the exemplars of a native histogram. Client libraries keep ten.
 const MAX_EXEMPLARS: usize = 128;
 /// See [`HistogramRef::reset_hint`].
 const GAUGE_HINT: i32 = 3;
@@ -136,7 +136,7 @@ impl Metric<'_> {
         self.float("_bucket", Some(("le", f64::INFINITY)), count(histogram), None)
     }
 
-    /// `false` if the histogram has no native part.
+    /// Reads the native part of a histogram. Returns `false` if it has none.
     fn native(&mut self, histogram: Checked<'_>, is_gauge: bool) -> Result<bool, ExpositionError> {
         let (negative_spans, positive_spans) = (spans(histogram, 9)?, spans(histogram, 12)?);
         let has_zero_bucket =
@@ -220,7 +220,8 @@ impl Metric<'_> {
     }
 }
 
-/// Only the scraper says that a series has ended.
+/// Replaces any NaN with the normal one, so that a target can't send a stale marker. Only the scraper may say that a
+/// series has ended.
 fn no_marker(value: f64) -> f64 {
     if value.is_nan() {
         f64::from_bits(NORMAL_NAN_BITS)
@@ -274,7 +275,8 @@ fn exemplar(message: Checked<'_>) -> Result<TextExemplar<'_>, DecodeError> {
     })
 }
 
-/// Its own, else those of its classic buckets. They share a series, so only their times tell them apart.
+/// Returns the histogram's exemplars, or those of its classic buckets if it has none. They share a series, so only
+/// their times tell them apart.
 fn native_exemplars(histogram: Checked<'_>) -> Result<Vec<TextExemplar<'_>>, DecodeError> {
     let mut messages: Vec<_> = histogram
         .messages(16)
