@@ -15,7 +15,7 @@ use crate::{Batch, DecodeError, HistogramRef, InvalidReason, METRIC_NAME_LABEL, 
 /// Why a line, a data point or an element isn't accepted.
 #[derive(Debug)]
 pub(crate) enum PushError {
-    /// This item is invalid; the others may be valid.
+    /// Only the current item is invalid. The others may be valid.
     Item(&'static str),
     /// The whole request is refused.
     Request(DecodeError),

@@ -116,7 +116,7 @@ impl Writer {
         }
     }
 
-    /// Writes the content of a `ResourceSpans`.
+    /// Writes a `ResourceSpans`.
     fn resource(&mut self, stream: &Stream, scopes: impl FnOnce(&mut Writer)) {
         self.message(1, |out| {
             out.message(1, |out| {
@@ -127,7 +127,7 @@ impl Writer {
         });
     }
 
-    /// Writes the content of a `ScopeSpans`.
+    /// Writes a `ScopeSpans`.
     fn scope(&mut self, stream: &Stream, spans: impl FnOnce(&mut Writer)) {
         self.message(2, |out| {
             out.message(1, |out| {

@@ -12,7 +12,7 @@ enum State {
     /// The bytes so far may be a length.
     #[default]
     Start,
-    /// This many bytes of the message are still to come.
+    /// Within a frame that began with its length. Holds the number of bytes that are still to come.
     Counted(usize),
     UntilLineEnd,
 }

@@ -65,7 +65,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             let behind = table.row.read(start);
             let is_comment = line.starts_with(b"#") && table.width.is_none() && !table.is_data();
             if table.row.has_wrong_quotes || is_comment {
-                // The lines that an unclosed quote has consumed are read again, so they count towards the work limit.
+                // The lines that a stray quote has consumed are read again, so they count towards the work limit.
                 sink.spend(rest.len().saturating_sub(behind.len()))?;
             } else {
                 rest = behind;

@@ -119,8 +119,8 @@ pub(super) struct PointLabels {
 }
 
 impl PointLabels {
-    /// Reads the labels of a point from the attributes in `field`, of which there may be at most `max`. None of them
-    /// may have the name `reserved`.
+    /// Reads the labels of a point from the attributes in `field`, of which there may be at most `max`. The labels
+    /// can't have the name `reserved`.
     pub(super) fn read(
         &mut self,
         (point, field): (Message<'_>, u32),
