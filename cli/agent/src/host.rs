@@ -1,4 +1,4 @@
-//! This machine's metrics, with the names, labels and filters of node_exporter.
+//! Collects the host's metrics, with the names, labels and filters of node_exporter.
 
 use std::fs::read_to_string;
 use std::path::Path;
