@@ -29,19 +29,20 @@ const UPLOADED: &str = "quorate_backup_uploaded_bytes_total";
 pub struct Measured {
     /// The size of the first backup.
     pub size_bytes: f64,
-    /// How long it took.
+    /// How long the first backup took.
     pub backup_seconds: f64,
-    /// How far resident memory rose above that at rest meanwhile.
+    /// How far resident memory rose above its level at rest during the backup.
     pub backup_extra_bytes: u64,
     /// The 99th percentile of the time of a write, before the backup and during it.
     pub write_p99_seconds: [f64; 2],
-    /// From the start of an empty node until it is ready.
+    /// How long the restore took, from the start of an empty node until it was ready.
     pub restore_seconds: f64,
-    /// The most resident memory of that node.
+    /// The peak resident memory of the restoring node.
     pub restore_peak_bytes: u64,
 }
 
-/// Writes at a steady rate while `work` runs. Returns the 99th percentile of the time from when a write was due.
+/// Writes at a steady rate while `work` runs. Returns the 99th percentile of the write latency, measured from when each
+/// write was due.
 pub(crate) fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -> Result<f64> {
     let (is_done, url) = (
         AtomicBool::new(false),
@@ -70,7 +71,7 @@ pub(crate) fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -
     })
 }
 
-/// The same while the node does nothing else.
+/// Like `write_p99_during`, but while the node does nothing else.
 pub(crate) fn quiet_write_p99(node: &Node) -> Result<f64> {
     write_p99_during(node, || {
         std::thread::sleep(QUIET_WRITES);
@@ -102,8 +103,8 @@ fn start(node: &Node, directory: &Path, store_flag: &str) -> Result<Process> {
     node.start(&flags, "/-/ready")
 }
 
-/// Backs a fleet's samples up after each of some `hours`. Returns what each backup but the first has uploaded, divided by
-/// what the node stores more.
+/// Writes `hours` hours of a fleet's samples, with a backup after each hour. For each backup but the first, returns the
+/// bytes that it uploaded divided by the growth of the node's stored data.
 pub fn measure_hours(program: &Path, directory: &Path, hours: u32) -> Result<Vec<f64>> {
     ensure!((2..=24).contains(&hours), "there must be 2 to 24 hours");
     create_store(directory)?;
@@ -138,8 +139,8 @@ pub fn measure_hours(program: &Path, directory: &Path, hours: u32) -> Result<Vec
         .collect())
 }
 
-/// Measures a backup of about `bytes`. `program` is `quorate`. The nodes use `directory` and the backups `store`, which
-/// are both empty.
+/// Measures a backup of about `bytes`. `program` is `quorate`. The nodes keep their data in `directory`, and the
+/// backups go to `store`. Both must be empty.
 pub fn measure(program: &Path, directory: &Path, store: &Path, bytes: u64) -> Result<Measured> {
     ensure!(bytes >= 1_000_000, "the size must be at least 1 MB");
     create_store(store)?;

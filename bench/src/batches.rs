@@ -12,7 +12,7 @@ use crate::load::{REQUEST_TIMEOUT, post_with};
 #[derive(Debug)]
 pub(crate) struct Batch<'a> {
     pub(crate) body: Cow<'a, [u8]>,
-    /// What it counts for in a rate.
+    /// The size with which the batch counts towards a rate.
     pub(crate) size_bytes: usize,
 }
 
@@ -33,13 +33,13 @@ impl Batch<'_> {
     }
 }
 
-/// Sends all of them as fast as the servers take them.
+/// Sends all batches as fast as the servers accept them.
 pub(crate) fn send_all(batches: &[Batch<'_>], urls: &[String]) -> Result<()> {
     send(|number| batches.get(number).map(Batch::borrowed), urls, None).map(drop)
 }
 
-/// Sends batches by their numbers until there is none, over one connection to each URL, and returns the acknowledged
-/// bytes. `rate` is in bytes per second.
+/// Sends the batches in the order of their numbers until none is left, over one connection to each URL. Returns the
+/// acknowledged bytes. `rate` is in bytes per second.
 pub(crate) fn send<'a>(
     batches: impl Fn(usize) -> Option<Batch<'a>> + Sync,
     urls: &[String],

@@ -11,14 +11,14 @@ use crate::wire::{encode_labels, put_series};
 
 /// The metrics of a container and of its HTTP server, and `kube_pod_info`.
 pub const SERIES_PER_POD: usize = 30;
-/// Pods of a service. The name of a pod ends in its number among them, from 0.
+/// The number of pods in a service. A pod's name ends in its index within the service, from 0.
 pub const REPLICAS: usize = 5;
 const NAMESPACES: usize = 10;
 const NODES: u64 = 12;
 /// The first services have far more errors than the others, so that the top five are the same however a server
 /// extrapolates its rates.
 const FAILING_SERVICES: usize = 5;
-/// 7,500 series: Prometheus sends 2,000 at a time, and VictoriaMetrics's agent 10,000.
+/// A request has 7,500 series. For comparison, Prometheus sends 2,000 at a time, and VictoriaMetrics's agent 10,000.
 const PODS_PER_REQUEST: usize = 250;
 const BOUNDS: [&str; 10] = [
     "0.005", "0.01", "0.025", "0.05", "0.1", "0.25", "0.5", "1", "2.5", "+Inf",
@@ -33,10 +33,10 @@ pub enum Targets {
     EachPod,
 }
 
-/// A history. The same figures give the same samples.
+/// The parameters of a history. Equal parameters produce equal samples.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Churn {
-    /// Pods that live at a time.
+    /// The number of pods that are alive at any time.
     pub pods: usize,
     /// Which targets the series belong to.
     pub targets: Targets,
@@ -44,9 +44,9 @@ pub struct Churn {
     pub life_scrapes: u32,
     /// Scrapes in all.
     pub scrapes: u32,
-    /// Samples that a request has of each series.
+    /// How many samples of each series a request has.
     pub scrapes_per_request: u32,
-    /// Between scrapes, in milliseconds.
+    /// The scrape interval, in milliseconds.
     pub interval_ms: i64,
     /// Time of the last scrape, milliseconds since the Unix epoch.
     pub end_ms: i64,
@@ -77,16 +77,16 @@ pub struct Player {
 #[derive(Debug, Clone, Copy)]
 enum Values {
     One,
-    /// Whole numbers from this one to an eighth more.
+    /// Whole numbers between this value and an eighth more.
     Gauge(u64),
     /// Grows by this much in a scrape, or up to an eighth more.
     Counter(u64),
-    /// The same, in hundredths.
+    /// Like `Counter`, but in hundredths.
     Seconds(u64),
     Errors,
 }
 
-/// One of the series of every pod. Its labels are encoded in pieces, between which those of the pod belong.
+/// A series that every pod has. Its labels are encoded in pieces, and the pod's own labels are inserted between them.
 #[derive(Debug)]
 struct Shape {
     before_instance: Vec<u8>,
@@ -96,7 +96,7 @@ struct Shape {
 
 #[derive(Debug)]
 struct Pod {
-    /// How many earlier pods it has replaced.
+    /// How many earlier pods this one has replaced.
     generation: u32,
     errors_per_scrape: u64,
     labels: Vec<Vec<u8>>,
@@ -105,12 +105,12 @@ struct Pod {
 }
 
 impl Churn {
-    /// Milliseconds since the Unix epoch.
+    /// Returns the time of a scrape, in Unix milliseconds.
     pub fn time_ms(&self, scrape: u32) -> i64 {
         self.end_ms - i64::from(self.scrapes - 1 - scrape) * self.interval_ms
     }
 
-    /// By how many scrapes the lives of the pods in this place are ahead.
+    /// Returns by how many scrapes the lifetimes of the pods in this slot are shifted forward.
     fn lead(&self, place: usize) -> u32 {
         match self.targets {
             Targets::One => 0,
@@ -120,7 +120,7 @@ impl Churn {
 }
 
 impl Player {
-    /// Begins before the first scrape.
+    /// Creates a player that has sent no scrape yet.
     pub fn new(churn: Churn) -> Player {
         let shapes = shapes();
         let pods = (0..churn.pods).map(|place| Pod::new(&churn, &shapes, place, 0));
@@ -158,7 +158,7 @@ impl Player {
         Ok(())
     }
 
-    /// Appends the samples of the pods that have this place during these scrapes.
+    /// Appends the samples of the pods that occupy this slot during these scrapes.
     fn put_place(&mut self, place: usize, mut scrapes: Range<u32>, body: &mut Vec<u8>) {
         let (churn, pod) = (&self.churn, &mut self.pods[place]);
         while !scrapes.is_empty() {
@@ -182,7 +182,7 @@ impl Player {
 }
 
 impl Refusals {
-    /// Errors other than a refusal are passed on.
+    /// Counts the retries or the refusal of a request. Returns any other error.
     fn count(&mut self, answer: Result<u32>) -> Result<()> {
         match answer {
             Ok(retries) => self.retries += u64::from(retries),
@@ -296,7 +296,7 @@ fn shapes() -> Vec<Shape> {
             )
         }));
     }
-    // A bucket grows by more than an eighth more than the one below it, so it never falls behind.
+    // Each bucket grows faster than the one below it by more than an eighth, so it never falls behind.
     all.extend(BOUNDS.into_iter().zip(1..).map(|(bound, rank)| Shape {
         before_namespace: encode_labels([("le", bound)]),
         ..shape(

@@ -228,7 +228,7 @@ impl Hosts {
         self.series.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no series.
     pub fn is_empty(&self) -> bool {
         self.series.is_empty()
     }
@@ -251,8 +251,8 @@ impl Hosts {
         }
     }
 
-    /// Writes the next samples of each of the series `range` to `body`, as a `prometheus.WriteRequest`: those of
-    /// `scrapes` scrapes, the first of which begins at `scrape_ms`, milliseconds since the Unix epoch.
+    /// Writes the next samples of the series in `range` to `body`, as a `prometheus.WriteRequest`. Each series gets the
+    /// samples of `scrapes` scrapes, the first of which begins at `scrape_ms`, in Unix milliseconds.
     pub fn scrape(
         &mut self,
         range: std::ops::Range<usize>,
@@ -475,7 +475,7 @@ mod tests {
             let (mut all, mut body) = (Vec::new(), Vec::new());
             for scrape in (0..6).step_by(scrapes as usize) {
                 hosts.scrape(7..8, scrape * 15_000, scrapes, &mut body);
-                // Tag, length, value and time of the last sample, which take more bytes than this.
+                // These bytes all belong to the last sample, whose tag, length, value and time take more than that.
                 all.push(body.split_off(body.len() - 11));
             }
             all

@@ -47,7 +47,7 @@ impl<'a> Node<'a> {
         Ok(Node { program, server })
     }
 
-    /// Starts it, and waits until it responds at `path`.
+    /// Starts the node, and waits until it responds at `path`.
     pub(crate) fn start(&self, flags: &[String], path: &str) -> Result<Process> {
         let fixed = [
             "--disk-reserve-bytes=64MiB",

@@ -9,7 +9,7 @@ use ureq::tls::{Certificate, TlsConfig};
 
 use crate::fleet::{Hosts, SERIES_PER_HOST, Stamps};
 
-/// A retryable refusal is retried at most this often, and after this pause.
+/// A request with a retryable refusal is retried at most this often, each time after `RETRY_PAUSE`.
 const MAX_RETRIES: u32 = 500;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -17,15 +17,15 @@ pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// How much is sent, and how.
 #[derive(Debug, Clone, Copy)]
 pub struct LoadOptions {
-    /// Rounded up to whole hosts.
+    /// The number of series, which is rounded up to whole hosts.
     pub series: usize,
     /// Samples of each series.
     pub scrapes: u32,
-    /// Between scrapes, in milliseconds.
+    /// The scrape interval, in milliseconds.
     pub interval_ms: i64,
-    /// Series of a request.
+    /// The number of series in a request.
     pub batch: usize,
-    /// Samples that a request has of each series; there is one for agents that send what they scrape.
+    /// How many samples of each series a request has. It is 1 for agents that send each scrape right away.
     pub scrapes_per_request: u32,
     /// Concurrent connections, each with one request at a time.
     pub connections: usize,
@@ -90,7 +90,7 @@ impl LoadOptions {
         self.send_trusting(targets, None)
     }
 
-    /// The same, encrypted if the targets have an `authority`, in PEM.
+    /// Like `send`, but over TLS if an `authority` is given, which is a certificate in PEM.
     pub fn send_trusting(&self, targets: &[String], authority: Option<&[u8]>) -> Result<Sent> {
         self.send_fleets(&mut self.fleets(), targets, authority, None)
     }
@@ -116,7 +116,7 @@ impl LoadOptions {
         interval.div_f64(most_series.div_ceil(self.batch).max(1) as f64)
     }
 
-    /// Sends the next scrapes of [`LoadOptions::fleets`]. A `pace` takes the place of the rate.
+    /// Sends the next scrapes of [`LoadOptions::fleets`]. A `pace` overrides the rate.
     pub fn send_fleets(
         &self,
         fleets: &mut [Hosts],
@@ -257,7 +257,7 @@ pub(crate) fn post(agent: &ureq::Agent, url: &str, body: &[u8]) -> Result<u32> {
     post_with(agent, url, &headers, body)
 }
 
-/// The same with any body of protobuf.
+/// Like `post`, but with any protobuf body and with the given headers.
 pub(crate) fn post_with(
     agent: &ureq::Agent,
     url: &str,

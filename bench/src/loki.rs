@@ -11,7 +11,7 @@ const LOOPBACK: &str = "127.0.0.1";
 /// Lines may be this old, and stay in the ingester for this long unless their chunk is full.
 const MAX_AGE: &str = "48h";
 const QUERY_TIMEOUT: &str = "5m";
-/// No load or query reaches it.
+/// A limit that no load or query reaches.
 const NO_LIMIT: u64 = 1 << 30;
 
 /// With these flags, Loki evaluates each query whole and at the times that were asked for.

@@ -50,7 +50,7 @@ pub fn memory_bytes(pid: u32) -> Result<u64> {
     status_bytes(pid, "VmRSS")
 }
 
-/// The same without mapped files, which the kernel can drop at any time.
+/// Like `memory_bytes`, but without mapped files, which the kernel can drop at any time.
 pub fn anonymous_memory_bytes(pid: u32) -> Result<u64> {
     status_bytes(pid, "RssAnon")
 }
@@ -64,12 +64,12 @@ pub fn written_bytes(pid: u32) -> Result<u64> {
     bytes.with_context(|| format!("{path} has no write_bytes"))
 }
 
-/// Disk space that everything below a directory takes. Files that vanish meanwhile count nothing.
+/// Returns the disk space of everything below a directory. Files that vanish meanwhile are not counted.
 pub fn disk_bytes(directory: &Path) -> u64 {
     disk_bytes_of(directory, "")
 }
 
-/// The same of the files whose names have this ending.
+/// Like `disk_bytes`, but only for the files whose names have this ending.
 pub fn disk_bytes_of(directory: &Path, ending: &str) -> u64 {
     let mut bytes = 0;
     for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
@@ -83,7 +83,7 @@ pub fn disk_bytes_of(directory: &Path, ending: &str) -> u64 {
     bytes
 }
 
-/// The median of one or more measurements; of two in the middle, the larger.
+/// Returns the median of one or more measurements. For an even number, it is the larger of the middle two.
 pub fn median(mut values: Vec<f64>) -> f64 {
     let middle = values.len() / 2;
     quorate_statistics::quantile::nth(&mut values, middle)

@@ -36,7 +36,8 @@ impl PeerArgs {
     }
 }
 
-/// The version of a VictoriaMetrics. For a build that doesn't know it, this is its package's version, else its file name.
+/// Returns the version of a VictoriaMetrics program. If the build doesn't report one, returns the version of its
+/// package, or else its file name.
 pub fn version(program: &Path) -> Result<String> {
     let output = Command::new(program).arg("-version").output();
     let output = output.with_context(|| format!("can't run {}", program.display()))?;

@@ -67,7 +67,8 @@ fn pairs(outer: u64, inner: u64) -> impl Iterator<Item = (u64, u64)> {
     (0..outer * inner).map(move |at| (at / inner, at % inner))
 }
 
-/// Of ten fields, four are constant, four are counters, and two are noise with two decimals.
+/// Returns the value of a field. Out of ten fields, four are constant, four are counters, and two are noise with two
+/// decimals.
 fn value([host, part, device, field]: [u64; 4], time_s: u64) -> f64 {
     let series = ((host * MEASUREMENTS + part) * DEVICES + device) * FIELDS + field;
     let noise = (series ^ time_s << 20).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;

@@ -146,7 +146,7 @@ enum Main {
 }
 
 impl Product {
-    /// Its name in tables.
+    /// Returns the product's name in tables.
     pub fn name(self) -> &'static str {
         match self {
             Product::Quorate => "quorate",
@@ -166,7 +166,7 @@ impl Product {
         }
     }
 
-    /// Copies of each sample.
+    /// Returns how many copies of each sample the product stores.
     pub fn copies(self) -> u32 {
         match self {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive => 3,
@@ -184,7 +184,7 @@ impl Product {
         }
     }
 
-    /// The path of its program, or an error that says how to install it.
+    /// Returns the path of the product's program, or an error that says how to install it.
     pub fn program(self) -> Result<PathBuf> {
         let (path, hint): (PathBuf, _) = match self {
             Product::Quorate
@@ -217,18 +217,18 @@ impl Product {
         Ok(path)
     }
 
-    /// Starts it below `directory` and waits until it takes writes.
+    /// Starts the product below `directory`, and waits until it accepts writes.
     pub fn start(self, directory: &Path) -> Result<Running> {
         std::fs::create_dir(directory.join(self.name()))?;
         self.start_with(directory, |_| {})
     }
 
-    /// The same with more flags or variables.
+    /// Like `start`, but `more` can add flags or environment variables.
     pub fn start_with(self, directory: &Path, more: impl FnOnce(&mut Command)) -> Result<Running> {
         self.start_program(&self.program()?, directory, more)
     }
 
-    /// The same with another build of it.
+    /// Like `start_with`, but runs `program`, which may be another build of the product.
     pub fn start_program(
         self,
         program: &Path,
@@ -413,18 +413,18 @@ impl Running {
         Ok(command)
     }
 
-    /// Sends it a load, encrypted if it has certificates.
+    /// Sends a load to the server, over TLS if it has certificates.
     pub fn send(&self, load: &LoadOptions) -> Result<Sent> {
         load.send_trusting(&self.targets, self.authority()?.as_deref())
     }
 
-    /// The certificate of its authority in PEM, if it has one.
+    /// Returns the certificate of the server's authority in PEM, if it has one.
     pub fn authority(&self) -> Result<Option<Vec<u8>>> {
         let file = self.directory.join("certificates/authority/ca.crt");
         Ok(file.exists().then(|| std::fs::read(file)).transpose()?)
     }
 
-    /// Waits until it returns the samples that it acknowledged. A measurement without them would mean nothing.
+    /// Waits until the server returns the samples that it acknowledged. A measurement without them would mean nothing.
     pub fn await_samples(&self, load: &LoadOptions) -> Result<()> {
         let window_s = i64::from(load.scrapes) * load.interval_ms / 1_000 + 1;
         let query = format!("sum(count_over_time(node_load1[{window_s}s]))");
@@ -439,12 +439,12 @@ impl Running {
         })
     }
 
-    /// CPU time that all its processes have used so far, user and system, in seconds.
+    /// Returns the user and system CPU time that all processes of the server have used so far, in seconds.
     pub fn cpu_seconds(&self) -> Result<f64> {
         self.pids.iter().map(|pid| measure::cpu_seconds(*pid)).sum()
     }
 
-    /// Anonymous resident memory of all its processes, in bytes.
+    /// Returns the anonymous resident memory of all processes of the server, in bytes.
     pub fn anonymous_memory_bytes(&self) -> Result<u64> {
         self.pids
             .iter()
@@ -452,7 +452,7 @@ impl Running {
             .sum()
     }
 
-    /// Waits until it has been almost idle for a whole `period`.
+    /// Waits until the server has been almost idle for a whole `period`.
     pub fn await_quiet(&self, period: Duration) -> Result<()> {
         until(QUIET, || {
             let before_s = self.cpu_seconds()?;
@@ -468,7 +468,7 @@ impl Running {
         self.figure_with(name, "")
     }
 
-    /// The same of the series that have a label, which is written as `name="value"`.
+    /// Like `figure`, but only for the series that have a label, which is written as `name="value"`.
     pub fn figure_with(&self, name: &str, label: &str) -> Result<f64> {
         let mut sum = 0.0;
         for target in &self.targets {
@@ -530,7 +530,7 @@ impl Running {
         process::send(*self.pids.get(index).context("no such node")?, Signal::KILL)
     }
 
-    /// Ends all its processes at once, as a crash would.
+    /// Kills all processes of the server at once, as a crash would.
     pub fn kill(mut self) -> Result<()> {
         let gone = |pid: &u32| !Path::new(&format!("/proc/{pid}")).exists();
         for pid in self.pids.iter().filter(|pid| !gone(pid)) {
@@ -543,7 +543,7 @@ impl Running {
         })
     }
 
-    /// Shuts it down gracefully.
+    /// Shuts the server down gracefully.
     pub fn stop(mut self) -> Result<()> {
         self.process().terminate(STOP)
     }

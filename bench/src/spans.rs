@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::random::Random;
 use crate::wire::{attribute, integer, message, text};
 
-/// The root, and seven calls with a span on either side.
+/// The spans of a trace: the root, and seven calls that each have a client span and a server span.
 pub const TRACE_SPANS: u64 = 15;
 /// The spans of a request.
 pub const REQUEST_SPANS: usize = 512;
@@ -25,11 +25,11 @@ const CLIENT: u8 = 3;
 /// A number of traces that begin at even intervals.
 #[derive(Debug, Clone, Copy)]
 pub struct Traces {
-    /// How many there are.
+    /// The number of traces.
     pub count: u64,
-    /// When the first begins, in nanoseconds since the Unix epoch.
+    /// When the first trace begins, in nanoseconds since the Unix epoch.
     pub start_ns: u64,
-    /// The time from one to the next.
+    /// The time from one trace to the next.
     pub interval_ns: u64,
 }
 
@@ -132,7 +132,8 @@ impl Traces {
 }
 
 impl Span {
-    /// In one trace of a hundred, the root and some other spans fail. In one of 5,000, the root lacks `url.scheme`.
+    /// Encodes the span. In one trace of a hundred, the root and some other spans fail. In one of 5,000, the root lacks
+    /// `url.scheme`.
     fn encode(&self, trace: u64, random: &mut Random) -> Vec<u8> {
         let has_failed = trace % 100 == 3 && (self.parent.is_none() || random.percent(30));
         let mut span = message(1, &[&trace_id(trace).to_be_bytes()]);

@@ -11,7 +11,7 @@ const LOOPBACK: &str = "127.0.0.1";
 /// Spans may be this old. Tempo would otherwise store older ones in blocks that no query of their time reads.
 const MAX_AGE: &str = "6h";
 const QUERY_TIMEOUT: &str = "2m";
-/// In bytes. No load reaches it.
+/// A limit in bytes that no load reaches.
 const NO_LIMIT: u64 = 1 << 40;
 
 /// Makes `command` a Tempo that keeps its files in `data` and serves its API at `address`. Returns the address at which it takes OTLP.

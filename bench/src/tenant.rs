@@ -37,7 +37,7 @@ impl Tenant {
         }
     }
 
-    /// The body of the answer. A status other than 2xx is an error.
+    /// Sends a request, and returns the body of the response. Fails for a status other than 2xx.
     pub fn ask(&self, method: &str, path: &str, body: &str) -> Result<String> {
         let failures = self.failures.load(Ordering::Relaxed);
         let target = self.targets.iter().cycle().nth(failures).context("no target")?;
@@ -116,7 +116,7 @@ impl Tenant {
         Ok(())
     }
 
-    /// Deletes the rule groups of a namespace. It is no error if an earlier attempt has done so.
+    /// Deletes the rule groups of a namespace. Also succeeds if an earlier attempt has already deleted them.
     pub fn delete_rules(&self, namespace: &str) -> Result<()> {
         match self.ask("DELETE", &format!("/config/v1/rules/{namespace}"), "") {
             Err(error) if !error.to_string().contains("404 Not Found") => Err(error),

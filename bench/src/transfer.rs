@@ -21,11 +21,11 @@ pub struct Measured {
     pub generations: f64,
     /// What the sender sent, in all attempts.
     pub sent_bytes: f64,
-    /// What it left out when it resumed.
+    /// The bytes that the sender skipped when it resumed.
     pub skipped_bytes: f64,
     /// How far the sender's resident memory rose above that at rest.
     pub sender_extra_bytes: u64,
-    /// The same of the receiver.
+    /// How far the receiver's resident memory rose above that at rest.
     pub receiver_extra_bytes: u64,
     /// The bytes received in a second, from the first byte of each attempt to the kill or the end of the install.
     pub bytes_per_second: f64,
@@ -34,7 +34,8 @@ pub struct Measured {
 }
 
 impl Node<'_> {
-    /// Returns the bytes that it receives, and the time, from the first of them until a metric reaches a value.
+    /// Waits for the node's first received bytes, and then until a metric reaches a value. Returns the bytes received
+    /// and the time elapsed between the two.
     fn receive_until(&self, metric: &str, value: f64, limit: Duration) -> Result<(f64, Duration)> {
         let before = self.await_metric(RECEIVED, 1.0, TIMEOUT)?;
         let began = Instant::now();
@@ -123,7 +124,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let measured = measure(&program, directory.path(), 16_000_000, 3_000_000, false).unwrap();
         assert!(measured.skipped_bytes > measured.size_bytes / 3.0, "{measured:?}");
-        // What is on its way at the kill is sent twice, and that is a large part of so small a shard.
+        // Data that is in flight at the kill is sent twice, and that is a large part of so small a shard.
         assert!(measured.sent_bytes < measured.size_bytes * 1.4, "{measured:?}");
         assert!(measured.bytes_per_second < 4_000_000.0, "{measured:?}");
     }

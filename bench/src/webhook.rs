@@ -14,9 +14,9 @@ use crate::measure::now_ms;
 /// The notifications of one firing alert.
 #[derive(Debug, Clone, Copy)]
 pub struct Notified {
-    /// When the first had arrived in full, Unix milliseconds.
+    /// When the first notification had fully arrived, in Unix milliseconds.
     pub first_ms: i64,
-    /// How many there were.
+    /// The number of notifications.
     pub times: u32,
 }
 
@@ -36,7 +36,7 @@ struct Shared {
     released: Condvar,
 }
 
-/// It listens until the process ends.
+/// The webhook's server, which listens until the process ends.
 #[derive(Debug)]
 pub struct Webhook {
     address: SocketAddr,
@@ -81,7 +81,7 @@ impl Webhook {
         format!("http://{}{path}", self.address)
     }
 
-    /// Looks at what has arrived at a path. No request is answered meanwhile.
+    /// Calls `look` with the alerts that have arrived at a path. No request is answered meanwhile.
     pub fn notified<T>(&self, path: &str, look: impl FnOnce(&NotifiedAlerts) -> T) -> T {
         look(self.shared.lock().by_path.entry(path.to_owned()).or_default())
     }

@@ -16,7 +16,7 @@ pub(crate) fn put_series(body: &mut Vec<u8>, labels: &[u8], samples: impl Iterat
     body.extend_from_slice(&series);
 }
 
-/// Labels as a `TimeSeries` has them; names ascend.
+/// Encodes labels as fields of a `TimeSeries`. Their names are in ascending order.
 pub(crate) fn encode_labels<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
     let mut out = Vec::new();
     for (name, value) in labels {

@@ -1,5 +1,5 @@
-//! The time and memory of advice over many series, and what another tenant notices of it. Half of the series are those of
-//! hosts, and half are of one metric with a label for each user.
+//! Measures the time and memory that advice takes over many series, and how much it delays another tenant. Half of the
+//! series are host metrics, and the other half belong to one metric that has a label value for each user.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -49,7 +49,7 @@ struct Line {
     amount: usize,
 }
 
-/// Writes `half` series of hosts, and as many of the one metric.
+/// Writes `half` series of host metrics, and as many series of the per-user metric.
 fn write(cluster: &Running, tenant: &Tenant, half: usize) -> Result<()> {
     let hosts = LoadOptions {
         series: half,
@@ -91,7 +91,8 @@ fn advise(tenant: &Tenant) -> Result<Advised> {
     tenant.get("analysis/advise", &[("history", HISTORY)])
 }
 
-/// Waits until the reads of all nodes are known for longer than the history. A node stores them when one is new.
+/// Waits until the record of reads on all nodes covers more than the history. A node stores its record when it sees a
+/// new read, so each attempt sends every node a new query.
 fn await_observation(cluster: &Running, other: &Tenant) -> Result<()> {
     until(Duration::from_secs(60), || {
         for target in &cluster.targets {
@@ -108,7 +109,8 @@ fn await_observation(cluster: &Running, other: &Tenant) -> Result<()> {
     })
 }
 
-/// Does some work while the other tenant queries. Returns its result, its seconds, and those of the slowest query.
+/// Runs `work` while the other tenant sends queries. Returns the result, how many seconds the work took, and how many
+/// the slowest query took.
 fn beside<T>(other: &Tenant, work: impl FnOnce() -> Result<T>) -> Result<(T, f64, f64)> {
     let is_done = AtomicBool::new(false);
     std::thread::scope(|scope| {

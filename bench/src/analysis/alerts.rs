@@ -23,8 +23,8 @@ pub(super) struct Count {
     pub(super) evaluated_s: i64,
 }
 
-/// The evaluations at which an alert fires. As in Prometheus, the expression must have held at every evaluation
-/// since one that is at least `for_s` ago.
+/// Returns the evaluation times at which an alert fires. As in Prometheus, the expression must have held at every
+/// evaluation for at least `for_s` seconds.
 pub(super) fn firing(held: impl IntoIterator<Item = i64>, step_s: i64, for_s: i64) -> Vec<i64> {
     let (mut active_at_s, mut previous_s) = (0, None);
     let fires = |time_s: &i64| {
@@ -59,7 +59,7 @@ impl Count {
         self.found as f64 / self.windows as f64
     }
 
-    /// For one series and week.
+    /// Returns the number of false alerts per series and week.
     pub(super) fn false_rate(&self) -> f64 {
         self.false_alerts as f64 * WEEK_S as f64 / self.evaluated_s as f64
     }

@@ -20,7 +20,7 @@ use crate::wire::{encode_labels, put_series};
 
 const MAX_SECONDS: f64 = 2.0;
 const INTERVAL_S: i64 = 15;
-/// Two and a half hours, of which the last half has the fault.
+/// The scrapes cover two and a half hours. The fault lasts for the final half hour.
 const SCRAPES: u32 = 600;
 const FAULT_AFTER_S: i64 = 2 * HOUR_S;
 const ROUTES: usize = 10;
@@ -139,7 +139,7 @@ fn put_route(request: &mut Vec<u8>, service: usize, route: usize, start_s: i64) 
     }
 }
 
-/// Writes the series, and returns how many they are.
+/// Writes the series, and returns their number.
 fn write(cluster: &Running, tenant: &Tenant, series: usize, start_s: i64) -> Result<usize> {
     let hosts = LoadOptions {
         series: series / 2 / SERIES_PER_HOST * SERIES_PER_HOST,
@@ -200,7 +200,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
             .pids
             .iter()
             .try_for_each(|pid| measure::reset_peak_memory(*pid))?;
-        // Each diagnosis has a time of its own, so that none can be answered with an earlier one.
+        // Each diagnosis asks about a different time, so that the node can't reuse an earlier result.
         let time = (start_s + FAULT_AFTER_S + turn * INTERVAL_S).to_string();
         let (began, before_cpu_s) = (Instant::now(), cluster.cpu_seconds()?);
         let diagnosis = Diagnosis::ask(&tenant, &[("query", SUBJECT), ("time", &time)])?;

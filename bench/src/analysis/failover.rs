@@ -1,4 +1,4 @@
-//! Whether a score depends on the node that computes it, or on what that node was asked before.
+//! Checks whether a score depends on the node that computes it, or on that node's earlier queries.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -25,7 +25,7 @@ pub(super) struct Args {
     series: u32,
 }
 
-/// The bits of each series' score. The API prints as many digits as are needed to get them back.
+/// Returns the score of each series as raw bits. The API prints enough digits to recover them exactly.
 fn scores(node: &Tenant, time_s: i64) -> Result<BTreeMap<Labels, u64>> {
     let series = until(FAILOVER, || queries::instant(node, QUERY, time_s))?;
     Ok(series

@@ -18,7 +18,7 @@ const HORIZONS: [(&str, i64); 4] = [
 ];
 /// The ranges of `predict_linear`. The best one for each horizon counts.
 const RANGES: [&str; 4] = ["1h", "6h", "1d", "1w"];
-/// The positions in [`methods`].
+/// Indexes into the result of [`methods`].
 const FORECAST: usize = 0;
 const YESTERDAY: usize = 1;
 const LAST_VALUE: usize = 2;
@@ -48,7 +48,7 @@ struct Errors {
     missing: usize,
 }
 
-/// The queries of all methods, for a series that `at` gives at an offset.
+/// Returns the query of each forecasting method. `at` returns the expression of the series at an offset.
 fn methods(at: impl Fn(i64) -> String, horizon_s: i64) -> Vec<String> {
     // Beyond a day, "yesterday" is the last day on which that time of day is known.
     let (x, yesterday) = (at(0), at((-horizon_s).rem_euclid(DAY_S)));
@@ -109,7 +109,8 @@ fn measure(series: &Labelled, tenant: &Tenant, horizon_s: i64, args: &Args) -> R
     Ok(errors(&predictions, &actual, horizon_s, scale(&series.samples)))
 }
 
-/// The node has the later samples too. A forecast must be the same in a tenant that lacks them.
+/// Checks that a forecast doesn't use later samples, which the node also has. It must be the same in a tenant that
+/// lacks them.
 fn check_held_out(series: &Labelled, whole: &Tenant, truncated: &Tenant) -> Result<()> {
     let time_s = series.span.start().midpoint(*series.span.end());
     series.write(truncated, time_s)?;

@@ -12,7 +12,7 @@ use crate::servers::{Product, Running};
 use crate::tenant::Tenant;
 use crate::wire::{encode_labels, put_series};
 
-/// The distance of interpolated samples.
+/// The interval between interpolated samples.
 const DENSE_S: i64 = 5 * MINUTE_S;
 
 /// Where series come from.
@@ -65,13 +65,13 @@ impl Labelled {
         })
     }
 
-    /// The expression that every method gets. A plain selector would show an hourly series for five minutes of each
-    /// hour. This one bridges a single missing sample, and leaves longer gaps open.
+    /// Returns the expression that every method is applied to. A plain selector would show an hourly series for only
+    /// five minutes of each hour. This expression bridges a single missing sample, and leaves longer gaps open.
     pub(super) fn expression(&self) -> String {
         self.expression_at(0)
     }
 
-    /// The same, for an earlier time.
+    /// Like `expression`, but `offset_s` seconds earlier.
     pub(super) fn expression_at(&self, offset_s: i64) -> String {
         let (name, range_s) = (&self.name, 2 * self.interval_s);
         match offset_s {
@@ -119,7 +119,7 @@ impl Labelled {
     }
 }
 
-/// Times without a zone are taken as UTC.
+/// Parses a time. One without a zone is taken as UTC.
 fn parse_time(text: &str) -> Result<i64> {
     let time: jiff::civil::DateTime = text
         .trim_end_matches('Z')

@@ -57,7 +57,7 @@ enum Command {
 }
 
 impl Args {
-    /// Runs the subcommand and prints its figures. A missed bar is printed, and is no error.
+    /// Runs the subcommand and prints its figures. Missing a bar is reported, but is not an error.
     pub fn run(&self) -> Result<()> {
         let directory = || self.data.directory();
         match &self.command {

@@ -1,7 +1,7 @@
 //! Diagnoses of the faults that the authors of the PetShop data set injected.
 //!
 //! A case has only 25 minutes of samples, so fault-free samples of the same scenario are put before it. The result
-//! depends on which ones, so each case is tried with several such pasts, each in a tenant of its own.
+//! depends on which samples are chosen, so each case is tried with several such histories, each in its own tenant.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,9 +17,9 @@ use crate::servers::Product;
 use crate::tenant::Tenant;
 use crate::wire::{encode_labels, put_series};
 
-/// The distance of the rows.
+/// The time between two rows.
 const INTERVAL_S: i64 = 300;
-/// Two hours.
+/// The fault-free rows that are put before a case: two hours.
 const PAST_ROWS: usize = 24;
 
 #[derive(Debug, clap::Args)]
@@ -104,7 +104,7 @@ impl Metrics {
     }
 }
 
-/// The samples of a fault, behind the fault-free rows from `first_row` on.
+/// Returns the samples of a fault, preceded by the fault-free rows that start at `first_row`.
 fn join<'m>(fault_free: &'m Metrics, first_row: usize, fault: &'m Metrics) -> BTreeMap<&'m Column, Points> {
     let mut series = BTreeMap::<_, Points>::new();
     let mut add = |columns: &'m [Column], time_s: i64, values: &[Option<f64>]| {

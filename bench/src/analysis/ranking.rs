@@ -7,7 +7,7 @@ use super::queries::Labels;
 use super::report::{self, percent, row};
 use crate::tenant::Tenant;
 
-/// The numbers of lines that are looked at.
+/// Hit rates are computed for these numbers of top lines.
 const TOPS: [usize; 3] = [1, 3, 5];
 const MIN_IN_FIRST_THREE: f64 = 0.75;
 /// Enough lines to hold five services.
@@ -37,7 +37,8 @@ pub(super) struct Pattern {
 }
 
 impl Logs {
-    /// The place, from 1, of the pattern of a service with these words; and the first that is it or lists it as similar.
+    /// Returns two ranks, counted from 1: that of the service's pattern with these words, and that of the first pattern
+    /// which is this one or lists it as similar.
     pub(super) fn places(&self, service: &str, words: &str) -> (Option<usize>, Option<usize>) {
         let is_it = |one: &Pattern| one.service == service && one.pattern.contains(words);
         let has_it = |one: &Pattern| is_it(one) || one.similar.iter().any(is_it);
@@ -77,14 +78,15 @@ pub(super) struct Truth<'t> {
     pub(super) alerting: &'t str,
 }
 
-/// The culprit's place, from 1, by three ways to read a diagnosis.
+/// The culprit's rank, counted from 1, for three ways to read a diagnosis.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Places {
     /// The first line whose own series is the culprit's. The bar applies to this one.
     pub(super) own: Option<usize>,
     /// The first line that is the culprit's or lists one of its series as similar.
     pub(super) folded: Option<usize>,
-    /// Its place among the distinct services of the lines, without the alerting one. Papers count like this.
+    /// The culprit's rank among the distinct services of the lines, not counting the service that alerts. Research
+    /// papers count this way.
     pub(super) service: Option<usize>,
 }
 
@@ -93,7 +95,7 @@ impl Diagnosis {
         tenant.get("analysis/diagnose", &[subject, &[("limit", LIMIT)]].concat())
     }
 
-    /// The same, but if the node says why it has no diagnosis, that is printed and the result is empty.
+    /// Like `ask`, but if the node explains why it has no diagnosis, prints the reason and returns an empty diagnosis.
     pub(super) fn ask_or_miss(tenant: &Tenant, subject: &[(&str, &str)]) -> Result<Diagnosis> {
         Diagnosis::ask(tenant, subject).or_else(|error| {
             let text = error.to_string();

@@ -21,7 +21,7 @@ use crate::tenant::Tenant;
 const WATCHING: &str = "anomaly_score(watched) > 5";
 /// The same series, and as few results.
 const PLAIN: &str = "watched > 5000";
-/// The bars are for this many series, and grow in proportion beyond.
+/// The bars apply to this many series, and grow in proportion for more.
 const BAR_SERIES: u32 = 10_000;
 const MAX_CORES: f64 = 0.01;
 const MAX_MIB: f64 = 96.0;
@@ -70,7 +70,8 @@ struct Played {
     results: usize,
 }
 
-/// Evaluates a query at the start of `span`, up to which the samples are written, and then at each of its minutes.
+/// Evaluates a query at the start of `span`, and then at each minute of it. The samples up to the start must already be
+/// written.
 fn play(node: &Running, tenant: &Tenant, gauges: &Gauges, query: &str, span: Range<i64>) -> Result<Played> {
     eprintln!("playing {query} ...");
     measure::reset_peak_memory(node.pids[0])?;
@@ -149,7 +150,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
             command.env("QUORATE_SHUTDOWN_TIMEOUT", "5m");
         })
     };
-    // The node compacts at full speed, so that it is soon in the state of one that got those days one by one.
+    // The node compacts at full speed, so that it soon looks like a node that received those days in real time.
     let node = Product::QuorateServer.start_with(directory, |command| {
         command.env("QUORATE_FLUSH_COMPACTION_RATE", "1GiB");
         command.env("QUORATE_SHUTDOWN_TIMEOUT", "5m");
@@ -162,7 +163,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     )?;
     node.await_quiet(Duration::from_secs(args.quiet_seconds))?;
     let loading_cpu_s = node.cpu_seconds()?;
-    // Without a restart, the function could hide in the memory that the writes have freed.
+    // Without a restart, the function could reuse memory that the writes have freed, which would hide its own use.
     node.stop()?;
     let mut node = start()?;
     node.await_quiet(Duration::from_secs(args.quiet_seconds))?;

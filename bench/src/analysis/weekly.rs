@@ -56,8 +56,8 @@ type AtOffset<'a> = &'a dyn Fn(i64) -> String;
 /// The expression of a rule over a series.
 type Rule = fn(AtOffset<'_>) -> String;
 
-/// The third is the best of 24 forms of plain PromQL on the series that `anomaly_score` was tuned on, with the threshold at
-/// which both raise about as many false alerts there.
+/// The alerting rules that are compared. The third is the best of 24 forms of plain PromQL on the series that
+/// `anomaly_score` was tuned on. Its threshold makes both raise about as many false alerts on those series.
 const METHODS: [(&str, Rule); 3] = [
     ("anomaly_score", |x| format!("abs(anomaly_score({})) > 1", x(0))),
     ("three standard deviations", |x| {
@@ -164,7 +164,8 @@ fn measure(
     Ok(())
 }
 
-/// Times at which the series is above its median on average. No method can tell an outage from a night without load.
+/// Chooses times for incidents at which the series is on average above its median. No method can tell an outage from a
+/// night without load.
 fn incident_times(series: &Labelled, start_s: i64, every_s: i64) -> Vec<i64> {
     let usual = median(series.samples.values().copied().collect());
     let (mut times, mut time_s) = (Vec::new(), start_s);

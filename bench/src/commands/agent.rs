@@ -133,7 +133,8 @@ fn write(folder: &Path, files: u64, lines: u64, first: u64) -> Result<u64> {
     Ok(files * lines)
 }
 
-/// It has its defaults, so it also looks for times and stack traces, and syncs its buffer.
+/// Returns the command for `quorate agent`. The agent runs with its defaults, so it also looks for times and stack
+/// traces, and syncs its buffer.
 fn agent(folder: &Path, receiver: SocketAddr) -> Result<Command> {
     let mut command = Command::new(quorate_binary()?);
     command.args(["agent", "--no-host", &format!("--url=http://{receiver}")]);
@@ -142,7 +143,8 @@ fn agent(folder: &Path, receiver: SocketAddr) -> Result<Command> {
     Ok(command)
 }
 
-/// It stores its offsets, but has no parser, no label for the file, no compression and no buffer on disk.
+/// Returns the command for Fluent Bit. It stores its offsets, but has no parser, no label for the file, no compression
+/// and no buffer on disk.
 fn fluent_bit(program: &Path, folder: &Path, receiver: SocketAddr) -> Command {
     let (folder, port) = (folder.display(), receiver.port());
     let tail = [
@@ -158,7 +160,7 @@ fn fluent_bit(program: &Path, folder: &Path, receiver: SocketAddr) -> Command {
         "match=*".into(),
         "drop_single_key=raw".into(),
     ];
-    // It keeps every file open, and doesn't raise its limit.
+    // Fluent Bit keeps every file open, and doesn't raise its own limit on open files.
     let mut command = Command::new("sh");
     command
         .args(["-c", "ulimit -n \"$(ulimit -Hn)\" && exec \"$0\" \"$@\""])

@@ -14,12 +14,12 @@ use crate::{measure, table};
 
 /// Servers accept samples this far in the future.
 const AHEAD_S: i64 = 600;
-/// Scrapes of a request while the past is loaded.
+/// The scrapes in one request while the history is loaded.
 const SCRAPES_PER_REQUEST: u32 = 240;
 /// How many concurrent requests a browser sends to one server.
 const BROWSER_CONNECTIONS: usize = 6;
 
-/// Panels of the fleet, and of one host, which `$host` stands for.
+/// The panels for the whole fleet and for one host, which `$host` stands for.
 const PANELS: [(&str, &str); 30] = [
     (
         "CPU by mode",
@@ -276,7 +276,7 @@ fn peak_of(answer: &str) -> Result<Option<u64>> {
     Ok(json["data"]["stats"]["samples"]["peakMemoryBytes"].as_u64())
 }
 
-/// How long it takes until all panels are there, milliseconds.
+/// Returns how many milliseconds it takes to load all panels.
 fn ask_all(target: &str, args: &Args, end_s: i64) -> Result<f64> {
     let next = AtomicUsize::new(0);
     let began = Instant::now();

@@ -205,7 +205,8 @@ fn configuration(webhook: &Webhook) -> Value {
     })
 }
 
-/// The critical alerts come first, so that no warning is notified of before its inhibitor is known.
+/// Returns the bodies that post the alerts. The critical alerts come first, so that no warning causes a notification
+/// before its inhibitor is known.
 fn bodies(alerts: u64) -> Vec<String> {
     let alert = |number: u64| {
         json!({
@@ -232,7 +233,8 @@ fn bodies(alerts: u64) -> Vec<String> {
         .collect()
 }
 
-/// Most silences are about one host or one alert, some about a team. About half match nothing any more.
+/// Returns the matchers of a silence. Most silences are about one host or one alert, and some about a team. About half
+/// of them match no current alert.
 fn matchers(silence: u64, alerts: u64) -> Vec<(&'static str, &'static str, String)> {
     let number = silence * 7_919 % (alerts * 2);
     let alertname = ("alertname", "=", name(number).to_owned());

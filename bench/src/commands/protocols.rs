@@ -13,7 +13,7 @@ use crate::servers::{DataArgs, Product, Running, measure_each, until};
 use crate::table;
 
 const INTERVAL_S: u64 = 10;
-/// 5,000 samples.
+/// A request has 5,000 samples.
 const HOSTS_PER_REQUEST: u64 = 10;
 const OTLP_PATH: &str = "/opentelemetry/v1/metrics";
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
@@ -130,7 +130,7 @@ struct Load<'a> {
 }
 
 impl Load<'_> {
-    /// Returns when the samples can be queried: Graphite has no acknowledgement.
+    /// Sends these rounds, and waits until their samples can be queried, because Graphite has no acknowledgement.
     fn send(&self, rounds: Range<u64>) -> Result<()> {
         std::thread::scope(|scope| {
             let rounds = &rounds;

@@ -17,7 +17,7 @@ pub(super) const QUIET: Duration = Duration::from_secs(2);
 
 /// Spans or lines.
 pub(super) struct Signal {
-    /// What one of them is called in tables and in Quorate's metrics.
+    /// What one record is called in tables and in Quorate's metrics.
     pub(super) record: &'static str,
     /// The prefix of the peer's metrics.
     pub(super) peer_metrics: &'static str,
@@ -78,13 +78,14 @@ impl Args {
         Ok(())
     }
 
-    /// One of these URLs for each connection.
+    /// Returns a URL for each connection, cycling through `urls`.
     pub(super) fn connections(&self, urls: &[String]) -> Vec<String> {
         urls.iter().cycle().take(self.connections).cloned().collect()
     }
 
-    /// Writes samples at a steady rate, first alone and then beside records, and prints their latency. `requests` returns
-    /// at least the bytes that it is asked for. They are made in advance, because that would delay samples too.
+    /// Writes samples at a steady rate, first alone and then alongside records, and prints their latency. `requests`
+    /// must return at least as many bytes of requests as it is asked for. The requests are built in advance, because
+    /// building them would delay the samples too.
     pub(super) fn measure_writes(
         &self,
         signal: &Signal,
@@ -173,7 +174,8 @@ impl Cost {
     }
 }
 
-/// The CPU time of all its processes until they end, so that the flush of a graceful shutdown counts.
+/// Stops the server, and returns the CPU time of all its processes up to their exit, so that the flush of a graceful
+/// shutdown counts.
 fn stop_and_take_cpu_seconds(running: Running) -> Result<f64> {
     let pids = running.pids.clone();
     let used_s = pids.iter().map(|pid| measure::cpu_seconds(*pid));
@@ -189,7 +191,8 @@ fn stop_and_take_cpu_seconds(running: Running) -> Result<f64> {
     Ok(used_s.iter().sum())
 }
 
-/// The bytes of a record and copy with the index, once the server has all records and has been idle for `quiet`.
+/// Returns the stored bytes per record and copy, including the index. It first waits until the server has all records
+/// and has been idle for `quiet`.
 pub(super) fn bytes_at_rest(
     Signal {
         record, peer_metrics, ..

@@ -178,7 +178,7 @@ fn measure(product: Product, args: &Args) -> Result<Cost> {
     })
 }
 
-/// Sends the next scrapes in real time, and says how many cores the servers used meanwhile.
+/// Sends the next scrapes in real time, and returns how many cores the servers used meanwhile.
 fn scrape(running: &Running, load: &mut LoadOptions, scrapes: u32) -> Result<f64> {
     load.start_ms = load.end_ms();
     load.scrapes = scrapes;

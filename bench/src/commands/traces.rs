@@ -35,7 +35,7 @@ pub(super) const READS: [&str; 5] = [
     "search by error",
     "search by a rare attribute",
 ];
-/// Few traces or none match these, and no index says which. A search has to look at all spans.
+/// Searches that have to look at all spans: few traces or none match them, and no index says which.
 pub(super) const SCANS: [(&str, Route); 6] = [
     ("{ traceDuration > 2.85s }", Route::Search),
     ("{} | count() > 15", Route::Search),
@@ -44,7 +44,7 @@ pub(super) const SCANS: [(&str, Route); 6] = [
     ("{ span.url.scheme = nil }", Route::Search),
     ("{} | rate() by (resource.service.name)", Route::Range(Some(60))),
 ];
-/// How often each of them is timed.
+/// How often each scan is timed.
 const SCAN_REPEATS: usize = 5;
 
 /// Measure how spans delay writes of samples, what they cost, and how long reads of them take.
@@ -109,7 +109,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
 pub(super) fn of_last_hour(count: u64) -> Traces {
     Traces {
         count,
-        // Three minutes are left for the slow ones, and the last step of a metrics query, to end.
+        // The traces end three minutes ago, which leaves time for the slow ones and for the last step of a metrics
+        // query to finish.
         start_ns: (now_ms() - 180_000).cast_unsigned() * 1_000_000 - HOUR_NS,
         interval_ns: HOUR_NS / count,
     }
@@ -119,7 +120,7 @@ pub(super) fn requests(traces: &Traces) -> Vec<Batch<'static>> {
     traces.requests().into_iter().map(Batch::plain).collect()
 }
 
-/// Only Quorate has scans.
+/// Measures one product. The list of scans is empty except for Quorate.
 fn measure_cost(
     args: &Args,
     (product, program): (Product, &Path),
@@ -156,8 +157,8 @@ fn measure_cost(
     Ok((cost, scans))
 }
 
-/// The spans are of the last hour, and span metrics would leave most of them out. Earlier releases count them anyway, and
-/// refuse the command.
+/// Makes span metrics count spans of any age. The spans cover the last hour, so most would be left out otherwise.
+/// Earlier releases count them anyway, and refuse the command.
 fn count_old_spans(running: &Running) -> Result<()> {
     let arguments = ["traces", "span-metrics", "set", "--max-age=0"];
     running.command()?.args(arguments).output()?;
@@ -308,7 +309,7 @@ fn compare_scans(ours: &[Scan], theirs: Option<&[Scan]>) -> Result<()> {
     Ok(())
 }
 
-/// The time of a read, in milliseconds. It has to return whole traces.
+/// Returns the time of a read, in milliseconds. Fails unless the read returns whole traces.
 fn time_read(agent: &ureq::Agent, url: &str) -> Result<f64> {
     let began = Instant::now();
     let body = agent.get(url).call()?.body_mut().read_to_vec()?;

@@ -1,4 +1,4 @@
-//! The bytes, the memory and the rate of a shard's move whose receiver is killed at half.
+//! Measures the bytes, the memory and the rate of a shard's move, whose receiver is killed halfway.
 
 use anyhow::Result;
 

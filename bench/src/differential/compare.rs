@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
 
-/// Numbers this close, compared with the larger one or with 1, are the same: sums are added up in different orders.
+/// Two numbers count as equal if they differ by at most this much, relative to the larger one or to 1. The servers add
+/// up sums in different orders.
 const TOLERANCE: f64 = 1e-9;
 
 /// What a server answered.
@@ -13,7 +14,7 @@ const TOLERANCE: f64 = 1e-9;
 pub(crate) enum Answer {
     /// The query failed, with this error type and message.
     Refused(String, String),
-    /// Values by label set, as JSON has it, and time; a scalar has no labels.
+    /// The values by label set (as JSON text) and by time. A scalar has no labels.
     Values(BTreeMap<String, BTreeMap<i64, f64>>),
 }
 
@@ -24,7 +25,7 @@ impl Answer {
         Answer::of(&json)
     }
 
-    /// The same from its JSON.
+    /// Like `parse`, but for a body that is already parsed as JSON.
     pub(super) fn of(json: &Value) -> Result<Answer> {
         if json["status"] != "success" {
             let text = |key: &str| json[key].as_str().unwrap_or_default().to_owned();
@@ -56,7 +57,7 @@ impl Answer {
         Ok(Answer::Values(values))
     }
 
-    /// Whether it has no value other than 0.
+    /// Whether the answer has no value other than 0.
     pub(crate) fn is_empty(&self) -> bool {
         self.values_by_time()
             .values()

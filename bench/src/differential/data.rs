@@ -6,13 +6,13 @@ use crate::load::post;
 use crate::random::Random;
 use crate::wire;
 
-/// Between samples, milliseconds.
+/// The time between two samples, in milliseconds.
 pub(super) const INTERVAL_MS: i64 = 15_000;
 /// Samples of a series without gaps.
 pub(super) const SAMPLES: usize = 240;
-/// Ends a series: what Prometheus writes when a target goes away.
+/// The stale marker, which Prometheus writes to end a series when its target goes away.
 const STALE: u64 = 0x7ff0_0000_0000_0002;
-/// Counters begin here and are reset once, to the half of it, so that no extrapolation meets zero.
+/// Counters start at this value and are reset once, to half of it, so that no extrapolation reaches zero.
 const COUNTER_START: f64 = 2_097_152.0;
 /// Upper bounds of the classic histogram.
 const BOUNDS: [&str; 6] = ["0.1", "0.5", "1", "2.5", "10", "+Inf"];
@@ -73,8 +73,8 @@ pub(super) fn generate(seed: u64, start_ms: i64) -> Vec<Series> {
     all
 }
 
-/// Values with the times of scrapes: never on a whole second, so that no window ends just at a sample. Some scrapes
-/// fail, and after some failures the series is marked as ended.
+/// Gives the values the times of scrapes. No time is on a whole second, so that no window ends exactly at a sample.
+/// Some scrapes fail, and after some failures the series gets a stale marker.
 fn scraped(values: Vec<f64>, start_ms: i64, random: &mut Random) -> Vec<(i64, f64)> {
     let offset_ms = random.below(10) as i64 * 1_000 + 7;
     let mut samples = Vec::with_capacity(values.len());
@@ -96,7 +96,8 @@ fn scraped(values: Vec<f64>, start_ms: i64, random: &mut Random) -> Vec<(i64, f6
     samples
 }
 
-/// Grows by whole numbers, rests, and is reset at a sample, if there is one of that number.
+/// Returns the values of a counter that grows by whole numbers and sometimes pauses. It is reset at the sample with the
+/// index `reset`, if there is one.
 fn counter(reset: usize, random: &mut Random) -> Vec<f64> {
     let mut value = COUNTER_START;
     let mut next = |at| {
@@ -110,7 +111,7 @@ fn counter(reset: usize, random: &mut Random) -> Vec<f64> {
     (0..SAMPLES).map(&mut next).collect()
 }
 
-/// Quarters, so that sums are exact in any order.
+/// Returns the values of a gauge. They are multiples of a quarter, so that sums are exact in any order.
 fn gauge(random: &mut Random) -> Vec<f64> {
     (0..SAMPLES)
         .map(|_| random.below(400) as f64 / 4.0 - 50.0)

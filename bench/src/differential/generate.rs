@@ -1,21 +1,23 @@
-//! Random queries that are correct as far as types go.
+//! Generates random, well-typed PromQL queries.
 //!
-//! Debian's Prometheus is 2.42. What 3 answers differently on purpose is not asked:
+//! Debian's Prometheus is version 2.42. The queries avoid everything that version 3 answers differently on purpose:
 //!
-//! - Windows are closed on the left in 2 and open in 3, so no sample and no step of a subquery lies where a window
-//!   begins. Samples are never on whole seconds; evaluations are 7 s after a multiple of 15 s, ranges of subqueries 4 s
-//!   longer than one, and their steps are multiples of 15 s.
-//! - The deviation of a single NaN or infinity was 0 and is NaN: `stddev` and `stdvar` get finite numbers.
-//! - Sums that overflow were NaN and are infinite, sums that cancel out are exact since, and the sum of -0 alone was -0:
-//!   samples are neither huge nor -0.
-//! - `atan2` kept the name of the metric: both sides have none.
-//! - `predict_linear` moved a window that `@` pins with the steps: it has none.
-//! - A match that a comparison filters away was none: comparisons that filter match one to one by all labels only.
-//! - Averages were not sums divided by counts, and differ in the last bits: they are rounded, and so is what
-//!   `count_values` counts.
-//! - Deviations of large numbers, such as times, depend on the order of the series: they are rounded too.
-//! - `count_values by` lost labels that sort behind its own: that one is the last.
-//! - Rates took a counter's way to zero for longer than half an interval: counters stay far from zero.
+//! - Windows are closed on the left in 2 and open in 3, so no sample and no subquery step may lie where a window
+//!   begins. Samples are never on whole seconds. Evaluations are 7 s after a multiple of 15 s, subquery ranges are 4 s
+//!   longer than such a multiple, and subquery steps are multiples of 15 s.
+//! - The deviation of a single NaN or infinity is 0 in 2 and NaN in 3, so `stddev` and `stdvar` get only finite
+//!   numbers.
+//! - Sums that overflow are NaN in 2 and infinite in 3, sums that cancel out are exact only in 3, and the sum of -0
+//!   alone is -0 in 2. So samples are neither huge nor -0.
+//! - `atan2` keeps the metric name in 2, so neither operand has one.
+//! - In 2, `predict_linear` moves its window with the steps even if `@` pins it, so it gets no `@`.
+//! - In 2, a pair that a comparison filters out doesn't count as a match. So comparisons that filter only match one to
+//!   one, by all labels.
+//! - In 2, an average isn't computed as a sum divided by a count, and differs in the last bits. So averages are
+//!   rounded, and so is the input of `count_values`.
+//! - Deviations of large numbers, such as times, depend on the order of the series, so they are rounded too.
+//! - In 2, `count_values by` loses labels that sort after its own label, so that label sorts last.
+//! - In 2, rates extrapolate a counter back to zero over more than half an interval, so counters stay far from zero.
 
 use crate::random::Random;
 
@@ -25,7 +27,7 @@ const SUBQUERY_RANGES: [&str; 3] = ["2m4s", "5m4s", "15m4s"];
 const SUBQUERY_STEPS: [&str; 4] = ["15s", "30s", "1m", ""];
 const OFFSETS: [&str; 4] = ["15s", "1m", "-30s", "10m"];
 const NUMBERS: [&str; 10] = ["0", "1", "2", "-1", "0.5", "100", "3", "1e6", "NaN", "Inf"];
-/// What is rounded to: no average of samples lies in the middle between two multiples.
+/// The units that results are rounded to. No average of samples lies halfway between two multiples of one.
 const UNITS: [&str; 6] = [
     "0.00053017",
     "0.00071129",
@@ -128,8 +130,8 @@ impl Generator {
         self.random.pick::<&'static str>(from)
     }
 
-    /// Returns another unit each time, because an average of rounded values may lie halfway between two multiples of
-    /// their unit.
+    /// Returns a different unit on each call, because an average of rounded values may lie halfway between two
+    /// multiples of their unit.
     fn unit(&mut self) -> &'static str {
         self.units += 1;
         UNITS[self.units % UNITS.len()]
@@ -192,7 +194,7 @@ impl Generator {
         self.pick(&NUMBERS)
     }
 
-    /// A selector, of a range if there is one.
+    /// Returns a selector, which is a range selector if `range` is given.
     fn selector(&mut self, range: Option<&str>) -> String {
         let metric = self.pick(&[
             "requests_total",
@@ -279,7 +281,7 @@ impl Generator {
 
     fn of_vector(&mut self, depth: u64) -> String {
         match self.random.below(20) {
-            // Near to zero, so that squares keep their digits.
+            // The subtraction brings the values close to zero, so that their squares don't lose precision.
             0 => format!("(timestamp({}) - {})", self.vector(depth - 1), self.at_s),
             _ => format!("{}({})", self.pick(&OF_VECTOR), self.vector(depth - 1)),
         }
@@ -333,7 +335,7 @@ impl Generator {
 
     fn joined(&mut self, depth: u64) -> String {
         let (left, mut right) = (self.vector(depth - 1), self.vector(depth - 1));
-        // What is written twice is evaluated once.
+        // Sometimes both sides share an expression, because a repeated expression is evaluated only once.
         match self.random.below(10) {
             0 => right.clone_from(&left),
             1 => right = format!("sum without (code) ({left})"),

@@ -19,7 +19,7 @@ const PLACES: usize = 5;
 /// The difference that results may have, relative to the larger one or to 1, because sums are added in another order.
 const TOLERANCE: f64 = 1e-12;
 
-/// Native histograms, with a number among them now and then, labelled as `temperature` is.
+/// Generates native histograms with an occasional float among them. They have the same labels as `temperature`.
 fn native_histograms(random: &mut Random) -> Vec<(Labels, SampleColumns)> {
     let mut all = Vec::new();
     for job in ["api", "db", "web"] {
@@ -170,7 +170,7 @@ fn random_queries_come_to_the_same_in_parts() {
                 delayed_name_removal: random.percent(25),
                 ..Features::NONE
             };
-            // The generator makes some that aren't valid: `group_right (x)`.
+            // Some generated queries are invalid, such as those with `group_right (x)`.
             let Ok(expr) = parse_with(&query, features) else {
                 continue;
             };

@@ -73,7 +73,7 @@ pub(crate) enum Response {
 /// Loki's API of one server.
 #[derive(Debug)]
 pub(crate) struct LokiApi {
-    /// Without a path.
+    /// The base URL, without a path.
     pub(crate) url: String,
     agent: ureq::Agent,
 }
@@ -109,8 +109,9 @@ impl LokiApi {
 }
 
 impl Response {
-    /// Each label, value or stream of a list becomes a series, and so does each text of a stream, whose value is how often
-    /// it is there at a time. `change` is applied to the JSON first. All refusals are equal.
+    /// Sends a request, and converts the response for comparison. Each label, value or stream of a list becomes a
+    /// series. So does each distinct text of a stream, whose value is how often it occurs at a time. `change` is
+    /// applied to the JSON first. All refusals are equal.
     pub(crate) fn answer(&self, request: &Request, change: &dyn Fn(&mut Value)) -> Result<Answer> {
         let body = match self {
             Response::Answered(body) => body,
@@ -153,7 +154,7 @@ impl Response {
     }
 }
 
-/// Loki leaves out an empty list.
+/// Returns the items of a list, or none if it is missing, because Loki leaves out empty lists.
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }

@@ -21,7 +21,7 @@ use crate::servers::{Product, Running, ask, until};
 use compare::{Answer, difference};
 use generate::Generator;
 
-/// How long data may take to be seen.
+/// How long data may take to become visible.
 const VISIBLE: Duration = Duration::from_secs(60);
 
 /// The result of a run.
@@ -40,9 +40,9 @@ pub struct Report {
 /// A query that was answered differently.
 #[derive(Debug)]
 pub struct Difference {
-    /// Its number within the run.
+    /// The number of the query within the run.
     pub number: u64,
-    /// The parameters it was asked with.
+    /// The parameters of the request.
     pub parameters: Vec<(&'static str, String)>,
     /// What differs.
     pub what: String,

@@ -49,7 +49,8 @@ impl TempoApi {
         }
     }
 
-    /// Each span set of a search becomes a series. Its name has the ids of the trace and of the spans, and its value is their number.
+    /// Sends a query, and converts the response for comparison. Each span set of a search becomes a series, whose name
+    /// has the trace id and the span ids, and whose value is the number of spans.
     pub(crate) fn ask(&self, query: &str, request: Request) -> Result<Answer> {
         let mut form = form_urlencoded::Serializer::new(String::new());
         form.append_pair("q", query);
@@ -74,7 +75,7 @@ impl TempoApi {
             .limit(1 << 28)
             .read_to_string()?;
         if !response.status().is_success() {
-            // Only a refusal of the query itself may be the same on both.
+            // Only a refusal of the query itself may count as an answer that both servers share.
             return Ok(Answer::Refused(response.status().to_string(), body));
         }
         let json: Value = serde_json::from_str(&body).with_context(|| format!("not JSON: {body:.200}"))?;
@@ -99,12 +100,12 @@ impl TempoApi {
     }
 }
 
-/// Protobuf's JSON leaves out an empty list.
+/// Returns the items of a list, or none if it is missing, because protobuf's JSON leaves out empty lists.
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// It also leaves out 0, and writes some numbers as strings.
+/// Reads a number. Protobuf's JSON leaves out 0, and writes some numbers as strings.
 fn number(value: &Value) -> Result<f64> {
     match value {
         Value::Null => Ok(0.0),
@@ -113,7 +114,7 @@ fn number(value: &Value) -> Result<f64> {
     }
 }
 
-/// Tempo leaves out the leading zeros of some ids. An id that is missing equals none of Quorate's.
+/// Normalizes an id, because Tempo leaves out the leading zeros of some. A missing id equals none of Quorate's.
 fn id(value: &Value) -> &str {
     value.as_str().unwrap_or("nothing").trim_start_matches('0')
 }
@@ -146,7 +147,7 @@ fn series(json: &Value) -> Result<Matrix> {
         });
         let mut labels = Vec::from_iter(labels);
         labels.sort_unstable();
-        // The series of an instant query has its value in itself.
+        // In an instant query, a series holds its value directly instead of a list of samples.
         let samples = series.get("samples").map_or(std::slice::from_ref(series), list);
         let sample = |sample: &Value| Ok((number(&sample["timestampMs"])? as i64, number(&sample["value"])?));
         let samples = samples.iter().map(sample).collect::<Result<_>>()?;

@@ -10,13 +10,14 @@ use crate::load::{REQUEST_TIMEOUT, post};
 use crate::random::Random;
 use crate::wire::{encode_labels, put_series};
 
-/// Ten minutes. Prometheus refuses samples that are an hour older than its newest, so the hosts advance together.
+/// A request covers ten minutes. Prometheus refuses samples that are an hour older than its newest, so the hosts
+/// advance together.
 const SCRAPES_PER_REQUEST: usize = 40;
 
 /// The samples on the pages of one exporter.
 #[derive(Debug)]
 pub struct Recording {
-    /// The value on each page by labels. It is NaN where the page has none.
+    /// The value of each series on each page. It is NaN where the page lacks the series.
     series: BTreeMap<BTreeMap<String, String>, Vec<f64>>,
 }
 
@@ -61,7 +62,7 @@ pub struct Replay {
     pub scrapes: usize,
     /// When the first interval begins, milliseconds since the Unix epoch.
     pub start_ms: i64,
-    /// Between scrapes, in milliseconds.
+    /// The scrape interval, in milliseconds.
     pub interval_ms: i64,
 }
 

@@ -6,7 +6,8 @@ use jiff::tz::Offset;
 use super::{Line, Source};
 use crate::random::Random;
 
-/// Their formats take turns: JSON, nginx's, logfmt and Java's. The first ones write the most lines.
+/// The names of the services. Their formats alternate between JSON, nginx's, logfmt and Java's. The first services
+/// write the most lines.
 const SERVICES: &str = "checkout gateway scheduler billing cart storefront indexer inventory search media mailer \
     shipping auth admin exporter ledger reviews docs janitor reports";
 const PODS_PER_SERVICE: usize = 10;
@@ -14,7 +15,7 @@ const PODS_PER_SERVICE: usize = 10;
 pub(crate) const JSON_SERVICE: &str = "checkout";
 /// One line in [`RARE`] has this word.
 pub(crate) const RARE_WORD: &str = "deadlock";
-/// One line in [`RARE`] has this in the middle of a word.
+/// One line in [`RARE`] has this text in the middle of a word.
 pub(crate) const RARE_PART: &str = "currentModif";
 pub(crate) const RARE: u64 = 50_000;
 const RESOURCES: [&str; 8] = [
@@ -133,7 +134,7 @@ fn status(random: &mut Random) -> u16 {
 }
 
 fn nginx(time: DateTime, random: &mut Random) -> String {
-    // A client keeps its address and its program.
+    // A client always has the same address and user agent.
     let client = Random::new(skewed(random, 5_000)).bits();
     let [a, b, c, d, agent, ..] = client.to_le_bytes();
     format!(

@@ -45,7 +45,8 @@ pub(crate) trait Source: Sync {
     }
 }
 
-/// Loki's `PushRequest` in snappy. Its size is that of the texts.
+/// Encodes the lines as Loki's `PushRequest`, compressed with snappy. The size of the batch is that of the lines'
+/// texts.
 pub(crate) fn push_request(streams: &[String], lines: impl Iterator<Item = Line>) -> Batch<'static> {
     let (mut by_stream, mut size_bytes) = (BTreeMap::<usize, Vec<u8>>::new(), 0);
     for line in lines {

@@ -1,17 +1,18 @@
 //! Faults whose cause shows only in the logs. Metrics show which service fails or is slow, but not why.
 //!
-//! A model made them up. The judged ones were written down before the ranking of patterns, and must not be used to tune it.
+//! A model invented the faults. Those that count for the result were written before the ranking of patterns, and must
+//! not be used to tune it.
 
 /// When the culprit logs the cause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Logged {
     /// When the fault begins.
     Once,
-    /// Among the lines of a start.
+    /// Among the lines that the service logs at startup.
     AtStart,
-    /// With each request that suffers.
+    /// With each request that the fault affects.
     Always,
-    /// The same, but a few healthy requests log it too.
+    /// Like `Always`, but a few healthy requests log the cause too.
     MoreOften,
 }
 

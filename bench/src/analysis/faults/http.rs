@@ -1,5 +1,5 @@
-//! As much HTTP/1.1 as the services need: GET over connections that are kept. It is cheap enough that a hundred
-//! services leave the machine to the node.
+//! The subset of HTTP/1.1 that the services need: GET over persistent connections. It is cheap enough that a hundred
+//! services leave most of the machine to the node.
 
 use std::io::{BufRead as _, BufReader, Error, ErrorKind, Read as _, Result, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -13,7 +13,7 @@ const MAX_IDLE_CONNECTIONS: usize = 32;
 /// The pause after a failed `accept`, which fails at once for as long as the process has no file descriptor left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// The first line of a message, and the value of one header.
+/// Reads the head of a message, and returns its first line and the value of one header.
 fn read_head(reader: &mut BufReader<TcpStream>, header: &str) -> Result<(String, String)> {
     let (mut first, mut value) = (String::new(), String::new());
     reader.read_line(&mut first)?;
@@ -75,7 +75,7 @@ impl Client {
         }
     }
 
-    /// The body of a response with the status 200.
+    /// Sends a GET and returns the response body. Fails unless the status is 200.
     pub(super) fn get(&self, path: &str) -> Result<String> {
         let idle = self.idle.lock().pop();
         let mut reader = match idle {

@@ -11,7 +11,7 @@ use serde_json::json;
 use super::sync::Shared;
 use crate::random::Random;
 
-/// The file beside the folders of the services in which all their lines are, as JSON lines.
+/// The file to which all services append their lines, in JSON Lines format. It is next to the services' folders.
 pub(super) const LINES_FILE: &str = "lines";
 /// A request or a call that takes longer is logged as slow.
 const SLOW: Duration = Duration::from_millis(300);
@@ -19,8 +19,8 @@ const USERS: [&str; 9] = [
     "ann", "bob", "carla", "deniz", "emil", "fatma", "gus", "hana", "ivo",
 ];
 
-/// What healthy requests log besides their access line: in how many of 1,000, at which level, and what. The rarest are often
-/// new by chance.
+/// What healthy requests log besides their access line: the frequency per 1,000 requests, the level and the message.
+/// The rarest messages often look new by chance.
 const ORDINARY: [(u64, &str, &str); 9] = [
     (100, "info", "session of USER refreshed for # s"),
     (20, "warn", "client 10.2.#.#:# closed the connection early"),
@@ -55,7 +55,7 @@ pub(super) struct Logger {
 }
 
 impl Logger {
-    /// `folder` is that of the service.
+    /// Opens the shared log file, which is next to `folder`, the service's own folder.
     pub(super) fn new(service: &str, folder: &Path, seed: u64) -> Result<Logger> {
         let path = folder.with_file_name(LINES_FILE);
         Ok(Logger {
@@ -69,7 +69,7 @@ impl Logger {
         self.random.lock().below(bound)
     }
 
-    /// Each `#` in the message becomes a number, and `USER` and `SERVICE` become names.
+    /// Logs a message, in which each `#` becomes a number, and `USER` and `SERVICE` become names.
     pub(super) fn log(&self, level: &str, message: &str) {
         let mut filled = String::new();
         for part in message.split_inclusive('#') {
@@ -80,7 +80,7 @@ impl Logger {
         self.write(level, &message, None);
     }
 
-    /// `request` is a route, a status and milliseconds.
+    /// Writes one line. `request` is a route, a status and a duration in milliseconds.
     fn write(&self, level: &str, message: &str, request: Option<(&str, u16, u128)>) {
         let (now, id) = (Timestamp::now(), format!("{:016x}", self.random.lock().bits()));
         let text = match (self.service.as_str(), request) {
@@ -102,7 +102,8 @@ impl Logger {
         };
         // The node has to find the level in the text.
         let line = json!({"time": now.to_string(), "service_name": self.service, "text": text});
-        // A single write keeps the lines of the services apart. A full disk shows as a miss.
+        // A single write keeps the lines of different services from interleaving. If the disk is full, the diagnosis
+        // counts as a miss.
         let _written = (&self.file).write(format!("{line}\n").as_bytes());
     }
 
@@ -134,7 +135,8 @@ impl Logger {
         }
     }
 
-    /// The lines of a deployment. `among` is a level and a message that it logs too.
+    /// Logs the startup lines of a deployment. `among` is the level and message of an extra line that is logged among
+    /// them.
     pub(super) fn start(&self, among: Option<(&str, &str)>) {
         let (early, late) = START.split_at(4);
         for (level, message) in early.iter().chain(&among).chain(late) {

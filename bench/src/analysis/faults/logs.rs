@@ -9,7 +9,7 @@ use super::{Injection, run_all};
 use crate::analysis::ranking::place_or_none;
 use crate::analysis::report::{self, row};
 
-/// The bar is that the cause is among this many patterns in four of five faults.
+/// To meet the bar, the cause must be among this many top patterns in four of five faults.
 const FIRST: usize = 3;
 
 #[derive(Debug, clap::Args)]

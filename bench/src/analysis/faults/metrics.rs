@@ -22,7 +22,8 @@ pub(super) struct Metrics {
     numbers: Shared<BTreeMap<Key, f64>>,
     /// The cumulative buckets and the sum.
     histograms: Shared<BTreeMap<Key, ([u64; BOUNDS.len()], f64)>>,
-    /// These two stay open, so that a process without free file descriptors can still measure itself.
+    /// `/proc` files that stay open (this field and the next), so that a process without free file descriptors can
+    /// still measure itself.
     stat: File,
     descriptors: Shared<Dir>,
 }

@@ -163,7 +163,7 @@ impl Experiment {
         self.shop.toggle(service, switch)
     }
 
-    /// Lets the application run until `look` finds something or the time is over.
+    /// Lets the application run until `look` finds something or the time is up.
     fn run_until<T>(
         &mut self,
         limit: Duration,
@@ -205,7 +205,7 @@ impl Experiment {
             Injection::Kill => self.shop.kill(culprit)?,
             Injection::RemoveData => self.shop.remove_data(culprit)?,
             Injection::Cause => {
-                // So does a harmless deployment.
+                // A harmless deployment also coincides with the fault.
                 let others = self.others();
                 let deployed = *self.random.pick(&others);
                 self.shop.toggle(deployed, Switch::Deploy)?;

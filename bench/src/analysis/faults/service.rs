@@ -31,7 +31,7 @@ use super::metrics::Metrics;
 use super::sync::{Shared, Slots};
 use crate::random::Random;
 
-/// Each service comes after those that it calls.
+/// The names of the services. Each is listed after the services that it calls.
 pub(super) const SERVICES: [&str; 10] = [
     "database",
     "cache",
@@ -99,7 +99,8 @@ struct Service {
     leaked: Shared<Vec<File>>,
 }
 
-/// Prints the address, and then toggles the switches and begins the causes that standard input names, until that is closed.
+/// Prints the service's address. Then it toggles the switches and activates the causes that are named on standard
+/// input, until that is closed.
 pub(in crate::analysis) fn run(args: &Args) -> anyhow::Result<()> {
     setrlimit(
         Resource::Nofile,
@@ -202,7 +203,7 @@ impl Service {
         *self.cause.lock() = Some(cause);
     }
 
-    /// Lets most requests suffer from the cause that has begun. Callers don't learn what it is.
+    /// Applies the effect of the active cause to most requests. Callers aren't told the cause.
     fn suffer(&self) -> Result<()> {
         let usual =
             causes::all().filter(|cause| cause.culprit == self.name && cause.logged == Logged::MoreOften);
@@ -223,7 +224,7 @@ impl Service {
         Ok(())
     }
 
-    /// Sleeps for half to one and a half times as long.
+    /// Sleeps for a random time between half and one and a half times `ms`.
     fn take_about(&self, ms: u64) {
         sleep(Duration::from_micros(ms * 500 + self.below(ms * 1_000)));
     }
@@ -235,7 +236,8 @@ impl Service {
         result
     }
 
-    /// Counts an outcome. Both series exist from the first one on, so that a rate sees the first failure.
+    /// Counts an outcome. The series for success and for failure are both created with the first outcome, so that a
+    /// rate sees the first failure.
     fn count<T>(&self, counter: &'static str, labels: &str, result: &Result<T>) {
         for (code, happened) in [(200, result.is_ok()), (500, result.is_err())] {
             self.metrics

@@ -87,7 +87,7 @@ impl Shop {
         writeln!(input, "{name}").with_context(|| format!("{service} has ended"))
     }
 
-    /// The whole lines that the services have logged since the last call.
+    /// Returns the complete lines that the services have logged since the last call.
     pub(super) fn new_lines(&mut self) -> Result<String> {
         let (mut file, mut lines) = (File::open(self.folder.join(LINES_FILE))?, String::new());
         file.seek(SeekFrom::Start(self.read_bytes))?;

@@ -1,4 +1,4 @@
-//! A node that is a cluster of its own, and what the parts do with it.
+//! A single-node cluster, and the operations that the parts of the benchmark run on it.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -27,7 +27,7 @@ const OVERDUE: &str = "quorate_archive_overdue_seconds";
 pub(super) struct Member<'a> {
     pub(super) node: Node<'a>,
     flags: Vec<String>,
-    /// It is `None` only during a restart.
+    /// The running node. `None` only during a restart.
     running: Option<Running>,
 }
 
@@ -87,7 +87,7 @@ impl<'a> Member<'a> {
         Ok((answer, began.elapsed().as_secs_f64(), traffic))
     }
 
-    /// Waits until it neither flushes nor compacts.
+    /// Waits until the node neither flushes nor compacts.
     pub(super) fn await_rest(&self) -> Result<()> {
         self.running()?.await_quiet(QUIET)
     }
@@ -100,8 +100,8 @@ impl<'a> Member<'a> {
         Ok(space.data_bytes)
     }
 
-    /// The size of those tables that hold the index of labels. Only the database knows which they are, so this restarts
-    /// the node.
+    /// Returns the size of the tables that hold the label index. Only the database knows which tables those are, so
+    /// this restarts the node.
     pub(super) fn index_bytes(&mut self) -> Result<u64> {
         self.stop()?;
         let (options, folder) = (rocksdb::Options::default(), self.node.data_dir.join("db"));
@@ -145,7 +145,8 @@ impl<'a> Member<'a> {
         self.await_rest()
     }
 
-    /// Makes backups until `check` passes. Each has a budget of time, so one may not move all that is due.
+    /// Makes backups until `check` passes. A backup has a time budget, so a single one may not archive everything that
+    /// is due.
     pub(super) fn back_up_until(&self, store: &Store, check: impl Fn() -> Result<()>) -> Result<()> {
         let mut idle_backups = 0;
         loop {

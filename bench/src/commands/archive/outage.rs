@@ -95,7 +95,7 @@ pub(super) fn measure(
         );
         report.note("the slowest of them, ms", attempts.slowest_ms);
     }
-    // The query that had to wait may fail, but it must not give a part for the whole.
+    // The query that had to wait may fail, but it must not return a partial result as if it were complete.
     for answer in answer_old.into_iter().chain([ask(old)?]) {
         let problem = difference(&answer, &expected_old, false);
         report
@@ -105,7 +105,7 @@ pub(super) fn measure(
     store.without_delay(|| member.node.run("backup create")).map(drop)
 }
 
-/// A write that has to be sent again counts as failed.
+/// Sends one write. A write that needs a retry counts as failed.
 fn write(agent: &ureq::Agent, address: &str) -> Result<()> {
     let mut body = Vec::new();
     for target in 0..TARGETS {

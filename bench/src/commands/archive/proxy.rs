@@ -1,7 +1,7 @@
-//! A proxy in front of a bucket, which delays its requests and counts them.
+//! A proxy in front of a bucket, which delays and counts its requests.
 //!
-//! It relays bytes, because the signature of a request covers its headers. A client of HTTP/1.1 sends a request only after
-//! the last response, so each request begins a read.
+//! The proxy relays raw bytes, because the signature of a request covers its headers. An HTTP/1.1 client sends a
+//! request only after the previous response, so each request arrives at the start of a read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read as _, Write as _};
@@ -30,7 +30,7 @@ impl Traffic {
     }
 }
 
-/// It listens until it is dropped.
+/// The proxy, which listens until it is dropped.
 #[derive(Debug)]
 pub(super) struct Proxy {
     pub(super) address: SocketAddr,
@@ -41,18 +41,18 @@ pub(super) struct Proxy {
 struct Shared {
     delay: Mutex<Duration>,
     traffic: Mutex<Traffic>,
-    /// Requests wait while somebody holds it for writing.
+    /// Requests wait while this lock is held for writing.
     gate: RwLock<()>,
     is_dropped: AtomicBool,
 }
 
-/// No update can be left half done, so a panic elsewhere doesn't matter.
+/// Locks the mutex and ignores poisoning. No update can be left half done, so a panic elsewhere doesn't matter.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Proxy {
-    /// Begins without a delay. `server` is `host:port`.
+    /// Starts a proxy for `server`, which is `host:port`. It adds no delay at first.
     pub(super) fn start(server: String) -> io::Result<Proxy> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let (address, shared) = (listener.local_addr()?, Arc::<Shared>::default());
@@ -73,7 +73,7 @@ impl Proxy {
         *lock(&self.shared.delay) = delay;
     }
 
-    /// What has passed since the last call.
+    /// Returns the traffic since the last call.
     pub(super) fn take_traffic(&self) -> Traffic {
         std::mem::take(&mut lock(&self.shared.traffic))
     }
@@ -142,7 +142,8 @@ fn copy(mut from: &TcpStream, mut to: &TcpStream, inspect: impl Fn(&[u8])) {
     }
 }
 
-/// The method and the path, if the bytes begin a request. The bodies are encrypted, so none begins like one.
+/// Returns the method and the path if the bytes are the start of a request. Bodies are encrypted, so none starts like a
+/// request.
 fn request_line(bytes: &[u8]) -> Option<(&'static str, String)> {
     let mut words = bytes.split(|byte| b" ?".contains(byte));
     let (first, path) = (words.next()?, words.next()?);
@@ -193,7 +194,7 @@ mod tests {
                     Ok(())
                 };
                 until(Duration::from_secs(30), has_arrived).unwrap();
-                // This one goes past the proxy, and overtakes the one that is held.
+                // This request bypasses the proxy, and overtakes the one that is held.
                 read(ureq::get(server.url("/other")).call().unwrap());
                 assert_eq!(server.requests().len(), 5);
             });

@@ -66,7 +66,7 @@ impl RecordsArgs {
         Ok(())
     }
 
-    /// The numbers of the requests of one batch, out of `count`.
+    /// Returns which of `count` requests belong to this batch.
     fn share(&self, batch: u64, count: usize) -> Range<usize> {
         let start_of = |batch: u64| count * batch as usize / self.batches as usize;
         start_of(batch)..start_of(batch + 1)
@@ -231,7 +231,8 @@ impl Load<'_> {
         Ok((read.name.to_owned(), response.answer(&request, &|_| {})?))
     }
 
-    /// `read` is an index of [`traces::READS`]. Each span becomes a series, whose value is how often it is there.
+    /// Runs one read through Jaeger's API. `read` is an index into [`traces::READS`]. Each span becomes a series, whose
+    /// value is how often the span occurs.
     fn ask_jaeger(&self, running: &Running, read: usize, repeat: u64) -> Result<Named> {
         let url = &traces::read_urls(PRODUCT, running, &self.traces, repeat)?[read];
         let request = ureq::get(url).config().http_status_as_error(false).build();

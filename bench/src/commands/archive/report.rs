@@ -36,7 +36,7 @@ impl Report {
         self.figures.push(Figure { what, figure, bar });
     }
 
-    /// Adds a figure that has no bar. It is `None` if only the proxy could have counted it.
+    /// Adds a figure that has no bar. The figure is `None` if it can only be counted by the proxy, and there is none.
     pub(super) fn note(&mut self, what: &str, figure: impl Into<Option<f64>>) {
         self.push(what, show(figure.into()), None);
     }
@@ -69,7 +69,7 @@ impl Report {
         self.push(what, format!("{count} of {total}"), Some(bar));
     }
 
-    /// Makes the error of a step a problem, so that other steps can go on.
+    /// Records the error of a step as a problem, so that the other steps can continue.
     pub(super) fn note_failure(&mut self, step: anyhow::Result<()>) {
         self.problems.extend(step.err().map(|error| format!("{error:#}")));
     }

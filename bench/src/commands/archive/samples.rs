@@ -23,9 +23,10 @@ use crate::tenant::Tenant;
 
 const SHARDS: u32 = 8;
 const SHARDS_AFTER_SPLIT: u32 = 32;
-/// What may stay beyond the share of the local days, and of the day that is only partly due. With 35 of 90 days, that is 45 %.
+/// The share of the data that may stay on the local disk in addition to the local days and the day that is only partly
+/// due. With 35 of 90 days local, the total is 45 %.
 const LOCAL_SLACK: f64 = 0.05;
-/// How many times one local copy the store, the restored node and the target of a move may take.
+/// The largest allowed size of the store, the restored node and the target of a move, as a multiple of one local copy.
 const MAX_SIZE_RATIO: f64 = 1.1;
 /// The longest range of a selector, which is also how far an instant one looks back.
 const LOOKBACK_S: i64 = 300;
@@ -132,7 +133,7 @@ fn client(running: &Running) -> Tenant {
     Tenant::new("default", running.targets.clone())
 }
 
-/// Each value of a label becomes a series, whose value is its place in the list.
+/// Parses a response. In a list of label values, each value becomes a series whose value is its position in the list.
 fn parse(question: &Question, body: &str) -> Result<Answer> {
     if !question.is_about_labels() {
         return Answer::parse(body);
@@ -153,7 +154,7 @@ fn ask_all(questions: &[Question], running: &Running) -> Result<Vec<Named>> {
 }
 
 impl Run<'_> {
-    /// Whether the local disk has all that it needs.
+    /// Whether the query can be answered from the local disk alone.
     fn is_local(&self, question: &Question) -> bool {
         let local_s = i64::from(self.args.local_days) * DAY_MS / 1_000;
         question.is_about_labels() || question.length_s + LOOKBACK_S <= local_s
@@ -209,7 +210,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// The collector waits for a day, so this makes a backup and copies it alone to an empty directory.
+    /// Returns the size of a new backup. The garbage collector waits for a day, so this copies that backup alone to an
+    /// empty directory.
     fn newest_backup_bytes(&self, member: &Member<'_>) -> Result<u64> {
         member.node.run("backup create")?;
         let run = |line: &str, more: &[&str]| {
@@ -279,7 +281,8 @@ impl Run<'_> {
         Ok(all)
     }
 
-    /// Prints the times of all queries. A warm one has to keep up with the peer, or with its own time before.
+    /// Prints the times of all queries. With a warm cache, a query must keep up with the peer, or with its own time
+    /// before archiving.
     fn ask_warm(
         &self,
         member: &Member<'_>,

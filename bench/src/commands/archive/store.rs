@@ -20,7 +20,7 @@ pub(super) struct StoreArgs {
 }
 
 impl StoreArgs {
-    /// The store in words.
+    /// Returns a description of the store.
     pub(super) fn describe(&self) -> String {
         match self.minio {
             Some(_) => format!("MinIO behind a proxy that adds {} ms", self.delay_ms),
@@ -68,13 +68,13 @@ impl Store {
         self.bucket.as_ref().map(|(proxy, _)| proxy)
     }
 
-    /// The result of `work`, and what has passed the proxy meanwhile. A directory has none.
+    /// Returns the result of `work`, and the proxy's traffic while it ran. A store in a directory has no proxy.
     pub(super) fn count<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<(T, Option<Traffic>)> {
         self.proxy().map(Proxy::take_traffic);
         Ok((work()?, self.proxy().map(Proxy::take_traffic)))
     }
 
-    /// Runs work that is not timed.
+    /// Runs work that is not timed, with the proxy's delay turned off.
     pub(super) fn without_delay<T>(&self, work: impl FnOnce() -> T) -> T {
         self.proxy().inspect(|proxy| proxy.set_delay(Duration::ZERO));
         let result = work();
@@ -82,7 +82,7 @@ impl Store {
         result
     }
 
-    /// While `work` runs, a bucket responds to nothing, and a directory is gone.
+    /// Takes the store down while `work` runs: a bucket stops responding, and a directory disappears.
     pub(super) fn down_during<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
         if let Some(proxy) = self.proxy() {
             return proxy.hold_during(work);

@@ -19,7 +19,7 @@ const LOCAL_DAYS: u32 = 1;
 const QUERY: &str = "sum by (namespace) (container_memory_working_set_bytes)";
 const MAX_COLD_S: f64 = 5.0;
 const MAX_REQUESTS_PER_DAY: f64 = 3.0;
-/// How many times the memory and the start time may grow with ten times the archived days.
+/// The factor by which memory and startup time may grow when there are ten times as many archived days.
 const MAX_GROWTH: f64 = 1.2;
 
 #[derive(Debug, clap::Args)]
@@ -124,7 +124,7 @@ impl<'a> History<'a> {
         Ok(History { member, store, churn })
     }
 
-    /// Returns the number of archived days.
+    /// Archives the old days, and returns their number.
     fn archive(&self) -> Result<f64> {
         self.member.archive_samples(&self.store, LOCAL_DAYS)?;
         let first_local_day = now_ms() / DAY_MS - i64::from(LOCAL_DAYS);

@@ -156,12 +156,12 @@ impl Args {
         self.shards.iter().map(|shards| shards.get()).collect()
     }
 
-    /// How many intervals the paced, scrape and idle loads are measured.
+    /// Returns for how many intervals the paced, scrape and idle loads are measured.
     pub(crate) fn intervals(&self) -> u32 {
         self.intervals_or(4)
     }
 
-    /// The same for a load with another default.
+    /// Like `intervals`, but with another default.
     pub(crate) fn intervals_or(&self, default: u32) -> u32 {
         match self.seconds {
             Some(seconds) => seconds.get().div_ceil(INTERVAL.as_secs() as u32),

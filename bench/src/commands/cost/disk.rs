@@ -26,7 +26,7 @@ struct AtRest {
     product: &'static str,
     copies: u32,
     samples: u64,
-    /// Of all copies together.
+    /// The space that all copies take together.
     space: Space,
 }
 
@@ -84,7 +84,7 @@ fn record(args: &Args) -> Result<Replay> {
     let hosts = args.hosts.map_or(hosts, NonZero::get);
     let scrapes = args.scrapes.map_or(scrapes, NonZero::get) as usize;
     let exporter = Server::start(args, Product::NodeExporter, args.data.directory()?, |_| {})?;
-    // Prometheus gets work, because most metrics of an idle one never change.
+    // Prometheus is given something to scrape, because most metrics of an idle Prometheus never change.
     let config = json!({
         "global": {"scrape_interval": "1s"},
         "scrape_configs": [{"job_name": "node", "static_configs": [{"targets": exporter.running.targets}]}],
@@ -108,8 +108,8 @@ fn record(args: &Args) -> Result<Replay> {
     })
 }
 
-/// When the newest history of this length begins that doesn't cross midnight. Quorate and VictoriaMetrics store some
-/// things for each day, so the result would depend on the time of the run.
+/// Returns the start of the newest time range of this length that doesn't cross midnight. Quorate and VictoriaMetrics
+/// store some things once per day, so the result would otherwise depend on the time of the run.
 fn start_ms(now_ms: i64, length_ms: i64) -> i64 {
     let midnight_ms = now_ms - now_ms % DAY_MS;
     let end_ms = if now_ms - length_ms < midnight_ms {
@@ -143,7 +143,7 @@ fn start(args: &Args, product: Product, directory: TempDir) -> Result<Server> {
         if product == Product::Prometheus {
             command.arg("--web.enable-admin-api");
         }
-        // All products are to hold the same samples.
+        // All products must hold the same samples.
         if is_quorate(product) {
             command.env("QUORATE_OWN_METRICS_INTERVAL", "0");
         }

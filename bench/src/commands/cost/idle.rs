@@ -12,7 +12,7 @@ use super::server::{Server, await_leaders, is_quorate};
 use crate::measure;
 use crate::servers::{Product, Running, start_nodes};
 
-/// A peer has done the work of its start after this time.
+/// A peer has finished its startup work after this time.
 const PEER_START: Duration = Duration::from_secs(5);
 
 /// A product, with the number of shards if it is [`Product::Quorate`].
@@ -21,13 +21,13 @@ type Subject = (Product, Option<u32>);
 #[derive(Debug)]
 struct Idle {
     product: String,
-    /// The mean of its processes, in percent of a core.
+    /// The mean CPU use of the product's processes, in percent of a core.
     cpu_percent: f64,
-    /// The same of the process that used most.
+    /// The CPU use of the busiest process, in percent of a core.
     busiest_cpu_percent: f64,
-    /// The sum of its processes.
+    /// The CPU use of all processes together.
     total_cpu_percent: f64,
-    /// The mean of its processes.
+    /// The mean over the product's processes.
     anonymous_memory_bytes: u64,
 }
 
@@ -50,7 +50,7 @@ struct Started {
     subject: Subject,
     processes: Vec<Running>,
     at: Instant,
-    /// It comes last, so that it is deleted after the processes have ended.
+    /// The last field, so that the directory is deleted after the processes have ended.
     _directory: TempDir,
 }
 

@@ -20,7 +20,7 @@ struct Cost {
     cluster: String,
     /// User and system time of all nodes.
     cpu_us_per_sample: f64,
-    /// The same as a multiple of the first cluster's.
+    /// `cpu_us_per_sample` as a multiple of the first cluster's.
     to_first: Option<f64>,
     p50_ms: f64,
     p99_ms: f64,

@@ -14,7 +14,7 @@ use crate::load::{LoadOptions, Pace};
 use crate::measure::now_ms;
 use crate::servers::Product;
 
-/// The first scrape creates the series, and the second fills the caches that only known series get into.
+/// The first scrape creates the series, and the second fills the caches that admit only known series.
 pub(super) const WARM_UP_SCRAPES: u32 = 2;
 /// VictoriaMetrics writes what it has in memory to disk within this time.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
@@ -39,7 +39,7 @@ pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
     })
 }
 
-/// The scrapes that are measured. The first has just ended, so that no sample is from the future.
+/// Returns the load that is measured. Its first scrape has just ended, so that no sample is in the future.
 fn options(args: &Args, kind: Kind) -> LoadOptions {
     let (series, batch) = match kind {
         Kind::PacedMany => (1_000_000, 2_000),

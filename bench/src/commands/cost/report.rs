@@ -5,10 +5,10 @@ use crate::table;
 
 /// What was measured of one product in one run.
 pub(crate) trait Figures: Sized {
-    /// The name of its row.
+    /// Returns the name of the product's row.
     fn product(&self) -> &str;
 
-    /// Its cells. All products have the same columns.
+    /// Returns the cells of the row. All products have the same columns.
     fn columns(&self) -> Vec<Column>;
 
     /// Fills in what depends on the other products of the run, and returns a remark for below the table.
@@ -43,13 +43,13 @@ impl Column {
     }
 }
 
-/// What the others are compared with: VictoriaMetrics, or else Prometheus.
+/// Returns the baseline that the other products are compared with: VictoriaMetrics, or else Prometheus.
 fn base<F: Figures>(results: &[F]) -> Option<&F> {
     let of = |product: Product| results.iter().find(|figures| figures.product() == product.name());
     of(Product::VictoriaMetrics).or_else(|| of(Product::Prometheus))
 }
 
-/// The results of one run.
+/// Formats the results of one run.
 pub(crate) fn show_run<F: Figures>(results: &[F]) -> String {
     let base = base(results);
     let rows: Vec<Vec<(&F, Option<&F>)>> = results.iter().map(|own| vec![(own, base)]).collect();
@@ -80,7 +80,7 @@ pub(crate) fn show_medians<F: Figures>(runs: &[Vec<F>]) -> String {
     render(&rows)
 }
 
-/// Each row has one or more measurements of a product, each with the base of its run.
+/// Renders a table. Each row has one or more measurements of a product, each paired with the baseline of its run.
 fn render<F: Figures>(rows: &[Vec<(&F, Option<&F>)>]) -> String {
     let mut lines = Vec::new();
     for row in rows {

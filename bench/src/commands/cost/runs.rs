@@ -8,7 +8,7 @@ use super::report::{self, Figures};
 /// The runs of one load.
 pub(crate) struct Runs {
     pub(crate) kind: Kind,
-    /// The load in words.
+    /// A description of the load.
     pub(crate) title: String,
     pub(crate) count: usize,
     /// Whether all products run at the same time.
@@ -16,8 +16,8 @@ pub(crate) struct Runs {
 }
 
 impl Runs {
-    /// `measure` gets the subjects that run at the same time. If it fails, the other measurements are still made and
-    /// shown, and the error comes last.
+    /// Makes and prints all runs. `measure` gets the subjects that run at the same time. If it fails, the other
+    /// measurements are still made and shown, and the error is returned at the end.
     pub(crate) fn repeat<S, F: Figures>(
         &self,
         subjects: &[S],
@@ -59,7 +59,7 @@ impl Runs {
     }
 }
 
-/// Calls `work` for all items at the same time. It must not start servers, which would end with its thread.
+/// Calls `work` for all items in parallel. `work` must not start servers, because they would end with its thread.
 pub(crate) fn in_parallel<I: Send, T: Send>(
     items: impl IntoIterator<Item = I>,
     work: impl Fn(I) -> Result<T> + Sync,

@@ -108,7 +108,7 @@ fn options(args: &Args, kind: Kind, now_ms: i64) -> LoadOptions {
         batch: args.batch.map_or(2_000, NonZero::get),
         scrapes_per_request: 1,
         connections: args.connections.map_or(2, NonZero::get),
-        // The last scrape, and those at half of the speed, are over when this begins.
+        // The load starts early enough that all scrapes, including those at half speed, are already in the past.
         start_ms: now_ms - i64::from(scrapes + AT_HALF_SCRAPES + 1) * INTERVAL_MS,
         stamps: if kind == Kind::Stamps {
             Stamps::Series

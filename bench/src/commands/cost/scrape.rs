@@ -23,7 +23,7 @@ const BETWEEN_PAGES: Duration = Duration::from_millis(250);
 pub(crate) const CONFIG_FILE: &str = "prometheus.yml";
 /// On a slow machine, a Prometheus with a million new series takes minutes to catch up.
 const ALL_UP: Duration = Duration::from_secs(300);
-/// Quorate stores the first two scrapes of a target in two writes each, so the third is the first like all later ones.
+/// Quorate stores each of a target's first two scrapes in two writes, so the third is the first typical one.
 const WARM_UP_SCRAPES: u32 = 3;
 const VISIBLE: Duration = Duration::from_secs(30);
 /// Scrapes at the edges of the measurement may fall on either side, and VictoriaMetrics drops samples that are NaN.

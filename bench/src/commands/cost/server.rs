@@ -24,7 +24,7 @@ pub(crate) struct Server {
     pub(crate) product: Product,
     pub(crate) running: Running,
     pub(crate) started: Instant,
-    /// It comes last, so that it is deleted after the server has ended.
+    /// The last field, so that the directory is deleted after the server has ended.
     pub(crate) directory: TempDir,
 }
 
@@ -65,7 +65,7 @@ impl Server {
         await_leaders(std::slice::from_ref(&self.running), self.started)
     }
 
-    /// Shuts it down gracefully, and returns its directory.
+    /// Shuts the server down gracefully, and returns its directory.
     pub(crate) fn stop(self) -> Result<TempDir> {
         let name = self.product.name();
         self.running.stop().with_context(|| format!("stopping {name}"))?;
@@ -78,7 +78,7 @@ pub(crate) fn with_standard_rules(command: &mut Command) {
     command.env_remove(RULE_FILES);
 }
 
-/// Whether a product that can be named on the command line is a cluster of ours.
+/// Whether the product is a Quorate cluster. This is only meant for products that can be named on the command line.
 pub(crate) fn is_quorate(product: Product) -> bool {
     product.copies() > 1
 }

@@ -13,16 +13,17 @@ use crate::load::Sent;
 use crate::measure;
 use crate::servers::Running;
 
-/// All figures are sums over the processes that serve. `quorate dev` itself is not one of them.
+/// The resources that a server used. All figures are sums over the serving processes, which don't include `quorate dev`
+/// itself.
 #[derive(Debug)]
 pub(crate) struct Usage {
     product: &'static str,
     copies: u32,
     /// User and system time.
     cpu_us_per_sample: f64,
-    /// The same in percent of a core.
+    /// User and system time, in percent of a core.
     cpu_percent: f64,
-    /// Scraping has no latency.
+    /// The median latency of requests. `None` for scraping, which has no latency.
     p50_ms: Option<f64>,
     p99_ms: Option<f64>,
     /// Resident memory with mapped files, as the mean of a reading each second.

@@ -1,4 +1,5 @@
-//! Somebody who keeps the standard dashboard of hosts open: its queries over the last hour, at its interval of refresh.
+//! Simulates a user who keeps the standard host dashboard open: sends its queries over the last hour at its refresh
+//! interval.
 
 use std::time::{Duration, Instant};
 
@@ -40,7 +41,7 @@ fn queries() -> Result<Vec<Query>> {
     Ok(queries)
 }
 
-/// Refreshes the dashboard at `host:port` for `length`. It fails for an error, and if most panels are empty.
+/// Keeps refreshing the dashboard at `host:port` for `length`. Fails if a query fails, or if most panels are empty.
 pub(crate) fn view(target: &str, length: Duration) -> Result<()> {
     let (queries, begun, step_s) = (queries()?, Instant::now(), INTERVAL.as_secs() as i64);
     for refresh in (0..).map(|number| REFRESH * number).take_while(|at| *at < length) {

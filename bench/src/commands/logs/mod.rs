@@ -29,7 +29,7 @@ const PUSH_PATH: &str = "/loki/api/v1/push";
 const MIN_LINE_BYTES: f64 = 160.0;
 /// The size in zstd is taken from at most this many generated lines.
 const ZSTD_LINES: u64 = 500_000;
-/// One file leaves little to compact.
+/// The idle time to wait for after storing a single file. It is short, because one file leaves little to compact.
 const FILE_QUIET: Duration = Duration::from_millis(300);
 
 /// Measure how log lines delay writes of samples, what they cost, and how long reads of them take.
@@ -141,7 +141,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
     Ok(())
 }
 
-/// When the hour of lines begins. It begins with a minute, so that all products count by the same minutes.
+/// Returns the start of the hour that the lines cover. It is on a whole minute, so that all products count by the same
+/// minutes.
 pub(super) fn last_hour_s() -> u64 {
     now_ms().cast_unsigned() / 60_000 * 60 - HOUR_S
 }
@@ -208,7 +209,7 @@ fn start(args: &Args, (product, program): (Product, &Path), directory: &Path) ->
     })
 }
 
-/// Each request is made when it is due, so that any number of lines fits in memory.
+/// Sends the lines. Each request is built only when it is due, so that memory doesn't limit the number of lines.
 fn send(args: &Args, (product, running): (Product, &Running), source: &dyn Source) -> Result<()> {
     // Loki is asked only about one service, and storing the others would take most of a run.
     let is_sent = |stream: &str| product != Product::Loki || stream.contains(JSON_SERVICE);
@@ -216,7 +217,8 @@ fn send(args: &Args, (product, running): (Product, &Running), source: &dyn Sourc
     batches::send(|number| source.request(number, &is_sent), &urls, None).map(drop)
 }
 
-/// The bytes of a line in a restarted server. The peer first merges all its parts, and that CPU time isn't counted.
+/// Returns the stored bytes per line in a restarted server. VictoriaLogs first merges all its parts, and that CPU time
+/// isn't counted.
 fn bytes_at_rest((product, running): (Product, &Running), lines: u64, quiet: Duration) -> Result<f64> {
     if product == Product::VictoriaLogs {
         ureq::get(format!("http://{}/internal/force_merge", running.targets[0])).call()?;

@@ -26,13 +26,13 @@ enum Shape {
     Total,
 }
 
-/// One question in both languages. The words in capitals with a `$` are filled in.
+/// One query in both languages. Placeholders, which are `$` and a word in capitals, are filled in.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Read {
     pub(crate) name: &'static str,
     shape: Shape,
     logql: &'static str,
-    /// For a VictoriaLogs that stores the fields of JSON, and for one that stores its text.
+    /// The query for a VictoriaLogs that stores JSON as fields, and for one that stores it as text.
     logsql: [&'static str; 2],
 }
 
@@ -53,7 +53,8 @@ pub(crate) const GROUPED: Read = Read {
     ],
 };
 
-/// VictoriaLogs searches for a whole word wherever that finds the same lines. [`GROUPED`] is the last.
+/// The reads that are timed. VictoriaLogs searches for a whole word wherever that finds the same lines. [`GROUPED`] is
+/// the last read.
 pub(crate) const READS: [Read; 9] = [
     Read {
         name: "the newest 100 of a service",
@@ -156,7 +157,7 @@ impl Reader<'_> {
         })
     }
 
-    /// Each repeat looks for another id.
+    /// Builds the request for a read. Each repeat looks for a different id.
     pub(crate) fn request(&self, read: &Read, product: Product, repeat: u64) -> Request {
         let is_logsql = product == Product::VictoriaLogs;
         let id = self.load.id_from(self.load.count() * repeat / REPEATS);

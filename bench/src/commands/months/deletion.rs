@@ -26,7 +26,7 @@ pub(crate) struct Deletion {
 #[derive(Debug)]
 struct State {
     disk_mib: f64,
-    /// The part of it that is in RocksDB's tables. The rest is logs, and space that is reserved for them.
+    /// The part of the data folder that is in RocksDB's tables. The rest is logs, and space that is reserved for them.
     tables_mib: f64,
     /// Anonymous resident memory.
     memory_mib: f64,

@@ -16,9 +16,9 @@ use crate::servers::{DataArgs, Product, Running, until};
 use crate::table;
 
 const INTERVAL_MS: i64 = 120_000;
-/// Four hours.
+/// A pod lives for four hours.
 const LIFE_SCRAPES: u32 = 120;
-/// An hour.
+/// A request covers an hour.
 const SCRAPES_PER_REQUEST: u32 = 30;
 pub(crate) const RETENTION: &str = "100d";
 /// In fast motion, the usual 15 minutes would leave all days unflushed.
@@ -27,7 +27,8 @@ const FLUSH_INTERVAL: &str = "20s";
 const CHURN_FILE: &str = "churn.json";
 /// How long VictoriaMetrics may take to show what it acknowledged.
 const VISIBLE: Duration = Duration::from_secs(300);
-/// With these flags it caches no results, looks back as far as Prometheus, and refuses none of the queries.
+/// With these flags, VictoriaMetrics caches no results, looks back as far as Prometheus, and refuses none of the
+/// queries.
 const PEER_FLAGS: [&str; 6] = [
     "-search.disableCache",
     "-search.latencyOffset=1ms",
@@ -173,7 +174,7 @@ fn churn(args: &Args) -> Result<Churn> {
     Ok(up_to_now(args.services, args.days))
 }
 
-/// The pods of these services in these last days.
+/// Returns the history of the pods of `services` services over the last `days` days.
 pub(crate) fn up_to_now(services: u32, days: u32) -> Churn {
     Churn {
         pods: services as usize * REPLICAS,

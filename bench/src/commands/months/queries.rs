@@ -15,7 +15,7 @@ use crate::tenant::Tenant;
 /// The node keeps up if it takes at most this many times as long as the peer, or at most [`MARGIN_MS`] more.
 const MAX_RATIO: f64 = 1.2;
 const MARGIN_MS: f64 = 2.0;
-/// A query is not repeated once it has run for this long, and at least [`MIN_TIMES`].
+/// A query is no longer repeated once it has run for this long in total, and at least [`MIN_TIMES`] times.
 const ENOUGH: Duration = Duration::from_secs(4);
 const MIN_TIMES: u32 = 3;
 
@@ -77,7 +77,7 @@ pub(crate) struct Question {
     pub(crate) name: String,
     /// The path, with its parameters.
     pub(crate) path: String,
-    /// How far it reaches back, in seconds.
+    /// How far back the query reaches, in seconds.
     pub(crate) length_s: i64,
     query: Query,
 }
@@ -93,7 +93,7 @@ pub(crate) struct Comparison {
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timing {
-    /// Series, or values of a label.
+    /// The number of series or label values in the result.
     results: usize,
     pub(crate) median_ms: f64,
 }
@@ -154,12 +154,12 @@ pub(crate) fn compare(questions: &[Question], node: &Running, peer: &Running, ti
 }
 
 impl Question {
-    /// Whether it asks for the values of a label, and for no sample.
+    /// Whether the query asks for the values of a label, and so reads no samples.
     pub(crate) fn is_about_labels(&self) -> bool {
         !matches!(self.query, Query::Range(_))
     }
 
-    /// Its time on each server. They take turns, so that changes in the machine's speed affect all.
+    /// Times the query on each server. The servers take turns, so that changes in the machine's speed affect them all.
     pub(crate) fn time<const N: usize>(&self, clients: &[Tenant; N], times: u32) -> [Result<Timing>; N] {
         let mut answers = clients.each_ref().map(|client| self.warm_up(client));
         let began = Instant::now();
@@ -231,12 +231,12 @@ impl Question {
     }
 }
 
-/// Whether a time is within the bar that another sets.
+/// Whether `ours_ms` meets the bar that `theirs_ms` sets.
 pub(crate) fn keeps_up(ours_ms: f64, theirs_ms: f64) -> bool {
     ours_ms <= (theirs_ms * MAX_RATIO).max(theirs_ms + MARGIN_MS)
 }
 
-/// The bar of [`keeps_up`] in words.
+/// Returns a description of the bar that [`keeps_up`] applies.
 pub(crate) fn bar() -> String {
     format!("within {MAX_RATIO} times or {MARGIN_MS} ms")
 }

@@ -13,7 +13,7 @@ use crate::servers::{DataArgs, Product, Running};
 use crate::table;
 
 pub(crate) const RETENTION_DAYS: u32 = 400;
-/// How many times the month's memory and restart time the year may take.
+/// The most memory and restart time that a year of data may take, as a multiple of what a month takes.
 const MAX_RATIO: f64 = 1.5;
 
 #[derive(Debug, clap::Args)]
@@ -100,7 +100,7 @@ fn pods(series: u32) -> usize {
     (series as usize).div_ceil(SERIES_PER_POD)
 }
 
-/// The series of these last days.
+/// Returns the history of the last `days` days, in which the series are replaced daily.
 pub(crate) fn up_to_now(series: u32, days: u32, samples_per_day: u32) -> Churn {
     Churn {
         pods: pods(series),
@@ -144,7 +144,7 @@ fn play<const N: usize>(args: &Args, days: [u32; N]) -> Result<[State; N]> {
     Ok(states.try_into().expect("each day has added a state"))
 }
 
-/// The node, and the milliseconds until it answered its first query.
+/// Starts the node. Also returns the milliseconds until it answered its first query.
 fn start(directory: &Path) -> Result<(Running, f64)> {
     let began = Instant::now();
     let node = Product::QuorateServer.start_with(directory, |command| {

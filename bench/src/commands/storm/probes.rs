@@ -11,7 +11,7 @@ use crate::servers::until;
 use crate::tenant::{Tenant, silence};
 use crate::webhook::NotifiedAlerts;
 
-/// Between two requests of a kind.
+/// The pause between two requests of the same kind.
 const PAUSE: Duration = Duration::from_millis(250);
 /// How long a failing request is retried.
 const WAIT_LIMIT: Duration = Duration::from_secs(60);
@@ -96,10 +96,11 @@ fn repeat(is_over: &AtomicBool, request: impl Fn(usize) -> Result<Span>) -> Resu
     Ok(waits)
 }
 
-/// The waits of a tenant whose rule begins an alert in every tick, numbered by the tick's second.
+/// Returns the waits of a tenant whose rule starts a new alert in every tick. Each alert is numbered by the second of
+/// its tick.
 ///
 /// A condition that begins just after one tick is known once an alert of any later tick has arrived. So a wait includes
-/// the interval, and ticks that were left out count too.
+/// the interval, and skipped ticks count too.
 pub(crate) fn alert_waits(notified: &NotifiedAlerts, storm: Span) -> Vec<Span> {
     let mut ticks: Vec<(i64, i64)> = notified
         .iter()

@@ -13,12 +13,12 @@ pub(crate) struct Figures {
     pub missing: u64,
     /// Deliveries beyond an alert's first.
     pub repeated: u64,
-    /// This and the next two times count from the tick.
+    /// Seconds since the tick, like `last_s` and `killed_s`.
     pub first_s: Option<f64>,
     pub last_s: Option<f64>,
     pub killed_s: Option<f64>,
     pub election_s: Option<f64>,
-    /// The index of the node.
+    /// The index of the node that was killed.
     pub killed: Option<usize>,
     /// By how much the peak memory of each node exceeded its memory before the storm.
     pub memory_growth_mib: Vec<u64>,
@@ -74,7 +74,7 @@ impl Figures {
     }
 }
 
-/// A column for each storm. Waits are the longest of their kind.
+/// Renders a table with a column for each storm. It shows the longest wait of each kind.
 pub(crate) fn render(storms: &[Figures]) -> String {
     let mut rows: Vec<Vec<String>> = Vec::new();
     for storm in storms {

@@ -39,7 +39,7 @@ struct Storm<'a> {
 /// What happened to the cluster.
 #[derive(Default)]
 struct Course {
-    /// The node's index and its peak of memory in bytes.
+    /// The index of the killed node, and its peak memory in bytes.
     killed: Option<(usize, u64)>,
     election: Option<Span>,
     last_error: String,
@@ -128,7 +128,7 @@ impl Storm<'_> {
         self.tenants[0].put_rules("storm", &group)
     }
 
-    /// The first tick after a time, from any other tick.
+    /// Returns the first tick after `after_ms`, given the time of any tick.
     fn next_tick_ms(&self, some_tick_ms: i64, after_ms: i64) -> i64 {
         let interval_ms = i64::from(self.args.interval) * 1_000;
         after_ms - (after_ms - some_tick_ms).rem_euclid(interval_ms) + interval_ms

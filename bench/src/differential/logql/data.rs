@@ -7,12 +7,12 @@ use crate::lines::{Line, SECOND_NS, push_request};
 use crate::random::Random;
 use crate::wire::{attribute, integer, message, text};
 
-/// There is one line for each second.
+/// The time that the lines cover. There is one line for each second.
 pub(super) const LENGTH_S: u64 = 1_200;
-/// The last one sends by OTLP.
+/// The apps that write lines. The last one sends them by OTLP.
 const APPS: [&str; 6] = ["api", "worker", "nginx", "packed", "console", "shop"];
 const OTLP: usize = APPS.len() - 1;
-/// Each app has a stream in each. Only lines of `dev` have the time of another line.
+/// Each app has a stream in each environment. Only lines in `dev` share their time with another line.
 const ENVIRONMENTS: [&str; 3] = ["prod", "staging", "dev"];
 const LEVELS: [&str; 8] = ["info", "info", "info", "debug", "warn", "error", "error", "ERROR"];
 const METHODS: [&str; 4] = ["GET", "GET", "POST", "DELETE"];
@@ -37,7 +37,8 @@ const MESSAGES: [&str; 10] = [
     "two\nrows",
     "panicked at a.rs",
 ];
-/// No filter names the key that is there twice: Loki would test its first value, and return its last.
+/// Unusual and malformed JSON. No filter names the duplicate key, because Loki would test its first value and return
+/// its last.
 const ODD_JSON: [&str; 14] = [
     r#"{"level":"error","msg":"cut off","status":50"#,
     r#"{"level":"info","status":200} and more"#,
@@ -162,7 +163,7 @@ fn text_of(app: &str, random: &mut Random) -> String {
         *random.pick(&["alice", "bob", "root"]),
         format!("192.0.2.{}", random.below(6)),
     );
-    // No two lines have the same.
+    // No two lines have the same ratio.
     let ratio = random.unit();
     let logfmt = format!(
         "level={level} msg={} method={method} path={} status={status} duration={duration} size={size} ratio={ratio}",
@@ -186,7 +187,7 @@ fn text_of(app: &str, random: &mut Random) -> String {
             r#"{address} - - [01/Jan/2026:00:00:00 +0000] "{method} {path} HTTP/1.1" {status} {bytes} "-" "curl/8.5.0" {duration}"#
         ),
         "packed" if random.percent(15) => json!({"container": user, "status": status}).to_string(),
-        // Without a field for the level, Loki would have none, and Quorate the one within `_entry`.
+        // Without a field for the level, Loki would find no level, and Quorate would use the one within `_entry`.
         "packed" => json!({
             "_entry": logfmt, "container": user, "service_name": "inner", "n": 1, "severity": level,
         })
@@ -210,7 +211,7 @@ fn text_of(app: &str, random: &mut Random) -> String {
     }
 }
 
-/// A `ResourceLogs` of OTLP with one record. Its time decides what it has besides.
+/// Encodes an OTLP `ResourceLogs` with one record. The line's time decides which other fields it has.
 fn resource_logs(line: &Line) -> Vec<u8> {
     let resource = [
         attribute(1, "service.name", &text(APPS[OTLP])),

@@ -11,7 +11,7 @@ use super::stages::{
 use crate::differential::loki_api::Request;
 use crate::random::Random;
 
-/// More than there are lines, and the most that Loki allows by default.
+/// A limit above the number of lines. It is the largest that Loki allows by default.
 pub(super) const ALL_LINES: u64 = 5_000;
 const RANGES: [&str; 6] = ["20500ms", "1m", "1m30s", "5m", "5m", "10m"];
 const OF_LINES: [&str; 6] = [
@@ -22,7 +22,8 @@ const OF_LINES: [&str; 6] = [
     "bytes_rate",
     "absent_over_time",
 ];
-/// Those before the first `avg` take no grouping. Loki's `rate_counter` is too low, so it is not compared.
+/// The range aggregations over unwrapped values. Those before `avg_over_time` take no grouping. Loki's `rate_counter`
+/// is too low, so it is not compared.
 const OF_VALUES: [&str; 11] = [
     "rate",
     "sum_over_time",
@@ -46,14 +47,14 @@ const COMPARISONS: [&str; 8] = [">", "<", ">=", "<=", "==", "!=", "> bool", "== 
 #[derive(Debug, Clone)]
 pub(super) enum Query {
     Text(String),
-    /// Pieces in a row, with the name of what they use, or an empty one.
+    /// A sequence of pieces, with the name of the feature that they use. The name may be empty.
     Row(String, Vec<Query>),
-    /// A piece, and a simpler one that can take its place.
+    /// A piece, and a simpler one that can replace it.
     Or(Box<Query>, Box<Query>),
 }
 
 impl Query {
-    /// The queries that have one simpler piece.
+    /// Returns the variants of this query in which one piece is simplified.
     pub(super) fn simpler(&self) -> Vec<Query> {
         match self {
             Query::Text(_) => Vec::new(),
@@ -77,7 +78,7 @@ impl Query {
         }
     }
 
-    /// The names of what it uses.
+    /// Returns the names of the features that the query uses.
     pub(super) fn names(&self) -> Vec<&str> {
         match self {
             Query::Text(_) => Vec::new(),
@@ -95,7 +96,7 @@ impl Query {
         Query::Or(self.into(), simpler.into())
     }
 
-    /// Puts texts around it that can be left out again.
+    /// Wraps the query in `before` and `after`, which simplification can remove again.
     fn inside(self, name: &str, before: &str, after: &str) -> Query {
         Query::Row(name.to_owned(), vec![text(before), self.clone(), text(after)]).or(self)
     }
@@ -142,7 +143,7 @@ impl Generator {
         }
     }
 
-    /// A query, and a request whose first parameter is to be its text.
+    /// Returns the next query, and a request that takes the query's text as its first parameter.
     pub(super) fn next(&mut self) -> (Query, Request) {
         let from_s = self.start_s + self.random.below(LENGTH_S) - 20;
         match self.random.below(100) {
@@ -158,7 +159,7 @@ impl Generator {
             }
             48..70 => {
                 let (query, sort) = (self.metric(), self.pick(&["sort", "sort_desc"]));
-                // Loki leaves the place of NaN open, and a division may return it.
+                // Loki doesn't define where NaN sorts, and a division may return it.
                 let sorts = self.random.percent(10) && !query.names().contains(&"operator");
                 (
                     if sorts {
@@ -341,7 +342,7 @@ impl Generator {
             0 => self.ranked(),
             1..4 => self.of_two_vectors(),
             4..6 => {
-                // No sum is this close to the number that rounding would decide.
+                // No sum is so close to these numbers that rounding would decide a comparison.
                 let operator = self.pick(&["+", "-", "*", "/", ">", "<=", "> bool", "!="]);
                 let number = self.pick(&["0.01371", "2.000137", "-1.37e2"]);
                 if self.random.percent(70) {

@@ -12,8 +12,9 @@ pub(super) const KNOWN: [Known; 2] = [
 
 const PARSERS: &[&str] = &["json", "logfmt", "named logfmt", "pattern", "regexp", "unpack"];
 
-/// Causes that lie in the pieces of a query. Each lists the alternatives for a first piece, a later one and so on. It
-/// concerns only a query that is simplified so far that the difference goes away with any of its pieces.
+/// The known causes that are recognized by the pieces of a query. Each cause lists the alternatives for a first piece,
+/// for a later piece, and so on. A cause only applies to a fully simplified query, whose difference goes away if any
+/// piece is removed.
 const IN_QUERIES: [(&str, &[&[&str]]); 4] = [
     (
         "a line filter that Loki moves before decolorize",
@@ -47,7 +48,7 @@ pub(super) fn cause(names: &[&str]) -> Option<&'static str> {
         .map(|(cause, _)| *cause)
 }
 
-/// Loki passes on the messages of Go's libraries.
+/// Removes the details of errors, because Loki passes on the messages of Go's libraries.
 fn without_error_details(json: &mut Value) {
     match json {
         Value::Array(items) => items.iter_mut().for_each(without_error_details),

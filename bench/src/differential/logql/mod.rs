@@ -32,7 +32,7 @@ pub(crate) struct Report {
 }
 
 enum Outcome {
-    /// The answers are equal, or differ for a known cause. It has the name under which that is counted.
+    /// The answers are equal, or differ for a known cause. The string is the name under which the outcome is counted.
     Known(String),
     /// How the answers differ, in a word and in full.
     Different(&'static str, String),
@@ -75,8 +75,8 @@ impl<'a> Comparison<'a> {
         Ok(Comparison { apis, seed, start_s })
     }
 
-    /// Asks this many random queries. One that is answered differently is simplified for as long as it differs in the same
-    /// way, and what it still uses is its kind.
+    /// Sends `count` random queries. A query that is answered differently is simplified for as long as it differs in
+    /// the same way. The features that it then still uses are the kind of the difference.
     pub(crate) fn generated(&self, count: u64) -> Result<Report> {
         let (mut generator, mut report) = (Generator::new(self.seed, self.start_s), Report::default());
         for _ in 0..count {
@@ -157,7 +157,7 @@ impl<'a> Comparison<'a> {
             let change = |json: &mut Value| causes.iter().for_each(|(_, remove)| remove(json));
             anyhow::Ok((ours.answer(request, &change)?, theirs.answer(request, &change)?))
         };
-        // The known causes are removed one more at a time.
+        // Each round removes one more of the known causes.
         let mut causes = &KNOWN[..0];
         loop {
             let (ours, theirs) = answers(causes)?;
@@ -187,7 +187,8 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// A line or series that is missing is easier to explain beside one that only Quorate has, at the same time if possible.
+/// Describes a line or series that only Quorate has, if possible at the same time as one that it lacks. That makes the
+/// missing one easier to explain.
 fn first_surplus(ours: &Answer, theirs: &Answer) -> String {
     let (Answer::Values(ours), Answer::Values(theirs)) = (ours, theirs) else {
         return String::new();

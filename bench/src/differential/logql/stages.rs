@@ -171,7 +171,7 @@ pub(super) const LABEL_CHANGES: &[&str] = &[
     "keep trace_id, attempt",
 ];
 
-/// Each function of templates is in one of them, except `now`.
+/// Templates that together use every template function except `now`.
 pub(super) const TEMPLATES: &[&str] = &[
     "{{.msg}}",
     "{{.level}}: {{ .absent }}{{.app}} {{.trace_id}}",
@@ -249,7 +249,7 @@ pub(super) const GROUPINGS: &[&str] = &[
     "without ()",
 ];
 
-/// Neither server may answer these.
+/// Invalid queries, which both servers must refuse.
 pub(super) const INVALID: &[&str] = &[
     "{}",
     r#"{app=~".*"}"#,

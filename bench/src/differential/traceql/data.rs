@@ -22,7 +22,7 @@ pub(super) const METHODS: [&str; 3] = ["GET", "POST", "PUT"];
 pub(super) const EVENTS: [&str; 3] = ["exception", "retry", "log"];
 pub(super) const INTEGERS: [i64; 8] = [-3, 0, 1, 2, 3, 7, 64, 500];
 pub(super) const FLOATS: [f64; 5] = [-0.5, 0.25, 1.5, 2.0, 99.75];
-/// The first of the span ids in links. Tempo finds none of them if they begin with zeros.
+/// The lowest span id that links use. Tempo doesn't find linked ids that begin with zeros.
 pub(super) const LINKED_SPAN: u64 = 0xab << 56;
 const SECOND_NS: u64 = 1_000_000_000;
 const DURATIONS_MS: [u64; 8] = [0, 1, 20, 100, 250, 1_000, 4_000, 45_000];
@@ -39,7 +39,7 @@ fn trace(random: &mut Random, number: u64, start_s: u64, streams: &[Arc<Stream>]
     let (is_deep, lacks_root, has_gaps) = (number % 20 == 1, number % 20 == 2, number % 10 == 3);
     let count = if is_deep { 30 } else { 1 + random.below(12) };
     let began_ns = start_s * SECOND_NS + random.below(LENGTH_S * SECOND_NS);
-    // Each span comes with whether its ancestors lead to a root.
+    // Each span is paired with a flag that says whether its ancestors lead to a root.
     let mut spans: Vec<(Span, bool)> = Vec::new();
     for at in 0..count {
         let parent = (at > 0).then(|| &spans[if is_deep { at - 1 } else { random.below(at) } as usize]);
@@ -84,7 +84,7 @@ fn trace(random: &mut Random, number: u64, start_s: u64, streams: &[Arc<Stream>]
             links: Vec::from_iter((0..*random.pick(&[0, 0, 1, 1, 2])).map(|_| link(random))),
             ..Span::default()
         };
-        // By these, a query can leave out the spans that a known difference concerns.
+        // These attributes let a query leave out the spans that a known difference affects.
         span.attributes.extend([
             Attribute::new("rooted", is_rooted),
             Attribute::new("events", span.events.len() as i64),
@@ -103,7 +103,7 @@ fn integer(random: &mut Random) -> Value {
     (*random.pick(&INTEGERS)).into()
 }
 
-/// Leaves out about a quarter.
+/// Returns a random selection of the attributes, leaving out about a quarter.
 fn some_of<const N: usize>(random: &mut Random, all: [(&str, Value); N]) -> Vec<Attribute> {
     let kept = all.into_iter().filter(|_| random.percent(75));
     kept.map(|(key, value)| Attribute::new(key, value)).collect()

@@ -200,7 +200,7 @@ impl Generator {
         }
     }
 
-    /// Span sets, and further stages with this probability each.
+    /// Returns a pipeline that begins with span sets. Each further stage is added with a probability of `percent`.
     fn stages(&mut self, percent: u64) -> Vec<Query> {
         let mut stages = vec![self.span_sets(2)];
         while stages.len() < 5 && self.random.percent(percent) {

@@ -1,20 +1,21 @@
 //! The known differences from Tempo, which `docs/reference/traceql.md` lists.
 //!
-//! None excuses a query by its text alone. Its cause is removed, and the answers must then be equal.
+//! No difference is excused by the text of the query alone. Its cause is removed, and the answers must then be equal.
 
 use std::collections::BTreeSet;
 
 use super::generate::{Query, STRUCTURAL};
 use Remedy::{Equivalent, Narrower, Without};
 
-/// How a cause is removed. None of them changes a query that the cause can't concern.
+/// How a cause is removed. No remedy changes a query that the cause can't affect.
 #[derive(Clone, Copy)]
 pub(super) enum Remedy {
     /// The new query means the same. Only Tempo is asked again, so it has to contradict its first answer.
     Equivalent(fn(&Query) -> Query),
     /// The new query avoids the spans or the stage that the cause concerns. Both are asked again.
     Narrower(fn(&Query) -> Query),
-    /// Some of the attributes of `compare()` are not compared. It is given the query before that function, the attribute, and the name of the series.
+    /// Some attributes of `compare()` are not compared. The predicate gets the part of the query before `compare()`,
+    /// the attribute, and the name of the series.
     Without(fn(&str, &str, &str) -> bool),
     /// If Tempo has returned a series of zeros, both are asked for a range that begins before the first span.
     Earlier,
@@ -26,7 +27,7 @@ pub(super) type Known = (&'static str, Remedy);
 pub(super) const ITEMS: &str = "spans without exactly one event or link are misjudged";
 const OWN_COLUMN: &str = "a missing attribute is \"nil\" in a dedicated column";
 
-/// They are applied in this order.
+/// The known causes, in the order in which their remedies are applied.
 pub(super) const KNOWN: [Known; 15] = [
     (
         "the operands of ^ are swapped",
@@ -116,7 +117,8 @@ fn without_stage(query: &Query, beginning: &str, test: fn(&Query) -> bool) -> Qu
     )
 }
 
-/// Puts a filter on its operand before each call of a function, unless the operand is always there and never negative.
+/// Before each call of a function, inserts a filter that applies `test` to the operand. Operands that are always
+/// present and never negative get no filter.
 fn with_operands(query: &Query, call: &str, test: &str) -> Query {
     map(query, &|leaf| {
         let text = leaf.to_string();
@@ -161,7 +163,7 @@ fn map_texts(query: &Query, change: &dyn Fn(&str) -> String) -> Query {
     })
 }
 
-/// Replaces each `NAME ending`.
+/// Replaces each occurrence of `NAME ending` with `by(NAME)`.
 fn replace_test(query: &Query, ending: &str, by: fn(&str) -> String) -> Query {
     map_texts(query, &|text| {
         let mut text = text.to_owned();
@@ -204,7 +206,7 @@ pub(super) fn reading_all_values(query: &Query) -> Query {
     })
 }
 
-/// Whether it is one filter that joins its conditions only by `&&`. Tempo then looks at every event and link, so
+/// Whether the query is one filter that joins its conditions only by `&&`. Tempo then looks at every event and link, so
 /// [`ITEMS`] is no excuse.
 pub(super) fn is_plain(query: &Query) -> bool {
     let text = query.to_string();
@@ -235,7 +237,7 @@ fn is_structural(query: &Query) -> bool {
     }
 }
 
-/// `A &>> B` is `(A >> B) || (B << A)`.
+/// Rewrites the union operators. For example, `A &>> B` becomes `(A >> B) || (B << A)`.
 fn without_unions(query: &Query) -> Query {
     match query {
         Query::Binary(left, operator, right) => {

@@ -33,7 +33,7 @@ pub struct Report {
     pub equal: Count,
     /// Queries whose answers are equal once the causes of known differences are removed.
     pub excused: Count,
-    /// The same by cause. A query may need several.
+    /// The excused queries by cause. A query may need several causes.
     pub causes: BTreeMap<&'static str, Count>,
     /// All other queries, also those that both have refused.
     pub differences: Vec<Difference>,
@@ -42,9 +42,9 @@ pub struct Report {
 /// A number of queries.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Count {
-    /// All of them.
+    /// The total.
     pub queries: u64,
-    /// Those for which the answers that were found equal have a span, or a sample other than 0.
+    /// The queries whose equal answers have a span, or a sample other than 0.
     pub non_empty: u64,
 }
 
@@ -110,13 +110,15 @@ pub fn run(
     Ok(reports)
 }
 
-/// Asks a side, for the range of the query or for one that begins before the first span.
+/// Sends a query to one of the two servers, either over the query's own range or over one that begins before the first
+/// span.
 type Ask<'a> = &'a dyn Fn(usize, &Query, bool) -> Result<Answer>;
 
 const OURS: usize = 0;
 const THEIRS: usize = 1;
 
-/// A refusal is a difference even if both refuse, because all generated queries are valid.
+/// Returns how the answers differ. A refusal is a difference even if both servers refuse, because all generated queries
+/// are valid.
 fn mismatch(ours: &Answer, theirs: &Answer) -> Option<String> {
     match ours {
         Answer::Refused(status, text) => Some(format!("refused: {status}: {text}")),
@@ -164,7 +166,8 @@ impl Report {
     }
 }
 
-/// The sets of causes that may concern a query. The smallest come first, so that it counts only for those that it needs.
+/// Returns the sets of causes that may affect a query. The smallest sets come first, so that the query is counted only
+/// under the causes that it needs.
 fn choices(query: &Query) -> Vec<Vec<&'static Known>> {
     let widened = known::reading_all_values(query);
     let may_apply = |cause: &&Known| match cause.1 {
@@ -186,7 +189,7 @@ fn has_zeros(answer: &Answer) -> bool {
     matches!(answer, Answer::Values(all) if all.values().any(|samples| samples.values().all(|value| *value == 0.0)))
 }
 
-/// The query for Quorate and that for Tempo. `None` if one of the causes can't concern it.
+/// Returns the rewritten queries for Quorate and for Tempo, or `None` if one of the causes can't affect the query.
 fn rewritten(query: &Query, causes: &[&Known]) -> Option<[Query; 2]> {
     let (mut ours, mut theirs) = (query.clone(), query.clone());
     for (name, remedy) in causes {
