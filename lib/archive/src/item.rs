@@ -3,21 +3,21 @@
 use quorate_series::varint::{Reader, put_u64};
 use serde::{Deserialize, Serialize};
 
-/// Names an item in every copy of the store.
+/// Identifies an item in every copy of the store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ItemRef {
-    /// The group that has written it. After a restore into more shards, others read it too.
+    /// The group that wrote the item. After a restore into more shards, other groups read it too.
     pub group: u32,
-    /// The name of the object with its directory, which follows from its rows.
+    /// The name of the object that holds the item's directory. It is derived from the item's rows.
     pub name: [u8; 16],
-    /// The size of that object.
+    /// The size of the object that holds the directory.
     pub directory_bytes: u64,
-    /// The size of all its objects.
+    /// The total size of the item's objects.
     pub bytes: u64,
 }
 
 impl ItemRef {
-    /// Appends its bytes.
+    /// Appends the encoded reference to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         put_u64(out, self.group.into());
         out.extend_from_slice(&self.name);
@@ -35,7 +35,7 @@ impl ItemRef {
         })
     }
 
-    /// The bytes of several, one after the other.
+    /// Encodes several references, one after the other.
     pub fn encode_all<'a>(items: impl IntoIterator<Item = &'a ItemRef>) -> Vec<u8> {
         let mut out = Vec::new();
         items.into_iter().for_each(|item| item.encode(&mut out));
@@ -74,7 +74,7 @@ impl Directory {
         self.ends.len()
     }
 
-    /// About how much memory it takes.
+    /// Returns roughly how much memory the directory takes.
     pub fn memory_bytes(&self) -> usize {
         self.keys.capacity() + self.ends.capacity() * size_of::<(usize, u64)>()
     }
@@ -94,7 +94,7 @@ impl Directory {
         self.end_before(frame).1
     }
 
-    /// The last frame that begins at or before a key, or else the first. The rows must be sorted.
+    /// Returns the last frame that begins at or before `key`, or else the first frame. The rows must be sorted.
     pub fn frame_of_key(&self, key: &[u8]) -> usize {
         let (mut low, mut high) = (0, self.frames());
         while high - low > 1 {
@@ -108,7 +108,7 @@ impl Directory {
         low
     }
 
-    /// The frame that has this byte of the values; [`Self::frames`] if none has.
+    /// Returns the frame that holds the byte at this offset of the values, or [`Self::frames`] if none does.
     pub fn frame_of_offset(&self, offset: u64) -> usize {
         self.ends.partition_point(|(_, end)| *end <= offset)
     }

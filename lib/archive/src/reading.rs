@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::item::{Directory, ItemRef};
 use crate::rows::Frame;
 
-/// Why an item can't be read. It is never damage of the replica that reads.
+/// Why an item can't be read. No such error means that the reading replica is damaged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ArchiveError {
     /// The store doesn't respond, refuses, or isn't configured. The text says what to do.
@@ -21,14 +21,14 @@ pub enum ArchiveError {
 
 /// Reads items through a cache. Every call may block until the store responds, so apply must never make one.
 pub trait Archive: Debug + Send + Sync {
-    /// The directories of these items, in their order. Those that aren't cached are requested together.
+    /// Returns the directories of these items, in the same order. Uncached directories are requested together.
     fn directories(&self, items: &[ItemRef]) -> Result<Vec<Arc<Directory>>, ArchiveError>;
 
-    /// One frame, whose number is below [`Directory::frames`].
+    /// Returns one frame, whose number must be below [`Directory::frames`].
     fn frame(&self, item: &ItemRef, frame: usize) -> Result<Frame, ArchiveError>;
 
-    /// Brings frames into the cache, with many requests at a time. Neighbours in ascending order share a request. It takes
-    /// only as many as the cache can keep for one reader, and returns whether those were all.
+    /// Loads frames into the cache, with many requests at a time. Adjacent frames in ascending order share a request.
+    /// Loads only as many frames as the cache can keep for one reader, and returns whether that was all of them.
     fn prefetch(&self, frames: &[(ItemRef, usize)]) -> Result<bool, ArchiveError>;
 }
 

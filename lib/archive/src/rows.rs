@@ -1,4 +1,4 @@
-//! Rows as the store holds them: the key and the value, each after its length as `u32`.
+//! Rows as the store holds them: the key and the value, each preceded by its length as a `u32`.
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ const EARLIER_PIECE: &[u8] = &[1];
 /// A key and its value.
 pub type Row<'a> = (&'a [u8], &'a [u8]);
 
-/// Appends a row. Neither field may have 4 GiB.
+/// Appends a row. The key and the value must each be smaller than 4 GiB.
 pub fn push_row(out: &mut Vec<u8>, (key, value): Row<'_>) {
     for field in [key, value] {
         out.extend_from_slice(&(field.len() as u32).to_le_bytes());
@@ -30,7 +30,8 @@ pub fn take_row(bytes: &[u8]) -> Option<(Row<'_>, &[u8])> {
     Some(((key, value), rest))
 }
 
-/// The rows as which a backup stores a chunk of a snapshot. An item with the same rows shares the backup's objects.
+/// Splits a chunk of a snapshot into the rows that a backup stores. An item with the same rows shares the backup's
+/// objects.
 pub fn pieces(chunk: &[u8]) -> impl Iterator<Item = Row<'_>> {
     let last = chunk.len().div_ceil(PIECE_BYTES).saturating_sub(1);
     let row = move |(at, piece)| (if at == last { LAST_PIECE } else { EARLIER_PIECE }, piece);
@@ -42,7 +43,7 @@ pub fn pieces(chunk: &[u8]) -> impl Iterator<Item = Row<'_>> {
 pub struct Frame(pub Bytes);
 
 impl Frame {
-    /// Its keys and values.
+    /// Returns the keys and values of the frame.
     pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
         let mut rest = &self.0[..];
         std::iter::from_fn(move || {

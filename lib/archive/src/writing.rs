@@ -4,12 +4,14 @@
 //!
 //! 1. The leader commits the [opening entry](Archivable::opening_entry).
 //! 2. One replica is flushed and [prepares](Archivable::prepare) items, which are uploaded and read back.
-//! 3. The other replicas read the items too, and [digest](Archivable::digest) their own copies of that data. An item that differs is left out.
+//! 3. The other replicas read the items too, and [digest](Archivable::digest) their own copies of that data. An item
+//!    that differs is left out.
 //! 4. The backup's manifest names the items.
 //! 5. The leader commits the [entry that lists them](Archivable::listing_entry). Every replica then drops its copy.
 //!
-//! Any step may be the last, and a former coordinator's entry may arrive late. So apply takes an item only if no opening entry
-//! has come since it was prepared, and if the data that it stands for has not changed in a way that it would hide.
+//! The process may be interrupted after any step, and a former coordinator's entry may arrive late. So apply accepts an
+//! item only if no opening entry has come since it was prepared, and if the data that it replaces has no changes that
+//! the item would hide.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -22,55 +24,55 @@ use crate::rows::Row;
 
 /// Takes the rows of a new item.
 pub trait ItemWriter {
-    /// Adds a row. It may block. A break means that nobody waits for the item any more.
+    /// Adds a row, and may block. Returns `Break` if nobody waits for the item any more.
     fn push(&mut self, row: Row<'_>) -> ControlFlow<()>;
 
-    /// Whether nobody waits for the item any more. Long work asks this between rows.
+    /// Whether nobody waits for the item any more. Long-running work checks this between rows.
     fn is_stopped(&self) -> bool;
 }
 
 /// A summary of local data that is to be archived. It doesn't depend on how a replica has flushed and compacted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digest {
-    /// A hash of the deletions, watermarks and writes that concern the data. Replicas with different ones are at different
-    /// places of the log, and can't be compared.
+    /// A hash of the deletions, watermarks and writes that affect the data. Replicas with different values are at
+    /// different positions in the log, and can't be compared.
     pub basis: u64,
     /// A hash of the data.
     pub sum: u64,
 }
 
-/// What a state machine says of an item that it has written.
+/// A state machine's description of an item that it has written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Draft {
-    /// Where to go on: [`Archivable::prepare`] takes it as `after`.
+    /// Where to continue. Pass it to [`Archivable::prepare`] as `after`.
     pub cursor: i64,
-    /// The last entry of the log whose effect it has.
+    /// The index of the last log entry whose effect the item includes.
     pub as_of: u64,
-    /// What messages call it, such as `2026-03-01`.
+    /// The item's name in messages, such as `2026-03-01`.
     pub name: String,
-    /// What it stands for, in the terms of its state machine.
+    /// Which data the item holds, in the terms of its state machine.
     pub description: Vec<u8>,
-    /// `None` if it replaces no local data.
+    /// The digest of the local data that the item replaces, or `None` if it replaces none.
     pub digest: Option<Digest>,
 }
 
 /// A draft with its item, which is in the store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prepared {
-    /// What it stands for.
+    /// The description of the item.
     pub draft: Draft,
-    /// `None` if it has no rows.
+    /// The stored item, or `None` if it has no rows.
     pub item: Option<ItemRef>,
 }
 
-/// How much of a replica's data is where.
+/// How much of a replica's data is on the local disk, and how much in the archive.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchiveUsage {
     /// The bytes of flushed data on the node's disk.
     pub local_bytes: u64,
-    /// The bytes of its items in the store.
+    /// The bytes of the replica's items in the store.
     pub archived_bytes: u64,
-    /// The number of its items.
+    /// The number of the replica's items.
     pub items: u64,
     /// For how long the oldest local data has been due for the archive, in milliseconds.
     pub overdue_ms: u64,
@@ -78,17 +80,18 @@ pub struct ArchiveUsage {
     pub pending_deletions: u64,
 }
 
-/// A replica whose old data can move to the archive. Data from before `before_ms` is due, and none if that is `None`. Items
-/// that hold deleted or expired data are due for a rewrite in either case. Times are Unix milliseconds.
+/// A replica whose old data can move to the archive. Data from before `before_ms` is due, and no data is if that is
+/// `None`. In either case, items that hold deleted or expired data are due for a rewrite. Times are Unix milliseconds.
 pub trait Archivable: Send + Sync {
-    /// The entry with which a backup begins, at the leader's time. `None` if the group has no use for the archive.
+    /// Returns the entry with which a backup begins, at the leader's time. Returns `None` if the group doesn't need the
+    /// archive.
     fn opening_entry(&self, now_ms: i64, before_ms: Option<i64>) -> Option<Bytes>;
 
-    /// The last entry that is flushed. Only the flushed state is prepared and digested.
+    /// Returns the index of the last flushed entry. Only the flushed state is prepared and digested.
     fn durable_index(&self) -> u64;
 
-    /// Writes the rows of the first item that is due after the [cursor](Draft::cursor) `after`. It blocks. `None` if there
-    /// is none, or if the writer has stopped.
+    /// Writes the rows of the first item that is due after the [cursor](Draft::cursor) `after`. The call blocks.
+    /// Returns `None` if no item is due, or if the writer has stopped.
     fn prepare(
         &self,
         before_ms: Option<i64>,
@@ -96,23 +99,26 @@ pub trait Archivable: Send + Sync {
         writer: &mut dyn ItemWriter,
     ) -> io::Result<Option<Draft>>;
 
-    /// The digest of this replica's copy of what another has prepared. It is flushed through [`Draft::as_of`]. It blocks, and
-    /// may fail once `stop` says so.
+    /// Returns the digest of this replica's copy of the data that another replica has prepared. This replica must be
+    /// flushed through [`Draft::as_of`]. The call blocks, and may fail once `stop` returns true.
     fn digest(&self, draft: &Draft, stop: &dyn Fn() -> bool) -> io::Result<Digest>;
 
-    /// The entry that replaces local data, or earlier items, by these. It fails for a description that it can't read.
+    /// Returns the entry that replaces local data, or earlier items, with these items. Fails if it can't read a
+    /// description.
     fn listing_entry(&self, now_ms: i64, items: &[Prepared]) -> io::Result<Bytes>;
 
-    /// The entry that gives up these items, because their objects are lost. Apply ignores those that it doesn't list.
-    /// With `forgets_newest`, which needs format level 8, a shard also forgets the newest samples that were in these items.
+    /// Returns the entry that discards these items, because their objects are lost. Apply ignores items that the state
+    /// doesn't list. With `forgets_newest`, which needs format level 8, a shard also forgets the newest samples that
+    /// were in these items.
     fn discarding_entry(&self, now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes;
 
-    /// The items that the applied state lists, each with what messages call it.
+    /// Returns the items that the applied state lists, each with its name in messages.
     fn items(&self) -> Vec<(ItemRef, String)>;
 
-    /// How much is where. It reads nothing.
+    /// Returns how much data is local and how much is archived, without reading any of it.
     fn usage(&self, before_ms: Option<i64>) -> ArchiveUsage;
 
-    /// Reads of later times never wait for the store. `None` if it lists no item.
+    /// Returns the time up to which data is archived, or `None` if the replica lists no item. Reads of later times
+    /// never wait for the store.
     fn archived_until_ms(&self) -> Option<i64>;
 }

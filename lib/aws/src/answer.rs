@@ -1,4 +1,4 @@
-//! Single values of short responses.
+//! Extracts single values from short XML responses.
 
 /// The text of the first element of this name. In these responses, such elements have no attributes and no children.
 pub fn element(xml: &str, name: &str) -> Option<String> {

@@ -1,4 +1,4 @@
-//! Makes a signed request of a call.
+//! Turns an API call into a signed HTTP request.
 
 use std::collections::BTreeMap;
 
@@ -38,13 +38,13 @@ pub struct HttpRequest {
     pub body: String,
 }
 
-/// Where a service is in a region.
+/// Returns the endpoint of a service in a region.
 pub fn endpoint(service: &str, region: &str) -> String {
     let country = if region.starts_with("cn-") { ".cn" } else { "" };
     format!("https://{service}.{region}.amazonaws.com{country}/")
 }
 
-/// Whether the text may become a part of a host's name.
+/// Whether the text is safe to use as the region in a host name.
 pub fn is_region(text: &str) -> bool {
     !text.is_empty()
         && text
@@ -75,7 +75,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Asks for the same with the token of an identity provider. This call needs no signature.
+    /// Like `assume_role`, but with the token of an identity provider. This call needs no signature.
     pub fn assume_role_with_token(url: &'a str, region: &'a str, role_arn: &str, token: &str) -> Call<'a> {
         let mut call = Call::assume_role(url, region, role_arn, None);
         call.parameters
@@ -145,7 +145,7 @@ impl<'a> Call<'a> {
     fn place(&self) -> (&str, String, String) {
         let (scheme, rest) = self.url.split_once("://").unwrap_or_default();
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
-        // The header Host is sent without the scheme's own port.
+        // The `Host` header omits the scheme's default port.
         let host = host
             .strip_suffix(if scheme == "https" { ":443" } else { ":80" })
             .unwrap_or(host);

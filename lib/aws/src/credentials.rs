@@ -16,7 +16,8 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Looks up the three parts by their names with `value`. `None` if one of the first two is missing.
+    /// Looks up the access key, the secret key and the session token by their names, using `value`. Returns `None` if
+    /// either key is missing.
     pub fn gather(
         value: impl Fn(&str) -> Option<String>,
         [access_key, secret_key, token]: [&str; 3],
@@ -46,7 +47,7 @@ impl Credentials {
             .filter_map(|line| line.split_once('='))
             .map(|(key, value)| (key.trim().to_ascii_lowercase(), value))
             .collect();
-        // No key has a blank or a quote, so a comment may follow it.
+        // No key contains a blank or a quote, so the value ends at the first blank, and a comment may follow.
         let value = |name: &str| {
             Some(
                 entries

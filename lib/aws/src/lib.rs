@@ -1,6 +1,6 @@
-//! Calls of AWS's query APIs: a form, signed by Signature Version 4, that is answered in XML.
+//! Calls to AWS's query APIs. A call is a form that is signed with Signature Version 4, and the response is XML.
 //!
-//! The integration for SNS and the discovery of EC2 instances share this. Each sends the calls by its own means.
+//! The SNS integration and the discovery of EC2 instances share this crate. Each sends the calls by its own means.
 
 mod answer;
 mod call;

@@ -11,7 +11,8 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// The first pause is at most `initial`, and none is longer than the greater of the two.
+    /// Creates a backoff whose first pause is at most `initial`. No pause is longer than the greater of `initial` and
+    /// `max`.
     pub const fn new(initial: Duration, max: Duration) -> Backoff {
         Backoff { initial, max }
     }

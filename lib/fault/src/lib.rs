@@ -1,6 +1,6 @@
 //! Planted bugs and crash points, for tests that have to notice them (`docs/internals/planted-bugs.md`). Without the
-//! feature `mutants` both macros are nothing: no bug, no crash, and no name of one is in the program.
-//! The simulation also follows the syncs of files through this crate.
+//! feature `mutants`, both macros do nothing, and the program contains no planted bug or crash point, nor the name of
+//! one. The simulation also uses this crate to observe file syncs.
 
 #[cfg(feature = "mutants")]
 mod switched;

@@ -322,7 +322,7 @@ const fn same(left: &[u8], right: &[u8]) -> bool {
     true
 }
 
-/// Whether `QUORATE_MUTANT` is `name`. If so, it prints a line once for each place, to show that the place was reached.
+/// Whether `QUORATE_MUTANT` is `name`. If so, prints a line once for each call site, to show that it was reached.
 pub fn is_on(name: &str, reached: &Once) -> bool {
     static ON: OnceLock<String> = OnceLock::new();
     let on = ON.get_or_init(|| std::env::var("QUORATE_MUTANT").unwrap_or_default()) == name;
@@ -332,9 +332,11 @@ pub fn is_on(name: &str, reached: &Once) -> bool {
     on
 }
 
-/// Whether the process is to crash at the point `name`, which it has `passed` so often: because `QUORATE_CRASH_AT` is
-/// `name` or `name:nth`, or because the file that `QUORATE_CRASH_FILE` names holds `name`. Only the process that
-/// removes the file crashes, so one of several does, and only once.
+/// Whether the process must crash at the point `name`. `passed` counts how often the point was reached.
+///
+/// A crash is due if `QUORATE_CRASH_AT` is `name` or `name:nth`, or if the file that `QUORATE_CRASH_FILE` names
+/// contains `name`. Only the process that removes the file crashes, so just one of several processes does, and only
+/// once.
 pub fn is_due(name: &str, passed: &AtomicU64) -> bool {
     static AT: OnceLock<(String, u64)> = OnceLock::new();
     static FILE: OnceLock<Option<String>> = OnceLock::new();

@@ -9,7 +9,7 @@ thread_local! {
     static WATCHER: RefCell<Option<Watcher>> = const { RefCell::new(None) };
 }
 
-/// Has [`before_sync`] call `watcher` on this thread, in place of an earlier one.
+/// Makes [`before_sync`] call `watcher` on this thread. It replaces any earlier watcher.
 pub fn watch_syncs(watcher: impl Fn(&Path) + 'static) {
     WATCHER.set(Some(Box::new(watcher)));
 }

@@ -12,20 +12,21 @@ use crate::value::{List, Value};
 /// take less than half of a stack of 2 MiB, also in a build that isn't optimised.
 pub(crate) const MAX_DEPTH: usize = 250;
 
-/// Work is counted in bytes that are read or written. This many take about as long as one piece of a template.
+/// Work is counted in bytes that are read or written. One step is this many bytes, which take about as long as one node
+/// of a template.
 const STEP: usize = 64;
 /// The work of copying or looking at one item of a list or map.
 const ITEM: usize = 8;
 /// The work of making a value.
 const ALLOCATION: usize = 32;
 
-/// What a value takes besides its content: its counters, the allocator's header and its entry in [`Budget::held`].
+/// The overhead of a value in bytes: its reference counts, the allocator's header and its entry in [`Budget::held`].
 const VALUE_BYTES: usize = 128;
-/// What the first node of a map takes.
+/// The size of the first node of a map.
 const MAP_BYTES: usize = 544;
-/// What an entry of a map takes besides the text of its name, if nodes are half full.
+/// The size of a map entry without the text of its name, assuming that nodes are half full.
 const ENTRY_BYTES: usize = 96;
-/// Values that are gone are looked for when the count has doubled and grown by this much.
+/// Dropped values are swept when the counted bytes have doubled and grown by this much.
 const SWEEP_BYTES: usize = 256 << 10;
 
 /// The limits of one run.
@@ -63,12 +64,12 @@ enum Watched {
 
 /// What a run may still use.
 ///
-/// Bytes are those of the values that are alive, so a loop may make and drop values for as long as its steps last.
+/// Only live values count towards the bytes, so a loop may create and drop values for as long as it has steps left.
 pub struct Budget {
     bounds: Bounds,
     work: u64,
     depth: usize,
-    /// By address. The weak reference keeps the address from being used again.
+    /// The values that the run has created, by address. The weak reference keeps the address from being reused.
     held: HashMap<usize, Held>,
     held_bytes: usize,
     sweep_at_bytes: usize,
@@ -107,7 +108,7 @@ impl Budget {
         Ok(())
     }
 
-    /// Fails unless this many bytes fit beside the values that are alive. Ask before allocating them.
+    /// Fails unless this many bytes fit in addition to the live values. Call it before allocating them.
     pub fn room_for(&mut self, bytes: usize) -> Result<(), ExecError> {
         let max = self.bounds.value_bytes;
         let fits = |budget: &Budget| budget.held_bytes.saturating_add(bytes) <= max;
@@ -120,17 +121,17 @@ impl Budget {
         Ok(())
     }
 
-    /// [`Budget::room_for`] a list of this many items.
+    /// Like [`Budget::room_for`], for a list of this many items.
     pub fn room_for_items(&mut self, items: usize) -> Result<(), ExecError> {
         self.room_for(items.saturating_mul(size_of::<Value>()))
     }
 
-    /// [`Budget::room_for`] this many maps, with this many entries and bytes of text in all of them.
+    /// Like [`Budget::room_for`], for this many maps with this many entries and bytes of text in total.
     pub fn room_for_maps(&mut self, maps: usize, entries: usize, bytes: usize) -> Result<(), ExecError> {
         self.room_for(maps * (VALUE_BYTES + MAP_BYTES) + entries * (ENTRY_BYTES + VALUE_BYTES) + bytes)
     }
 
-    /// Fails if the output may not have this many bytes.
+    /// Fails if this many bytes of output would exceed the limit.
     pub(crate) fn room_in_output(&self, bytes: usize) -> Result<(), ExecError> {
         let max = self.bounds.output_bytes;
         if bytes > max {
@@ -139,7 +140,7 @@ impl Budget {
         Ok(())
     }
 
-    /// Fails unless this many more levels fit.
+    /// Fails unless this many more levels of nesting are allowed.
     pub(crate) fn room_below(&self, levels: usize) -> Result<(), ExecError> {
         if self.depth + levels > MAX_DEPTH {
             return Err(ExecError::TooDeep(MAX_DEPTH));
@@ -162,14 +163,14 @@ impl Budget {
             Watched::Text(text) => text.strong_count() > 0,
             Watched::Other(other) => other.strong_count() > 0,
         });
-        // Going through a table takes as long as its capacity.
+        // Iterating over a hash table takes time in proportion to its capacity.
         self.held.shrink_to(4 * self.held.len() + 1_024);
         self.held_bytes = self.held.values().map(|held| held.bytes).sum();
         self.sweep_at_bytes = 2 * self.held_bytes + SWEEP_BYTES;
         Ok(())
     }
 
-    /// Counts what is new in the result of a function or a method.
+    /// Charges the newly created parts of the result of a function or a method.
     pub(crate) fn adopt(&mut self, value: Value) -> Result<Value, ExecError> {
         let nesting = self.hold_new(&value)?;
         self.room_below(nesting)?;
@@ -177,8 +178,8 @@ impl Budget {
         Ok(value)
     }
 
-    /// Returns how deep the value nests. The caller's data is taken as flat: it has only a few levels, whatever users
-    /// do.
+    /// Charges the new parts of a value, and returns how deeply it nests. The caller's data counts as flat, because it
+    /// has only a few levels whatever users do.
     fn hold_new(&mut self, value: &Value) -> Result<usize, ExecError> {
         match value {
             Value::Text(text) | Value::Html(text) | Value::Url(text) if is_new(text) => {
@@ -239,7 +240,7 @@ impl Budget {
         self.held.get(&address(value)).map_or(1, |held| held.nesting)
     }
 
-    /// Adds items to a list without copying it, if nothing else refers to it. Answers whether it did.
+    /// Adds items to a list without copying it, if nothing else refers to it. Returns whether it did.
     pub(crate) fn extend_in_place(
         &mut self,
         list: &mut Arc<List>,
@@ -280,7 +281,7 @@ fn watch<T: Any>(value: &Arc<T>) -> Watched {
 pub(crate) struct Writer<'b> {
     pub(crate) budget: &'b mut Budget,
     text: String,
-    /// Why formatting has stopped: `fmt::Error` can't say.
+    /// Why formatting stopped, which `fmt::Error` can't express.
     error: Option<ExecError>,
 }
 
@@ -305,7 +306,7 @@ impl<'b> Writer<'b> {
         Ok(())
     }
 
-    /// Writes what a value or `format_args!` shows.
+    /// Writes a value or the result of `format_args!`.
     pub(crate) fn show(&mut self, shown: impl fmt::Display) -> Result<(), ExecError> {
         write!(self, "{shown}").map_err(|error| self.error.take().unwrap_or(ExecError::Format(error)))
     }
@@ -324,7 +325,8 @@ impl fmt::Write for Writer<'_> {
     }
 }
 
-/// What a value shows, within the budget. A list that holds another one twice may show far more than it takes.
+/// Formats a value within the budget. A list that holds another list twice may produce far more text than it takes
+/// memory.
 pub(crate) fn shown(value: &Value, budget: &mut Budget) -> Result<String, ExecError> {
     let mut writer = Writer::new(budget);
     writer.show(value)?;

@@ -18,7 +18,7 @@ pub(crate) fn is_builtin(name: &str) -> bool {
     NAMES.contains(&name)
 }
 
-/// Calls a function; `None` if it isn't one of these.
+/// Calls a built-in function. Returns `None` if there is none of this name.
 pub(crate) fn call(name: &str, arguments: &[Value], budget: &mut Budget) -> Option<Result<Value, ExecError>> {
     let text = match (name, arguments) {
         ("eq" | "ne" | "lt" | "le" | "gt" | "ge", _) => return Some(comparison(name, arguments, budget)),
@@ -41,7 +41,7 @@ pub(crate) fn call(name: &str, arguments: &[Value], budget: &mut Budget) -> Opti
     Some(text.map(Value::from))
 }
 
-/// `fmt.Sprint`: spaces stand between values when neither is a text.
+/// Implements `fmt.Sprint`, which puts a space between two values if neither is a text.
 pub(crate) fn print(arguments: &[Value], budget: &mut Budget) -> Result<String, ExecError> {
     let mut out = Writer::new(budget);
     let mut after_text = true;
@@ -79,7 +79,7 @@ fn escaped(
     budget: &mut Budget,
 ) -> Result<String, ExecError> {
     let text = print(arguments, budget)?;
-    // `\u003C` is the longest that an escape makes of one byte.
+    // An escape turns one byte into at most six, as in `\u003C`.
     budget.room_for(6 * text.len())?;
     Ok(escape(&text))
 }
@@ -127,7 +127,7 @@ fn equals(a: &Value, b: &Value) -> Result<bool, ExecError> {
     }
 }
 
-/// `None` for NaN.
+/// Compares two values. The ordering is `None` if one is NaN.
 fn compare(a: &Value, b: &Value) -> Result<Option<Ordering>, ExecError> {
     if let (Some(a), Some(b)) = (a.as_integer(), b.as_integer()) {
         return Ok(Some(a.cmp(&b)));
@@ -210,7 +210,7 @@ fn slice(arguments: &[Value], budget: &mut Budget) -> Result<Value, ExecError> {
     }
     Ok(match whole {
         Value::List(list) => Value::list(list.kind, list.items[start..end].to_vec()),
-        // Go cuts bytes; what is no character then becomes U+FFFD.
+        // Go slices by bytes. A character that is cut apart becomes U+FFFD here.
         _ => Value::from(
             String::from_utf8_lossy(&whole.as_text().unwrap_or_default().as_bytes()[start..end]).into_owned(),
         ),

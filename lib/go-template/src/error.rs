@@ -66,9 +66,9 @@ pub enum ExecError {
     /// A function or a method failed.
     #[error("error calling {name}: {source}")]
     Call {
-        /// Its name.
+        /// The name of the function or method.
         name: Box<str>,
-        /// Its error.
+        /// The error that it returned.
         source: Box<ExecError>,
     },
     /// An error of one of the caller's own functions.
@@ -103,9 +103,9 @@ pub enum ExecError {
     /// A function is given too many or too few arguments.
     #[error("wrong number of args: want {want} got {got}")]
     ArgumentCount {
-        /// How many it takes.
+        /// The number of arguments that the function takes.
         want: usize,
-        /// How many it was given.
+        /// The number of arguments that it was given.
         got: usize,
     },
     /// A function takes exactly one argument.
@@ -193,7 +193,8 @@ impl ExecError {
         )
     }
 
-    /// Names the function that failed. An exhausted budget is not that function's fault, so it stays as it is.
+    /// Adds the name of the function that failed. An error about an exhausted budget is returned unchanged, because it
+    /// is not that function's fault.
     pub(crate) fn in_call(self, name: &str) -> ExecError {
         if self.is_over_budget() {
             return self;

@@ -4,10 +4,10 @@ use crate::budget::Budget;
 use crate::error::ExecError;
 use crate::value::Value;
 
-/// What a template may call besides Go's own functions.
+/// The functions that a template may call besides Go's own.
 ///
 /// This crate implements `append`, `date`, `dict`, `join`, `list`, `match`, `reReplaceAll`, `stringSlice`, `toJson` and
-/// `tz` itself. A set of functions offers one of them by knowing its name.
+/// `tz` itself. To offer one of them, an implementation only has to return true from `knows`.
 pub trait Functions {
     /// Whether there is a function of this name.
     fn knows(&self, name: &str) -> bool;

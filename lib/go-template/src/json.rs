@@ -40,7 +40,7 @@ fn object(map: &Map, out: &mut Writer<'_>) -> Result<(), ExecError> {
     out.push("}")
 }
 
-/// What Alertmanager calls a field of its data in JSON.
+/// Returns the JSON key that Alertmanager uses for a field of its data.
 fn key_of(field: &str) -> String {
     if field == "NotificationReason" {
         return "notification_reason".to_owned();
@@ -65,7 +65,7 @@ fn scalar(value: &Value, out: &mut Writer<'_>) -> Result<(), ExecError> {
     }
 }
 
-/// Go also escapes what would end a script in HTML.
+/// Writes a JSON string. Like Go, it also escapes characters that could end a script in HTML.
 fn string(text: &str, out: &mut Writer<'_>) -> Result<(), ExecError> {
     let is_special = |c: char| matches!(c, ..' ' | '"' | '\\' | '<' | '>' | '&' | '\u{2028}' | '\u{2029}');
     out.push("\"")?;

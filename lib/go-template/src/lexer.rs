@@ -32,12 +32,12 @@ pub(crate) enum Token {
     Right,
 }
 
-/// A token and where it stands.
+/// A token and its position.
 #[derive(Clone, Debug)]
 pub(crate) struct Spanned {
     pub(crate) token: Token,
     pub(crate) line: u32,
-    /// Whether a space stands before it: `$x .a` are two values, `$x.a` is one.
+    /// Whether a space precedes the token: `$x .a` is two values, and `$x.a` is one.
     pub(crate) spaced: bool,
 }
 
@@ -129,7 +129,7 @@ impl<'a> Lexer<'a> {
             .ok_or_else(|| self.error("comment ends before closing delimiter"))
     }
 
-    /// `}}` or ` -}}`, if it comes next.
+    /// Consumes `}}` or ` -}}` if it comes next, and returns whether it had the trim marker.
     fn close(&mut self) -> Option<bool> {
         let trimmed = self.rest.trim_start_matches(is_space);
         let spaces = self.rest.len() - trimmed.len();
@@ -263,7 +263,7 @@ fn is_space(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\r' | '\n')
 }
 
-/// `-` and a space behind the opening.
+/// Whether the text has a trim marker at `at`: a `-` and a space, after the opening braces.
 fn is_trim_marker(text: &str, at: usize) -> bool {
     let mut next = text.chars().skip(at);
     next.next() == Some('-') && next.next().is_some_and(is_space)

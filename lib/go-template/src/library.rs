@@ -19,7 +19,7 @@ pub(crate) struct Library {
 }
 
 impl Library {
-    /// `None` if it isn't one of these.
+    /// Calls a library function. Returns `None` if there is none of this name.
     pub(crate) fn call(
         &mut self,
         name: &str,

@@ -15,12 +15,13 @@ const REMEMBERED: usize = 8;
 /// Calls methods for one run.
 #[derive(Default)]
 pub(crate) struct Methods {
-    /// Alerts, a status, and those that have it; the last used first. Loops over alerts ask for `$.Alerts.Firing`.
+    /// A cache of filtered alerts, the most recently used first. Each entry has a list of alerts, a status, and the
+    /// alerts with that status. It helps loops over alerts that evaluate `$.Alerts.Firing` repeatedly.
     by_status: VecDeque<(Arc<List>, &'static str, Value)>,
 }
 
 impl Methods {
-    /// `None` if the value has no method of this name.
+    /// Calls a method. Returns `None` if the value has no method of this name.
     pub(crate) fn call(
         &mut self,
         value: &Value,

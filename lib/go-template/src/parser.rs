@@ -19,7 +19,7 @@ pub(crate) struct Parser<'a> {
     /// Where defined templates go.
     defined: &'a mut Definitions,
     depth: usize,
-    /// How many loops are around.
+    /// The number of enclosing loops.
     loops: usize,
 }
 
@@ -82,7 +82,7 @@ impl<'a> Parser<'a> {
         taken
     }
 
-    /// Nodes up to the end of the block. Variables declared in it are gone behind it.
+    /// Parses nodes up to the end of the block. Variables that are declared in the block go out of scope after it.
     fn block(&mut self) -> Result<(Block, End), TemplateError> {
         self.enter()?;
         let known = self.variables.len();
@@ -113,7 +113,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// This is called once for each level of nesting, so it leaves the work to functions that keep its frame small.
+    /// Parses an action. This function is on the stack once for each level of nesting, so it delegates the work to keep
+    /// its frame small.
     fn action(&mut self, nodes: &mut Vec<Node>) -> Result<Option<End>, TemplateError> {
         let node = match self.next_word() {
             "end" | "else" => return self.end().map(Some),
@@ -128,7 +129,7 @@ impl<'a> Parser<'a> {
         Ok(None)
     }
 
-    /// `end` or `else`, which is the next token.
+    /// Parses `end` or `else`, which must be the next token.
     fn end(&mut self) -> Result<End, TemplateError> {
         let is_else = self.next_word() == "else";
         self.advance();
@@ -139,7 +140,7 @@ impl<'a> Parser<'a> {
         Ok(if is_else { End::Else } else { End::Closed })
     }
 
-    /// `break` or `continue`, which is the next token.
+    /// Parses `break` or `continue`, which must be the next token.
     fn leave_loop(&mut self) -> Result<Node, TemplateError> {
         let word = self.next_word().to_owned();
         self.advance();
@@ -168,7 +169,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// `if` or `with`, which is the next token.
+    /// Parses `if` or `with`, which must be the next token.
     fn branch(&mut self) -> Result<Node, TemplateError> {
         let is_with = self.next_word() == "with";
         self.advance();
@@ -194,7 +195,7 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// What follows a first block that ended in this way.
+    /// Parses the `else` block, if any, after a first block that ended with `end`.
     fn otherwise(&mut self, end: End) -> Result<Block, TemplateError> {
         match end {
             End::Closed => Ok(Arc::from([])),
@@ -244,7 +245,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// A block that sees no variables from outside.
+    /// Parses a block that sees no variables from outside.
     fn isolated_block(&mut self) -> Result<Block, TemplateError> {
         let outer = std::mem::replace(&mut self.variables, Scope::of(&[]));
         let loops = std::mem::take(&mut self.loops);
@@ -313,7 +314,8 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// `$a :=`, `$a =` or, in a range, `$a, $b :=`.
+    /// Parses `$a :=`, `$a =` or, in a range, `$a, $b :=`. Returns the variables, and whether they are assigned rather
+    /// than declared.
     fn declaration(&mut self, in_range: bool) -> Result<(Vec<String>, bool), TemplateError> {
         let Some(Spanned {
             token: Token::Variable(first),
@@ -415,7 +417,7 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// `now.Unix` is `(now).Unix`.
+    /// Parses a function name and any fields after it. `now.Unix` means `(now).Unix`.
     fn function(&mut self, name: String) -> Operand {
         let fields = self.fields();
         if fields.is_empty() {
@@ -430,7 +432,7 @@ impl<'a> Parser<'a> {
         Operand::Nested(Box::new(call), fields)
     }
 
-    /// `.a.b` that follows without a space.
+    /// Parses a chain of fields, such as `.a.b`, that follows without a space.
     fn fields(&mut self) -> Vec<String> {
         let mut fields = Vec::new();
         while let Some(Spanned {

@@ -7,12 +7,12 @@ use crate::error::ExecError;
 use crate::go::{format_exponent, format_significant};
 use crate::value::{Map, MapKind, Value};
 
-/// Go takes no larger number for a width or a precision.
+/// The largest width or precision that Go accepts.
 const WIDEST: usize = 1_000_000;
-/// No float has more digits than this that aren't zero, and Rust refuses precisions far below [`WIDEST`].
+/// No float has more nonzero digits than this, and Rust refuses precisions far below [`WIDEST`].
 const MAX_DECIMALS: usize = 1_100;
 
-/// What stands between `%` and the letter.
+/// The part of a directive between `%` and the verb.
 #[derive(Default)]
 struct Flags {
     minus: bool,
@@ -116,7 +116,7 @@ impl Printer<'_, '_> {
         Ok(flags)
     }
 
-    /// Digits, or `*` for an argument. Without either it is 0.
+    /// Parses a width or a precision: digits, or `*` for an argument. Without either, it is 0.
     fn number(&mut self, complaint: &str) -> Result<Option<isize>, ExecError> {
         self.index();
         let number = if self.accept('*') {
@@ -145,7 +145,7 @@ impl Printer<'_, '_> {
         digits
     }
 
-    /// `[n]` chooses the next argument.
+    /// Parses `[n]`, which chooses the next argument.
     fn index(&mut self) {
         if !self.accept('[') {
             return;
@@ -159,7 +159,7 @@ impl Printer<'_, '_> {
     }
 }
 
-/// The verb applies to each item of a list or a map.
+/// Formats a value with a verb. For a list or a map, the verb applies to each item.
 fn show(value: &Value, verb: char, flags: &Flags, out: &mut Writer<'_>) -> Result<(), ExecError> {
     let as_text = value.has_string_method() && matches!(verb, 'v' | 's' | 'q' | 'x' | 'X');
     match value {
@@ -202,7 +202,7 @@ fn scalar(value: &Value, verb: char, flags: &Flags, out: &mut Writer<'_>) -> Res
         (Value::Bool(truth), 't' | 'v') => Some(pad(&truth.to_string(), flags)),
         (_, 'v' | 's' | 'q' | 'x' | 'X') if is_text => {
             let whole = shown(value, out.budget)?;
-            // Quoting makes at most four bytes of one.
+            // Quoting turns one byte into at most four.
             out.room_for(if verb == 's' { 1 } else { 4 } * whole.len())?;
             Some(pad(&text(&whole, verb, flags), flags))
         }
@@ -248,7 +248,7 @@ fn pad(text: &str, flags: &Flags) -> String {
     (if flags.zero { "0" } else { " " }).repeat(missing) + text
 }
 
-/// Zeros stand behind the sign, spaces before it.
+/// Adds the sign and the padding. Zeros go after the sign, and spaces before it.
 fn signed(is_negative: bool, digits: &str, verb: char, flags: &Flags) -> String {
     let sign = match flags {
         _ if is_negative => "-",

@@ -9,30 +9,34 @@ use crate::budget::Budget;
 use crate::error::ExecError;
 use crate::value::Value;
 
-/// How many compiled expressions a run keeps. Templates that escape Markdown use a short one for each sign.
+/// How many compiled expressions a run keeps. Templates that escape Markdown use a short one for each special
+/// character.
 const KEPT: usize = 128;
-/// How many of them may have more than [`SHORT_POSITIONS`]. Each of those may grow a cache of about a mebibyte.
+/// How many of the kept expressions may have more than [`SHORT_POSITIONS`] positions. Each of those may grow a cache of
+/// about a mebibyte.
 const KEPT_LONG: usize = 16;
 const SHORT_POSITIONS: usize = 6;
-/// Steps of compiling the smallest expression, and of each further position.
+/// The steps that compiling the smallest expression costs. Each further position adds `COMPILE_STEPS_A_POSITION`.
 const COMPILE_STEPS: usize = 100;
 const COMPILE_STEPS_A_POSITION: usize = 2;
-/// Memory of a position in all automata of an expression, and of its place for one group.
+/// The memory of one position in all automata of an expression. Each group adds `GROUP_BYTES` per position.
 const POSITION_BYTES: usize = 512;
 const GROUP_BYTES: usize = 96;
-/// A class such as `\pL` compiles to as much as this many letters do.
+/// A class such as `\pL` counts as this many positions, because it compiles to as much as that many letters.
 const UNICODE_CLASS_POSITIONS: usize = 200;
-/// A search mostly reads each byte once, but at worst once for each position. This many count as one.
+/// A search mostly reads each byte once, but at worst once for each position. The estimate assumes one pass for this
+/// many positions.
 const POSITIONS_A_BYTE: usize = 8;
-/// If each match may make the search read the rest of the text again, one in this many bytes is taken to do so.
+/// If a match can make the search read the rest of the text again, the estimate assumes that this happens once in this
+/// many bytes.
 const BYTES_A_RESTART: usize = 32;
-/// A replacement whose worst case is larger is measured first.
+/// If the result of a replacement could be larger than this, its size is measured first.
 const UNMEASURED_BYTES: usize = 4 << 10;
 
 /// What the text of an expression reveals about its cost.
 #[derive(Clone, Copy, Debug, Default)]
 struct Size {
-    /// Letters and classes once counted repetitions are written out.
+    /// The number of letters and classes after counted repetitions are expanded.
     positions: usize,
     groups: usize,
     nesting: usize,
@@ -46,7 +50,8 @@ struct Compiled {
     search: Search,
 }
 
-/// The expressions that templates have used, the last one first. A caller may keep them from one run to the next.
+/// The compiled expressions that templates have used, the most recent first. A caller may keep them from one run to the
+/// next.
 #[derive(Default)]
 pub struct Searches(VecDeque<Compiled>);
 
@@ -110,7 +115,7 @@ impl Searches {
             Some(compiled) => compiled,
             None => {
                 let size = Size::of(pattern);
-                // The compiler calls itself for each group, with frames that are larger than ours.
+                // The regex compiler recurses for each group, with stack frames that are larger than ours.
                 budget.room_below(2 * size.nesting)?;
                 budget.steps(COMPILE_STEPS + pattern.len())?;
                 budget.steps(size.positions.saturating_mul(COMPILE_STEPS_A_POSITION))?;
@@ -140,11 +145,13 @@ impl Searches {
 }
 
 impl Size {
-    /// Doesn't check the syntax: a wrong expression is refused when it is compiled.
+    /// Estimates the size of an expression. The syntax isn't checked: an invalid expression is refused when it is
+    /// compiled.
     fn of(pattern: &str) -> Size {
         let mut size = Size::default();
         let (mut repeats, mut branches) = (false, false);
-        // The positions before each open group, and those of what a repetition would repeat.
+        // `open` has the number of positions before each open group, and `last` that of the item that a repetition
+        // would repeat.
         let mut open = Vec::new();
         let mut last: usize = 0;
         let mut rest = pattern;

@@ -14,7 +14,7 @@ use crate::tree::{Block, Command, Definitions, Node, Operand, Pipeline};
 use crate::value::{ListKind, MapKind, Value};
 use crate::{builtin, url};
 
-/// What `break` and `continue` leave.
+/// How a loop's body was left early.
 enum Leave {
     Break,
     Continue,
@@ -132,7 +132,8 @@ impl<'a> Run<'a> {
             return self.write(text);
         };
         let kept = html.text(text);
-        // What is written is bounded by the output. What is left out, as comments are, was read all the same.
+        // The output limit bounds the text that is written. Text that is dropped, such as comments, still had to be
+        // read, so it is charged here.
         self.budget.work(text.len().saturating_sub(kept.len()))?;
         self.write(&kept)
     }
@@ -172,7 +173,8 @@ impl<'a> Run<'a> {
         self.write(&text)
     }
 
-    /// `$list = append $list …`. A copy in each turn would make a loop over alerts quadratic, which it isn't in Go.
+    /// Runs `$list = append $list …` without copying the list if possible. A copy in each iteration would make a loop
+    /// over alerts quadratic, which it isn't in Go.
     fn append(
         &mut self,
         line: u32,
@@ -196,7 +198,7 @@ impl<'a> Run<'a> {
 
     fn range(&mut self, over: &'a Pipeline, body: &'a Block, otherwise: &'a Block, dot: &Value) -> Flow {
         let known = self.variables.len();
-        // The variables take the items, not the whole.
+        // The variables are bound to the items, not to the whole value.
         let whole = self
             .commands(over.line, &over.commands, dot)?
             .unwrap_or(Value::Nil);
@@ -248,7 +250,7 @@ impl<'a> Run<'a> {
         let Some(block) = self.templates.iter().find_map(|templates| templates.get(name)) else {
             return Err(ExecError::UndefinedTemplate(name.into()));
         };
-        // The parser has seen to it that the block names no variable of its caller.
+        // The parser has ensured that the block names no variable of its caller.
         let known = self.variables.len();
         self.variables.push(("$", data.clone()));
         let ran = self.block(block, &data);
@@ -256,7 +258,7 @@ impl<'a> Run<'a> {
         ran.map(drop)
     }
 
-    /// Where the innermost variable of this name is.
+    /// Returns the index of the innermost variable of this name.
     fn find(&mut self, name: &str) -> Result<usize, ExecError> {
         let found = self.variables.iter().rposition(|(known, _)| *known == name);
         let at = found.ok_or_else(|| ExecError::UndefinedVariable(name.into()))?;
@@ -319,7 +321,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// `and` and `or` look at no more arguments than they need.
+    /// Evaluates `and` or `or`, which evaluate no more arguments than they need.
     fn first_that_decides(
         &mut self,
         decides: bool,
@@ -425,7 +427,7 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Keys and items, one at a time: a loop that ends early pays for no more.
+/// Returns the keys and items lazily, so that a loop that ends early doesn't pay for the rest.
 fn items_of(whole: &Value) -> Result<Box<dyn Iterator<Item = (Value, Value)> + '_>, ExecError> {
     Ok(match whole {
         Value::Nil => Box::new(std::iter::empty()),

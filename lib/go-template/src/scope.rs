@@ -6,7 +6,7 @@ use std::collections::HashMap;
 #[derive(Default)]
 pub(crate) struct Scope {
     names: Vec<String>,
-    /// Where each name stands first, so that a template with many variables is read in linear time.
+    /// The index at which each name first occurs, so that a template with many variables is parsed in linear time.
     first: HashMap<String, usize>,
 }
 

@@ -18,7 +18,7 @@ use crate::value::Value;
 pub struct Templates(Definitions);
 
 impl Templates {
-    /// Adds all templates that `text` defines. What is there already under a name is replaced.
+    /// Adds all templates that `text` defines. They replace existing templates of the same names.
     pub fn define(&mut self, file: &str, text: &str, functions: &dyn Functions) -> Result<(), TemplateError> {
         let is_function = |name: &str| builtin::is_builtin(name) || functions.knows(name);
         let mut defined = Definitions::new();
@@ -33,7 +33,7 @@ impl Templates {
 pub struct Template {
     name: Arc<str>,
     block: Block,
-    /// What it defines itself.
+    /// The templates that this template defines.
     defined: Definitions,
 }
 
@@ -55,7 +55,7 @@ impl Template {
         })
     }
 
-    /// What it may read and call.
+    /// Returns what the template may read and call.
     pub fn usage(&self) -> Usage {
         let mut usage = Usage::default();
         let blocks = self.defined.values().chain([&self.block]);
@@ -63,7 +63,7 @@ impl Template {
         usage
     }
 
-    /// Writes text. `variables` are the values of those that it was parsed with.
+    /// Renders the template as text. `variables` has the values of the variables that it was parsed with.
     pub fn text(
         &self,
         templates: &Templates,
@@ -76,7 +76,7 @@ impl Template {
         self.finish(run, data, variables)
     }
 
-    /// Writes HTML: what comes from data is escaped as its place needs.
+    /// Renders the template as HTML. Values are escaped as their context requires.
     pub fn html(
         &self,
         templates: &Templates,
@@ -93,8 +93,8 @@ impl Template {
         self.finish(run, data, &[])
     }
 
-    /// Writes a URL. Values are percent-encoded where they would end a part of it. A value at the start of the URL is
-    /// written as it is, and so is the result of `safeUrl`.
+    /// Renders the template as a URL. Values are percent-encoded where they would end a part of the URL. A value at the
+    /// start of the URL is written as it is, and so is the result of `safeUrl`.
     pub fn url(
         &self,
         templates: &Templates,

@@ -31,7 +31,7 @@ pub(crate) fn call(
         (Some(property), ..) => Some(check_no_arguments(arguments).map(|()| property)),
         (None, Value::Time(time), _) => time_method(time, name, arguments, budget),
         (None, Value::Duration(own), "Truncate" | "Round") => Some(one_duration(arguments).map(|unit| {
-            // Both go by the size, so halves are rounded away from zero.
+            // Both methods work on the absolute value, so halves are rounded away from zero.
             let size = to_multiple(own.unsigned_abs().into(), unit, name == "Round");
             Value::Duration(saturated(size * i128::from(own.signum())))
         })),
@@ -108,14 +108,14 @@ fn time_method(
 
 /// `time.Time.Format`.
 pub(crate) fn format(time: &Zoned, layout: &str, budget: &mut Budget) -> Result<Value, ExecError> {
-    // Each byte of a layout is compared with all pieces, and no piece makes more than three bytes of one.
+    // Each byte of a layout is compared with all pieces, and no piece turns one byte into more than three.
     budget.items(layout.len())?;
     budget.room_for(3 * layout.len())?;
     Ok(format_time(time, layout).into())
 }
 
 fn duration_property(nanoseconds: i64, name: &str) -> Option<Value> {
-    // The whole part is kept apart, as in Go: the last digits depend on it.
+    // The whole part is computed separately, as in Go, because the last digits depend on it.
     let of =
         |unit: i64| Value::Float((nanoseconds / unit) as f64 + (nanoseconds % unit) as f64 / unit as f64);
     Some(match name {
@@ -130,7 +130,8 @@ fn duration_property(nanoseconds: i64, name: &str) -> Option<Value> {
     })
 }
 
-/// Go takes a constant such as `28800e9` where it wants an integer.
+/// Returns a value as an integer. Whole floats count too, because Go accepts a constant such as `28800e9` as an
+/// integer.
 fn whole(value: &Value) -> Option<i64> {
     const RANGE: std::ops::Range<f64> = i64::MIN as f64..i64::MAX as f64;
     match value {
@@ -161,7 +162,7 @@ fn since_year_1(time: &Zoned) -> i128 {
     nanoseconds_of(time) - i128::from(ZERO_TIME_S) * i128::from(SECOND_NS)
 }
 
-/// The multiple of `unit` below, or the nearest one. A unit that isn't positive changes nothing.
+/// Rounds down to a multiple of `unit`, or to the nearest one if `nearest`. A unit that isn't positive changes nothing.
 fn to_multiple(number: i128, unit: i64, nearest: bool) -> i128 {
     let unit = i128::from(unit.max(1));
     let rest = number.rem_euclid(unit);
@@ -177,7 +178,8 @@ fn moved(time: &Zoned, by_ns: i128) -> Result<Value, ExecError> {
     Ok(moment.to_zoned(time.time_zone().clone()).into())
 }
 
-/// Days beyond the end of a month run into the next one: a month after 31 October is 1 December.
+/// Adds years, months and days. Days beyond the end of a month carry into the next one: a month after 31 October is 1
+/// December.
 fn add_date(time: &Zoned, years: i64, months: i64, days: i64) -> Option<Zoned> {
     let month = (i128::from(time.year()) + i128::from(years)) * 12
         + i128::from(time.month() - 1)

@@ -15,9 +15,9 @@ pub(crate) type Definitions = BTreeMap<String, Block>;
 /// A piece of a template.
 #[derive(Debug)]
 pub(crate) enum Node {
-    /// Written as it is.
+    /// Text that is written as it is.
     Text(Arc<str>),
-    /// Its value is written, unless it declares a variable.
+    /// A pipeline whose value is written, unless it declares a variable.
     Action(Pipeline),
     /// `if`, and `with`, which also makes the value the dot.
     Branch {
@@ -72,7 +72,7 @@ impl Pipeline {
         (self.assigns && name == "append" && source == target && fields.is_empty()).then_some((target, more))
     }
 
-    /// If the last command is `html` or `urlquery`: the commands before it, which one it is, and its operands.
+    /// If the last command is `html` or `urlquery`, returns the commands before it, the escaper and its operands.
     pub(crate) fn as_escaped(&self) -> Option<(&[Command], Escaper, &[Operand])> {
         let (Command(last), before) = self.commands.split_last()?;
         let [Operand::Function(name), operands @ ..] = last.as_slice() else {

@@ -1,4 +1,4 @@
-//! Writes addresses, in which a label's value can't name another host, path or parameter.
+//! Writes URLs so that a label's value can't name another host, path or parameter.
 
 use percent_encoding::percent_encode_byte;
 
@@ -6,7 +6,7 @@ use crate::budget::{Budget, shown};
 use crate::error::ExecError;
 use crate::value::Value;
 
-/// What is written for a value behind what is `written` of the address.
+/// Returns the escaped text of a value. `written` is the part of the URL before it.
 pub(crate) fn escaped(value: &Value, written: &str, budget: &mut Budget) -> Result<String, ExecError> {
     // Spaces at the beginning are read again for each value.
     budget.work(written.len() - written.trim_start().len())?;

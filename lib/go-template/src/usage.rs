@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use crate::tree::{Block, Node, Operand, Pipeline};
 
-/// It may list more than a run uses, but never less.
+/// The fields and functions that a template uses. It may list more than a run uses, but never less.
 #[derive(Clone, Debug, Default)]
 pub struct Usage {
-    /// The fields of the data that it names.
+    /// The fields of the data that the template names.
     pub fields: BTreeSet<String>,
-    /// Whether it passes the data on as a whole, so that it may read any field.
+    /// Whether the template passes the data on as a whole, so that it may read any field.
     pub reads_all: bool,
-    /// The functions that it calls.
+    /// The functions that the template calls.
     pub functions: BTreeSet<String>,
 }
 

@@ -28,7 +28,7 @@ pub enum Value {
     Text(Arc<str>),
     /// A text that is written into HTML as it is.
     Html(Arc<str>),
-    /// A text that is taken as an address in HTML, whatever its scheme.
+    /// A text that is trusted as a URL in HTML, whatever its scheme.
     Url(Arc<str>),
     /// A moment, with the zone it is shown in.
     Time(Arc<Zoned>),
@@ -49,16 +49,16 @@ pub enum Value {
 /// A list, with the methods of its kind.
 #[derive(Clone, Debug)]
 pub struct List {
-    /// What it is a list of.
+    /// The kind of the items.
     pub kind: ListKind,
     /// The items.
     pub items: Vec<Value>,
 }
 
-/// Lists that templates know methods of.
+/// The kinds of list, which decide the methods that templates can call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ListKind {
-    /// Any other.
+    /// A list without methods.
     Plain,
     /// Texts: `Join`.
     Strings,
@@ -80,9 +80,9 @@ pub struct Map {
 /// The Go types that a [`Map`] imitates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MapKind {
-    /// Texts by name; what is absent is an empty text.
+    /// Texts by name. A missing name gives an empty text.
     Texts,
-    /// The same with methods: `SortedPairs`, `Names`, `Values`, `Remove`.
+    /// Like `Texts`, but with the methods `SortedPairs`, `Names`, `Values` and `Remove`.
     Labels,
     /// Anything by name.
     Any,
@@ -91,7 +91,7 @@ pub enum MapKind {
 }
 
 impl MapKind {
-    /// What a name that isn't there gives; `None` if that is an error.
+    /// Returns the value of a missing name, or `None` if looking it up is an error.
     pub(crate) fn absent(self) -> Option<Value> {
         match self {
             MapKind::Texts | MapKind::Labels => Some(Value::from("")),
@@ -102,7 +102,7 @@ impl MapKind {
 }
 
 impl Map {
-    /// The fields of a structure as they were declared, and other entries by name.
+    /// Returns the entries: a structure's fields in the order of their declaration, and others sorted by name.
     pub(crate) fn in_order(&self) -> Box<dyn Iterator<Item = (&str, &Value)> + '_> {
         match self.kind {
             MapKind::Struct(fields) => Box::new(
@@ -114,7 +114,7 @@ impl Map {
         }
     }
 
-    /// By name, but the name of the alert comes first.
+    /// Returns the entries sorted by name, except that `alertname` comes first.
     pub(crate) fn sorted_pairs(&self) -> impl Iterator<Item = (&str, &Value)> {
         const FIRST: &str = "alertname";
         let others = self.entries.iter().filter(|(name, _)| *name != FIRST);
@@ -152,7 +152,7 @@ impl Value {
         Value::List(Arc::new(List { kind, items }))
     }
 
-    /// A moment in UTC. One beyond the years -9999 to 9999 becomes the nearest within them.
+    /// Returns a time in UTC. A time outside the years -9999 to 9999 is clamped to that range.
     pub fn time_ms(timestamp_ms: i64) -> Value {
         let nearest = if timestamp_ms < 0 {
             Timestamp::MIN
@@ -209,7 +209,7 @@ impl Value {
         }
     }
 
-    /// Whether Go shows it by its method `String`, not by what it is made of.
+    /// Whether Go formats the value with its `String` method rather than by its underlying type.
     pub(crate) fn has_string_method(&self) -> bool {
         match self {
             Value::Time(_) | Value::Duration(_) | Value::Month(_) | Value::Weekday(_) | Value::Zone(_) => {
@@ -221,7 +221,7 @@ impl Value {
         }
     }
 
-    /// The number, if it is of a type that Go makes of an integer.
+    /// Returns the number if the value's Go type is based on an integer.
     pub(crate) fn as_integer(&self) -> Option<i64> {
         match self {
             Value::Int(number) | Value::Duration(number) | Value::Month(number) | Value::Weekday(number) => {
@@ -258,7 +258,7 @@ impl From<Zoned> for Value {
     }
 }
 
-/// As Go's `fmt.Print` shows it, and nothing as a template shows it.
+/// Formats a value as Go's `fmt.Print` does, except that nil is `<no value>`, as in a template.
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -323,7 +323,7 @@ impl Map {
     }
 }
 
-/// As Alertmanager shows labels: `alertname=Up, job=node`.
+/// Formats labels as Alertmanager does: `alertname=Up, job=node`.
 fn show_pairs<'v>(
     pairs: impl Iterator<Item = (&'v str, &'v Value)>,
     f: &mut fmt::Formatter<'_>,

@@ -224,7 +224,7 @@ fn reveal(secret: &Option<Secret>) -> Option<&str> {
     secret.as_ref().map(Secret::reveal)
 }
 
-/// Whether `name` or `name_file` is there. Both at once are refused.
+/// Whether `name` or `name_file` is given. Fails if both are.
 fn is_given(name: &str, text: Option<&str>, file: &Option<PathBuf>) -> Result<bool, ConfigError> {
     let has_text = text.is_some_and(|text| !text.is_empty());
     let has_file = file.as_ref().is_some_and(|file| !file.as_os_str().is_empty());

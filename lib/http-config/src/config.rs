@@ -7,24 +7,24 @@ use serde::{Deserialize, Serialize};
 
 use crate::{MaskedUrl, Secret};
 
-/// How to connect to a server over HTTP, and how to authenticate. Of `basic_auth`, `authorization`, `oauth2`,
-/// `bearer_token` and `bearer_token_file` at most one.
+/// How to connect to a server over HTTP, and how to authenticate. At most one of `basic_auth`, `authorization`,
+/// `oauth2`, `bearer_token` and `bearer_token_file` may be given.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct HttpConfig {
     /// User and password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub basic_auth: Option<BasicAuth>,
-    /// A token, or what else the header `Authorization` takes.
+    /// A token or other credentials for the `Authorization` header.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub authorization: Option<Authorization>,
-    /// A token that another server gives out.
+    /// A token that an OAuth 2.0 server issues.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub oauth2: Option<OAuth2>,
-    /// As `authorization.credentials`.
+    /// Equivalent to `authorization.credentials`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bearer_token: Option<Secret>,
-    /// As `authorization.credentials_file`.
+    /// Equivalent to `authorization.credentials_file`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bearer_token_file: Option<PathBuf>,
     /// The trusted authorities and the client certificate.
@@ -90,18 +90,18 @@ pub struct BasicAuth {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Authorization {
-    /// Its first word. Default: `Bearer`.
+    /// The first word of the header's value. Default: `Bearer`.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
-    /// The rest.
+    /// The rest of the header's value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub credentials: Option<Secret>,
-    /// A file with the rest.
+    /// A file that holds the credentials.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub credentials_file: Option<PathBuf>,
 }
 
-/// A token by OAuth 2.0, for a client's secret or for an assertion that its key has signed.
+/// How to get an OAuth 2.0 token, in exchange for the client's secret or for an assertion that is signed with its key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the other names say it, or are explained above")]
@@ -111,10 +111,11 @@ pub struct OAuth2 {
     pub client_secret: Option<Secret>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_secret_file: Option<PathBuf>,
-    /// `client_credentials`, the default, or `urn:ietf:params:oauth:grant-type:jwt-bearer`, which takes the next keys.
+    /// `client_credentials`, which is the default, or `urn:ietf:params:oauth:grant-type:jwt-bearer`, which uses the
+    /// following keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grant_type: Option<String>,
-    /// A private key of RSA, in PEM.
+    /// An RSA private key, in PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_certificate_key: Option<Secret>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -124,10 +125,10 @@ pub struct OAuth2 {
     /// `RS256`, the default, `RS384` or `RS512`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signature_algorithm: Option<String>,
-    /// Default: `client_id`.
+    /// The issuer of the assertion. Default: `client_id`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub iss: Option<String>,
-    /// Default: `token_url`.
+    /// The audience of the assertion. Default: `token_url`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub audience: Option<String>,
     /// More claims of the assertion.
@@ -159,25 +160,25 @@ pub struct TlsConfig {
     /// The authorities to trust. Default: those of the system.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca: Option<String>,
-    /// A file with them.
+    /// A file that holds the authorities.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_file: Option<PathBuf>,
     /// Our certificate, for servers that want one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cert: Option<String>,
-    /// A file with it.
+    /// A file that holds the client certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cert_file: Option<PathBuf>,
-    /// Its private key.
+    /// The private key of the client certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<Secret>,
-    /// A file with it.
+    /// A file that holds the private key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_file: Option<PathBuf>,
     /// The name that the server's certificate has to have. Default: the host of the URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_name: Option<String>,
-    /// Take every certificate, also one of an attacker.
+    /// Accept every certificate, even an attacker's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub insecure_skip_verify: Option<bool>,
     /// The oldest version: `TLS12`, the default, or `TLS13`. `TLS10` and `TLS11` mean `TLS12`.
@@ -188,7 +189,7 @@ pub struct TlsConfig {
     pub max_version: Option<String>,
 }
 
-/// The values of a header. It is sent once for each.
+/// The values of a header. The header is sent once for each value.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the names say it")]
@@ -201,7 +202,7 @@ pub struct HeaderValues {
     pub files: Vec<PathBuf>,
 }
 
-/// The keys about proxies, which stand in two places.
+/// The proxy settings, which occur in two sections of the configuration.
 #[derive(Debug, Clone, Copy)]
 #[expect(missing_docs, reason = "they are explained at `HttpConfig`")]
 pub struct ProxyKeys<'a> {
@@ -212,7 +213,7 @@ pub struct ProxyKeys<'a> {
 }
 
 impl HttpConfig {
-    /// Its keys about proxies.
+    /// Returns the proxy settings.
     pub fn proxy(&self) -> ProxyKeys<'_> {
         ProxyKeys {
             url: self.proxy_url.as_ref().map(MaskedUrl::reveal),
@@ -224,7 +225,7 @@ impl HttpConfig {
 }
 
 impl OAuth2 {
-    /// Its keys about proxies.
+    /// Returns the proxy settings.
     pub fn proxy(&self) -> ProxyKeys<'_> {
         ProxyKeys {
             url: self.proxy_url.as_ref().map(MaskedUrl::reveal),

@@ -1,6 +1,6 @@
 //! The error of a configuration that can't be used.
 
-/// Names the keys at fault and says what to change. It never contains a secret.
+/// A configuration error, which names the keys at fault and says what to change. It never contains a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ConfigError(String);

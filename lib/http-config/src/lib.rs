@@ -1,6 +1,7 @@
 //! Prometheus's `http_config` as types, read from YAML and checked without opening a connection or a file.
 //!
-//! `outgoing` makes a client of it. This crate stands apart so that crates without a runtime can read one.
+//! `outgoing` builds a client from it. This is a separate crate so that crates without a runtime can read a
+//! configuration.
 
 mod check;
 mod config;

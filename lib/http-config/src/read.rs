@@ -33,7 +33,8 @@ impl HttpConfig {
     /// # Errors
     /// Names the line and column of each error, and shows no value.
     pub fn from_yaml(text: &str) -> Result<HttpConfig, ConfigError> {
-        // Only serde's way keeps the numbers and lists in `claims`, and only the other way names the wrong key.
+        // Only serde keeps the numbers and lists in `claims`, but only `HttpConfig::read` names the wrong key, so
+        // errors come from that.
         let read = quorate_yaml::deserialize(text, "the keys of Prometheus's http_config");
         read.map(Option::unwrap_or_default)
             .map_err(|error| match Diagnostics::gather(text, HttpConfig::read) {
@@ -93,7 +94,8 @@ impl TlsConfig {
     }
 }
 
-/// Serde quotes a text that stands in the wrong place, as in `authorization: TOKEN`.
+/// Returns the error's message without quoted text. Serde quotes a misplaced text, which may be a secret, as in
+/// `authorization: TOKEN`.
 fn without_text(error: &serde_json::Error) -> String {
     let error = error.to_string();
     match error.split_once(" \"").zip(error.rsplit_once('"')) {
@@ -112,7 +114,8 @@ fn as_json(key: &str, node: &Node) -> Json {
             _ => text.into(),
         },
         Value::Scalar(_) => text.into(),
-        // Serde takes a list for a section too, by position. Its files and secrets would have no keys to be found by.
+        // Serde would also accept a list for a section, matching fields by position. Its files and secrets could then
+        // not be found by their keys.
         Value::Sequence(items) => {
             let is_list = matches!(key, "values" | "secrets" | "files" | "scopes");
             if is_list {
@@ -126,7 +129,7 @@ fn as_json(key: &str, node: &Node) -> Json {
                 .iter()
                 .filter(|(_, value)| !matches!(value.value, Value::Null));
             let entries = given.map(|(inner, value)| {
-                // Names of headers are the user's, and no keys.
+                // Header names are chosen by the user, so they must not be treated as configuration keys.
                 let kind = match key {
                     "proxy_connect_header" => "secrets",
                     "http_headers" | "endpoint_params" => "",

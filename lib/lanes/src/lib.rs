@@ -13,6 +13,6 @@ pub use threads::{at_low_priority, lower_priority, thread_lane};
 pub enum Lane {
     /// Samples, alerts, and what keeps the cluster together.
     High,
-    /// Records, large snapshots and backups. They give way to the high lane, but always keep a share.
+    /// Records, large snapshots and backups. They yield to the high lane, but always keep a share.
     Low,
 }

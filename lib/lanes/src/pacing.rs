@@ -1,10 +1,11 @@
-//! Paces what threads of the low lane write to the disk.
+//! Paces the disk writes of threads in the low lane.
 //!
-//! A sync of the journal waits for all that the disk was given before it. So these threads sync their files in small pieces,
-//! one piece at a time in the whole process, and leave the disk alone after each for as long as it took. They slow down
-//! with the disk, and keep up to half of its time.
+//! A sync of the journal waits for everything that was sent to the disk before it. So these threads sync their files in
+//! small pieces, one piece at a time in the whole process, and pause after each piece for as long as it took. They slow
+//! down when the disk does, and use at most half of its time.
 //!
-//! `sync_file_range` would not do: it leaves the piece in the cache of the device, for the journal's next sync to flush.
+//! `sync_file_range` would not do: it leaves the piece in the cache of the device, for the journal's next sync to
+//! flush.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -14,9 +15,9 @@ use parking_lot::Mutex;
 
 use crate::{Lane, thread_lane};
 
-/// The bytes between two syncs. With a quarter of it, the fixed cost of a sync halves the throughput.
+/// The bytes between two syncs. With a quarter of this size, the fixed cost of a sync halves the throughput.
 pub const PIECE_BYTES: usize = 1 << 20;
-/// The longest pause. A disk that hung for a minute needs no minute of rest.
+/// The longest pause. After a disk has hung for a minute, there is no need to pause for a minute.
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// When the next piece may be synced. It is locked during the pause and the sync, and only by threads of the low lane.
@@ -88,7 +89,7 @@ mod tests {
     use super::*;
     use crate::at_low_priority;
 
-    /// The writes of a quarter of a piece after which there was a sync.
+    /// Makes ten writes of a quarter of a piece, and returns the numbers of those that were followed by a sync.
     fn synced_after() -> Vec<usize> {
         let (mut pacer, mut synced) = (Pacer::default(), Vec::new());
         for write in 1..=10 {

@@ -7,8 +7,8 @@ use rustix::thread::gettid;
 
 use crate::Lane;
 
-/// With this much more niceness than its process, a thread gets a tenth of a core that others want too. `SCHED_IDLE` would
-/// leave it next to nothing, and with it whoever waits for a lock that it holds.
+/// The niceness that is added to the process's. With it, a thread gets a tenth of a contended core. `SCHED_IDLE` would
+/// starve the thread, and with it any thread that waits for a lock that it holds.
 const NICENESS: i32 = 10;
 
 thread_local! {
@@ -29,8 +29,8 @@ pub fn lower_priority() {
     }
 }
 
-/// Runs `work` on a new thread of the low lane, and blocks until it has ended. This thread does the work if it is in that
-/// lane already, or if no other can be started.
+/// Runs `work` on a new thread of the low lane, and blocks until it has ended. The calling thread does the work itself
+/// if it is already in that lane, or if no thread can be started.
 pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     if thread_lane() == Lane::Low {
         return work();

@@ -67,7 +67,7 @@ impl Assertion {
     }
 }
 
-/// Reads a key in PKCS #1 or PKCS #8. The library takes only the first, which the second wraps.
+/// Reads an RSA key in PKCS #1 or PKCS #8. The library accepts only PKCS #1, which PKCS #8 wraps.
 fn rsa_key(pem: &str) -> Option<EncodingKey> {
     match PrivateKeyDer::from_pem_slice(pem.as_bytes()).ok()? {
         PrivateKeyDer::Pkcs1(key) => Some(EncodingKey::from_rsa_der(key.secret_pkcs1_der())),

@@ -1,12 +1,12 @@
-//! What a certificate says. The TLS library reads only version 3, and keeps most of it to itself.
+//! Parses the fields of a certificate. The TLS library reads only version 3, and exposes few fields.
 
 use rustls::pki_types::alg_id::RSA_ENCRYPTION;
 use yasna::{ASN1Result, BERReader, BERReaderSeq, Tag};
 
-/// The crypto library checks no signature of a shorter key.
+/// The crypto library doesn't verify signatures of shorter RSA keys.
 pub(crate) const MIN_RSA_BITS: usize = 2048;
 
-// Object identifiers in DER. They aren't decoded, since those made of a UUID fit no integer.
+// Object identifiers in DER. They aren't decoded, because those derived from a UUID fit no integer type.
 const KEY_USAGE: &[u8] = &[6, 3, 85, 29, 15];
 const BASIC_CONSTRAINTS: &[u8] = &[6, 3, 85, 29, 19];
 const EXTENDED_KEY_USAGE: &[u8] = &[6, 3, 85, 29, 37];
@@ -45,8 +45,8 @@ impl Certificate {
         read.ok()
     }
 
-    /// What it says against signing other certificates. One that says nothing may sign: Go refuses such a root of
-    /// version 3, but configurations rely on it.
+    /// Returns how the certificate forbids signing others, if it does. A certificate that says nothing may sign. Go
+    /// refuses such a root of version 3, but configurations rely on it.
     pub(crate) fn ban_on_signing(&self) -> Option<SigningBan> {
         let is_marked = self.extension(BASIC_CONSTRAINTS, |reader| {
             reader.read_sequence(|reader| {
@@ -66,7 +66,7 @@ impl Certificate {
         }
     }
 
-    /// Whether a server may show it.
+    /// Whether a server may present the certificate.
     pub(crate) fn is_for_servers(&self) -> bool {
         let is_named = self.extension(EXTENDED_KEY_USAGE, |reader| {
             let purposes = reader.collect_sequence_of(|reader| reader.read_der())?;
@@ -77,7 +77,7 @@ impl Certificate {
         is_named.unwrap_or(true)
     }
 
-    /// The size of its key, if that is an RSA key below [`MIN_RSA_BITS`].
+    /// Returns the size of the certificate's key, if that is an RSA key below [`MIN_RSA_BITS`].
     pub(crate) fn short_rsa_bits(&self) -> Option<usize> {
         let (algorithm, (key, _)) = yasna::parse_der(&self.public_key, |reader| {
             reader.read_sequence(|reader| Ok((reader.next().read_der()?, reader.next().read_bitvec_bytes()?)))
@@ -94,7 +94,8 @@ impl Certificate {
         (bits < MIN_RSA_BITS).then_some(bits)
     }
 
-    /// What an extension allows, if it is there. One that can't be read allows nothing.
+    /// Returns whether an extension allows what `read` tests for, or `None` if it is absent. An unreadable extension
+    /// allows nothing.
     fn extension(&self, id: &[u8], read: impl FnOnce(BERReader<'_, '_>) -> ASN1Result<bool>) -> Option<bool> {
         let (_, value) = self.extensions.iter().find(|(own, _)| own == id)?;
         Some(yasna::parse_ber(value, read).unwrap_or(false))

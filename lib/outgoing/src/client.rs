@@ -28,7 +28,7 @@ const MAX_REDIRECTS: usize = 10;
 pub struct Request {
     /// GET, POST or another.
     pub method: Method,
-    /// With `http://` or `https://`. It may hold user and password.
+    /// The URL, which begins with `http://` or `https://`. It may hold a user and a password.
     pub url: String,
     /// The headers of the request. Those of the configuration are added.
     pub headers: HeaderMap,
@@ -90,7 +90,7 @@ impl std::fmt::Debug for Client {
 }
 
 impl Client {
-    /// A client for this configuration. Relative paths in it begin in `folder`.
+    /// Creates a client for this configuration. Relative paths in it are resolved against `folder`.
     ///
     /// # Errors
     /// If keys contradict each other, or certificates can't be read.
@@ -191,7 +191,7 @@ impl Client {
         })
     }
 
-    /// The head of the response after all redirects, and the server that sent it.
+    /// Sends a request and follows its redirects. Returns the head of the final response, and the server that sent it.
     async fn follow(
         &self,
         mut request: Request,
@@ -224,7 +224,7 @@ impl Client {
         })
     }
 
-    /// One request, or two if a token has to be replaced.
+    /// Sends one request, or two if a token has to be replaced.
     async fn ask(
         &self,
         to: &Target,

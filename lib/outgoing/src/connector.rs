@@ -24,7 +24,7 @@ use crate::error::{explain, explain_io};
 use crate::handshake::handshake;
 use crate::proxy::Proxies;
 
-/// Where [`SocksV5`] is meant to be without a port.
+/// The port of a [`SocksV5`] proxy whose URL has none.
 const SOCKS_PORT: u16 = 1080;
 
 /// The service that opens connections for hyper.
@@ -34,7 +34,7 @@ pub(crate) struct Connector {
     pub(crate) tls: Arc<ClientConfig>,
     pub(crate) server_name: Option<ServerName<'static>>,
     pub(crate) proxies: Arc<Proxies>,
-    /// A Unix socket that takes the place of every host.
+    /// A Unix socket to connect to instead of any host.
     pub(crate) socket: Option<PathBuf>,
 }
 
@@ -45,7 +45,7 @@ type BoxStream = Box<dyn Stream>;
 /// An open connection.
 pub struct Link {
     io: TokioIo<BoxStream>,
-    /// Requests name the whole URL, since a proxy reads them.
+    /// Whether requests must name the whole URL, because a proxy reads them.
     is_proxied: bool,
     pub(crate) speaks_http2: bool,
     host: String,
@@ -131,7 +131,8 @@ impl Connector {
         })
     }
 
-    /// Boxed like the next two, because the compiler can't prove that their futures are `Send`.
+    /// Opens a TCP connection. The future is boxed, like those of the next two methods, because the compiler can't
+    /// prove that they are `Send`.
     fn dial(&self, to: Uri) -> BoxFuture<'static, io::Result<BoxStream>> {
         let dialed = self.tcp.clone().oneshot(to);
         async move {
@@ -226,7 +227,7 @@ impl hyper::rt::Read for Link {
             .map(|read| match read {
                 // Many servers close without TLS's `close_notify`. HTTP itself notices a body that is shorter than announced.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
-                // A server of TLS 1.3 refuses our certificate only here.
+                // With TLS 1.3, a server's refusal of our certificate only shows up here, in a read.
                 read => read.map_err(|error| explain_io(error, &link.host)),
             })
     }

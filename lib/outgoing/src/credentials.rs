@@ -17,7 +17,7 @@ pub(crate) struct Credentials {
 }
 
 enum Login {
-    /// None, or a token that is fetched.
+    /// No login, or a token that is fetched.
     Other,
     Basic {
         user: Option<Source>,
@@ -37,7 +37,7 @@ impl Credentials {
         })
     }
 
-    /// The headers with what the files hold now.
+    /// Returns the headers, with the current contents of the files.
     pub(crate) fn read(&self) -> Result<HeaderMap, Error> {
         let mut headers = HeaderMap::new();
         for (name, source) in &self.headers {

@@ -18,8 +18,8 @@ use crate::error::explain;
 use crate::transport::{Transport, blocking};
 use crate::{Error, TlsConfig};
 
-/// A connector for tonic. Each connection has the certificates as they are then, and goes through the proxy of the
-/// environment.
+/// A connector for tonic. Each connection uses the certificates that are current when it is opened, and goes through
+/// the proxy that the environment names.
 #[derive(Clone)]
 pub struct Dialer(Arc<Transport>);
 

@@ -7,9 +7,9 @@ use rustls::{AlertDescription, CertificateError, InvalidMessage, PeerIncompatibl
 
 use crate::trust::Unverifiable;
 
-/// Most headers of a response in HTTP/1.
+/// The most headers that an HTTP/1 response may have.
 pub(crate) const MAX_HEADERS: usize = 1_000;
-/// Most bytes of all its headers.
+/// The most bytes that the headers of a response may have in total.
 pub(crate) const MAX_HEAD_BYTES: u32 = 400 << 10;
 
 /// A request that got no response. It names the server, never the path or the credentials.
@@ -65,7 +65,7 @@ pub enum Error {
     Redirect {
         /// `scheme://host:port`.
         server: String,
-        /// Where to.
+        /// The rest of the message, which says what is wrong with the redirect.
         why: String,
     },
     /// The token endpoint gave no token.
@@ -73,7 +73,7 @@ pub enum Error {
     Token {
         /// `scheme://host:port`.
         server: String,
-        /// What it said.
+        /// What the endpoint said.
         why: String,
         /// Whether another try may help.
         is_passing: bool,
@@ -94,7 +94,7 @@ impl From<quorate_http_config::ConfigError> for Error {
 }
 
 impl Error {
-    /// For an error of a connection that was made.
+    /// Returns the error for a failure on an established connection.
     pub(crate) fn broken(error: &(dyn std::error::Error + 'static), server: String, host: &str) -> Error {
         let flaw = std::iter::successors(Some(error), |error| error.source()).find_map(flaw_of_answer);
         Error::Broken {
@@ -141,7 +141,8 @@ impl std::fmt::Display for Explanation {
 
 impl std::error::Error for Explanation {}
 
-/// What went wrong below, in the words of the innermost error that says something.
+/// Explains an error by following its sources to the first TLS error or existing explanation, or else to the innermost
+/// error.
 pub(crate) fn explain(mut error: &(dyn std::error::Error + 'static), host: &str) -> Explanation {
     loop {
         if let Some(tls) = as_tls(error) {
@@ -188,7 +189,8 @@ fn flaw_of_answer(error: &(dyn std::error::Error + 'static)) -> Option<String> {
     ))
 }
 
-/// An error of a connection with an error of TLS put into words. Layers above keep nothing but its text.
+/// If an I/O error wraps a TLS error, replaces that with a readable explanation. The layers above keep only the error's
+/// text.
 pub(crate) fn explain_io(error: std::io::Error, host: &str) -> std::io::Error {
     match as_tls(&error) {
         Some(tls) => std::io::Error::new(error.kind(), explain_tls(tls, host)),
@@ -196,12 +198,12 @@ pub(crate) fn explain_io(error: std::io::Error, host: &str) -> std::io::Error {
     }
 }
 
-/// The error of TLS that this one is, or that it was made of.
+/// Returns the TLS error that `error` is or wraps.
 pub(crate) fn as_tls<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
     error.downcast_ref().or_else(|| wrapped(error))
 }
 
-/// What an I/O error was made of, which it doesn't name as its source.
+/// Returns the error that an I/O error wraps, which `source` doesn't return.
 fn wrapped<'a, E: std::error::Error + 'static>(
     error: &'a (dyn std::error::Error + 'static),
 ) -> Option<&'a E> {

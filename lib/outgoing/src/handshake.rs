@@ -1,4 +1,4 @@
-//! Begins TLS on a connection, and follows its records to find out how it has ended.
+//! Starts TLS on a connection, and tracks its records to find out how it ended.
 
 use std::io;
 use std::pin::Pin;
@@ -18,7 +18,7 @@ const HEAD_BYTES: usize = 5;
 const OFFERED: &str = "TLS 1.2 and 1.3 with AES-GCM or ChaCha20 and the curves X25519, P-256 or P-384 are supported, \
                        but not TLS 1.0 and 1.1, CBC ciphers, or key exchange by P-521, RSA or DHE";
 
-/// Errors are readable messages that name the server as `host`.
+/// Performs the TLS handshake. Errors are readable messages that name the server as `host`.
 pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     config: Arc<ClientConfig>,
@@ -53,7 +53,7 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
     })
 }
 
-/// The connection below TLS. An end inside a record is an error of its own, so that an end between two records can
+/// The connection below TLS. An end of stream inside a record is a distinct error, so that one between two records can
 /// count as the end of a response.
 #[derive(Debug)]
 pub struct Records<S> {
@@ -61,15 +61,15 @@ pub struct Records<S> {
     place: RecordCursor,
 }
 
-/// Where the next byte stands.
+/// The position of the next byte within the TLS records.
 #[derive(Debug, Default)]
 struct RecordCursor {
-    /// Records so far.
+    /// The number of records that have begun.
     begun: u64,
-    /// Bytes of an unfinished head, and the last two of them.
+    /// How many bytes of an unfinished record head have been read. `length` holds the last two of them.
     head_bytes: usize,
     length: u16,
-    /// Bytes that the current record still lacks behind its head.
+    /// How many bytes of the current record's body are still to come.
     missing_bytes: usize,
 }
 

@@ -1,7 +1,8 @@
 //! Connections that Quorate opens over HTTP: certificates, credentials, proxies and redirects as in the section
 //! `http_config` of Prometheus.
 //!
-//! Read an [`HttpConfig`] from a file, make a [`Client`] of it and keep that: it keeps connections and tokens.
+//! Read an [`HttpConfig`] from a file, create a [`Client`] from it, and keep the client, because it caches connections
+//! and tokens.
 
 mod assertion;
 mod certificate;

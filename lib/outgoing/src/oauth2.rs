@@ -1,4 +1,4 @@
-//! Tokens that another server gives out, by the grant for client credentials (RFC 6749, 4.4) or for an assertion.
+//! Fetches OAuth 2.0 tokens, by the grant for client credentials (RFC 6749, 4.4) or for an assertion.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ pub(crate) struct TokenSource {
     /// The client's secret, or the key that signs its assertions.
     secret: Option<Source>,
     assertion: Option<Assertion>,
-    /// What the request says beside the login.
+    /// The form parameters of the token request, apart from the login.
     form: Vec<(String, String)>,
     kept: Mutex<Kept>,
 }
@@ -44,13 +44,13 @@ pub(crate) struct TokenSource {
 #[derive(Default)]
 struct Kept {
     token: Option<Token>,
-    /// The server wants its login among the parameters.
+    /// Whether the server wants the client's login among the form parameters.
     in_form: bool,
 }
 
 struct Token {
     header: HeaderValue,
-    /// The client's secret that it was given for.
+    /// The client secret for which the token was issued.
     secret: String,
     since: Instant,
     until: Option<Instant>,
@@ -61,7 +61,7 @@ struct Token {
 struct Granted {
     access_token: Secret,
     token_type: Option<String>,
-    /// Seconds. Some servers write it as a text.
+    /// The lifetime in seconds. Some servers write it as a string.
     expires_in: Option<serde_json::Value>,
 }
 
@@ -152,7 +152,7 @@ impl TokenSource {
     async fn fetch(&self, secret: String, in_form: &mut bool, deadline: Deadline) -> Result<Token, Error> {
         let (mut status, mut body) = self.ask(&secret, *in_form, deadline).await?;
         if !*in_form && self.assertion.is_none() && matches!(status, 400 | 401) {
-            // Servers needn't understand both ways, and don't say which one they do.
+            // A server may accept the login only in the header or only in the form, and doesn't say which.
             let (second, answer) = self.ask(&secret, true, deadline).await?;
             if second == 200 {
                 *in_form = true;

@@ -16,16 +16,17 @@ const SCHEMES: [&str; 4] = ["http", "https", "socks5", "socks5h"];
 #[derive(Debug, Default)]
 pub(crate) struct Proxies {
     matcher: Option<Matcher>,
-    /// Hosts with a port: only there they need no proxy.
+    /// The exceptions that name a host and a port. The proxy is bypassed only for that port.
     places: Vec<(Matcher, u16)>,
-    /// This machine is reached directly, as by Go's clients if exceptions can be named.
+    /// Whether loopback addresses bypass the proxy. As in Go's clients, they do if the proxy comes from the environment
+    /// or has exceptions.
     spares_loopback: bool,
     /// Headers of requests for a tunnel.
     pub(crate) connect_header: HeaderMap,
 }
 
 impl Proxies {
-    /// `environment` gives a variable.
+    /// Parses the proxy settings. `environment` looks up an environment variable.
     pub(crate) fn new(
         keys: ProxyKeys<'_>,
         environment: impl Fn(&str) -> Option<String>,
@@ -71,7 +72,7 @@ impl Proxies {
         })
     }
 
-    /// The proxy on the way to this place.
+    /// Returns the proxy to use for this URI, if any.
     pub(crate) fn to(&self, uri: &Uri) -> Option<Intercept> {
         let host = uri.host()?.trim_matches(['[', ']']);
         let is_loopback = host.eq_ignore_ascii_case("localhost")
@@ -93,7 +94,7 @@ impl Proxies {
     }
 }
 
-/// The URL of a proxy, which may be `host:port` alone.
+/// Checks the URL of a proxy, which may be just `host:port`.
 fn check(proxy: &str) -> Result<(), Error> {
     let scheme = proxy.split_once("://").map_or("http", |(scheme, _)| scheme);
     let is_known = SCHEMES.contains(&scheme.to_ascii_lowercase().as_str());
@@ -113,13 +114,13 @@ fn check(proxy: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Bypasses the proxy for this host alone.
+/// Returns a matcher that bypasses the proxy for this host alone.
 fn only(host: &str) -> Matcher {
     Matcher::builder().all("http://proxy").no(host).build()
 }
 
 fn host_and_port(entry: &str) -> Option<(&str, u16)> {
-    // An address of IPv6 alone has no port.
+    // A bare IPv6 address has colons, but no port.
     let (host, port) = entry.rsplit_once(':')?;
     let is_whole = !host.contains(':') || host.ends_with(']');
     is_whole.then(|| Some((host.trim_matches(['[', ']']), port.parse().ok()?)))?

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use crate::{Error, Secret};
 
-/// More than any list of authorities has.
+/// The limit on a file's size, which is more than any list of authorities needs.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
-/// A text that stands in the configuration, or in a file that may change at any time.
+/// A text that is given in the configuration, or in a file that may change at any time.
 #[derive(Debug, Clone)]
 pub(crate) enum Source {
     Text(Secret),
@@ -25,7 +25,7 @@ impl Source {
             .or_else(|| file.map(|file| Source::File(folder.join(file))))
     }
 
-    /// The text as it is now, without space around it: editors end files with a new line.
+    /// Returns the current text. Surrounding whitespace is trimmed, because editors end files with a newline.
     pub(crate) fn read(&self) -> Result<String, Error> {
         match self {
             Source::Text(text) => Ok(text.reveal().to_owned()),
@@ -38,7 +38,7 @@ impl Source {
         }
     }
 
-    /// The bytes as they are now.
+    /// Returns the current bytes.
     pub(crate) fn read_bytes(&self) -> Result<Vec<u8>, Error> {
         match self {
             Source::Text(text) => Ok(text.reveal().as_bytes().to_vec()),

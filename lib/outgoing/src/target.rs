@@ -9,16 +9,16 @@ use crate::{Error, MaskedUrl};
 /// A URL, split into what is sent and what is kept.
 #[derive(Debug, Clone)]
 pub(crate) struct Target {
-    /// Without user, password and fragment.
+    /// The URL without user, password and fragment.
     pub(crate) uri: Uri,
-    /// User and password that stood in the URL.
+    /// The user and the password from the URL.
     pub(crate) login: Option<(String, String)>,
 }
 
 impl Target {
     pub(crate) fn parse(text: &str) -> Result<Target, Error> {
         let wrong = |why: &str| {
-            // The path may be as good as a password.
+            // The path is left out, because it may be as secret as a password.
             let shown = MaskedUrl::new(text.split(['?', '#']).next().unwrap_or_default()).to_string();
             let end = shown.find("://").map_or(0, |at| at + 3);
             let end = shown[end..].find('/').map_or(shown.len(), |at| end + at);
@@ -79,8 +79,8 @@ impl Target {
         self.uri.scheme() == Some(&Scheme::HTTPS)
     }
 
-    /// Whether what was meant for this server may be sent to `other` too: it is the same host, and nobody can listen who
-    /// couldn't before.
+    /// Whether data that was meant for this server may be sent to `other` too. It must be the same host, and must not
+    /// downgrade from TLS to plain text.
     pub(crate) fn trusts(&self, other: &Target) -> bool {
         let is_same = match (self.uri.host(), other.uri.host()) {
             (Some(one), Some(other)) => one.eq_ignore_ascii_case(other),
@@ -90,7 +90,7 @@ impl Target {
     }
 }
 
-/// The path `relative`, seen from `path`.
+/// Resolves the path `relative` against `path`.
 fn beside(path: &str, relative: &str) -> String {
     let (relative, rest) = relative.split_at(relative.find(['?', '#']).unwrap_or(relative.len()));
     let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);

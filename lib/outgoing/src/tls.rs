@@ -14,7 +14,7 @@ use crate::secret::Source;
 use crate::trust::{Servers, Trusted};
 use crate::{Error, Secret, TlsConfig};
 
-/// What the section says, with the files that it names.
+/// The settings of the section, with the files that it names.
 pub(crate) struct TlsSources {
     authorities: Option<Source>,
     certificate: Option<Source>,
@@ -26,7 +26,7 @@ pub(crate) struct TlsSources {
     protocols: Vec<Vec<u8>>,
 }
 
-/// What is in the files.
+/// The contents of the files.
 #[derive(PartialEq, Eq)]
 pub(crate) struct Material {
     authorities: Option<Vec<u8>>,
@@ -69,7 +69,7 @@ impl TlsSources {
         })
     }
 
-    /// Our side of TLS.
+    /// Builds the client's TLS configuration.
     pub(crate) fn build(&self, material: &Material) -> Result<Arc<ClientConfig>, Error> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let trusted = self.is_checked.then(|| trusted(material.authorities.as_deref()));
@@ -94,7 +94,7 @@ impl TlsSources {
     }
 }
 
-/// The TLS library supports no older versions.
+/// Returns the allowed TLS versions. The TLS library supports none before 1.2.
 fn versions(config: &TlsConfig) -> Vec<&'static SupportedProtocolVersion> {
     match (config.min_version.as_deref(), config.max_version.as_deref()) {
         (Some("TLS13"), _) => vec![&version::TLS13],
@@ -110,7 +110,8 @@ fn trusted(authorities: Option<&[u8]>) -> Result<Trusted, Error> {
     Trusted::named(certificates(pem, "ca_file")?).map_err(|_| wrong("ca_file holds a damaged certificate"))
 }
 
-/// Our certificate with its key. The library's own comparison of the two takes only certificates of version 3.
+/// Loads the client certificate with its key. The library's own check that they match accepts only certificates of
+/// version 3.
 fn identity(certificate: &[u8], key: &[u8], provider: &CryptoProvider) -> Result<CertifiedKey, Error> {
     let chain = certificates(certificate, "cert_file")?;
     let own = chain.first().and_then(|der| Certificate::parse(der));

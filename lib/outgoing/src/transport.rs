@@ -24,9 +24,10 @@ use crate::{Error, TlsConfig};
 
 /// The timeout for connecting. The addresses of a host share it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longer than common scrape intervals, so that each request finds the connection of the last.
+/// How long an idle connection is kept. It is longer than common scrape intervals, so that each request can reuse the
+/// previous connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
-/// A server of HTTP/2 that says nothing for so long is asked whether it is there.
+/// An HTTP/2 server that has been silent for this long is pinged.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -47,7 +48,7 @@ struct Current {
     complaint: Option<String>,
 }
 
-/// Until when a response has to be there.
+/// The time by which a response must have arrived.
 #[derive(Clone, Copy)]
 pub(crate) struct Deadline {
     at: Instant,
@@ -102,8 +103,8 @@ impl Transport {
         self
     }
 
-    /// Looks whether certificates have changed. New ones get new connections; as long as they can't be used, the old
-    /// ones stay.
+    /// Checks whether the certificates have changed. New certificates get new connections. While they can't be used,
+    /// the old ones stay in use.
     fn renew(&self) {
         let renewed = self.tls.read().and_then(|material| {
             if self.current.lock().material == material {
@@ -125,7 +126,7 @@ impl Transport {
         }
     }
 
-    /// What opens connections now. Reads files.
+    /// Returns the connector for the current certificates. Reads files.
     pub(crate) fn connector(&self) -> Connector {
         self.renew();
         self.current.lock().connector.clone()
@@ -147,7 +148,7 @@ impl Transport {
             .as_ref()
             .and_then(|proxy| proxy.basic_auth())
         {
-            // A tunnel's proxy gets it with the request for the tunnel.
+            // For a tunnel, the proxy gets the login with the request that opens the tunnel instead.
             request.headers_mut().insert(PROXY_AUTHORIZATION, login.clone());
         }
         let connections = self.current.lock().connections.clone();
@@ -196,7 +197,7 @@ pub(crate) async fn read_next(
     }
 }
 
-/// As much of a body as comes in time, up to `max_bytes`, and whether that is all of it.
+/// Reads as much of a body as arrives in time, up to `max_bytes`. Also returns whether that is the whole body.
 pub(crate) async fn read_start(mut body: Incoming, max_bytes: usize, deadline: Deadline) -> (Bytes, bool) {
     let mut start = Vec::new();
     let is_whole = loop {
@@ -252,7 +253,7 @@ fn connections(connector: &Connector) -> Connections {
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_TIMEOUT)
-        // Small devices look for `Authorization:` letter by letter, and write their own headers loosely.
+        // Small devices match `Authorization:` case-sensitively, and write their own headers loosely.
         .http1_title_case_headers(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_allow_obsolete_multiline_headers_in_responses(true)

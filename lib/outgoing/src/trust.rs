@@ -37,7 +37,7 @@ impl From<Unverifiable> for Error {
 /// Checks the certificates of servers.
 #[derive(Debug)]
 pub(crate) struct Servers {
-    /// `None`: `insecure_skip_verify`.
+    /// The trusted certificates. `None` with `insecure_skip_verify`.
     pub(crate) trusted: Option<Trusted>,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }
@@ -50,7 +50,7 @@ pub(crate) struct Trusted {
 }
 
 impl Trusted {
-    /// The list may be empty: servers without encryption can still be reached.
+    /// Loads the system's authorities. The list may be empty, because servers without encryption can still be reached.
     pub(crate) fn of_system() -> Trusted {
         let listed = rustls_native_certs::load_native_certs().certs;
         let mut authorities = RootCertStore::empty();
@@ -58,7 +58,8 @@ impl Trusted {
         Trusted { authorities, listed }
     }
 
-    /// One among these that says that it doesn't sign others stands for its own server alone.
+    /// Trusts the listed certificates. One that forbids signing others is trusted only as the certificate of its own
+    /// server.
     pub(crate) fn named(listed: Vec<CertificateDer<'static>>) -> Result<Trusted, Error> {
         let mut authorities = RootCertStore::empty();
         for der in &listed {
@@ -95,16 +96,18 @@ impl Trusted {
     }
 }
 
-/// A certificate that is trusted itself needs no signer, but has to be valid now and be meant for servers.
+/// Verifies a certificate that is itself in the trusted list. It needs no signer, but has to be valid now and be meant
+/// for servers.
 fn verify_listed(
     der: &CertificateDer<'_>,
     parsed: &ParsedCertificate<'_>,
     now: UnixTime,
 ) -> Result<(), Error> {
-    // The library looks at the time first, then at the mark of an authority, then at the purpose, and then for a signer.
+    // The library checks the validity period first, then the CA flag, then the purpose, and only then looks for a
+    // signer.
     match verify_server_cert_signed_by_trust_anchor(parsed, &RootCertStore::empty(), &[], now, &[]) {
         Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => Ok(()),
-        // What `openssl req -x509` makes is an authority that serves.
+        // `openssl req -x509` creates a CA certificate, which people use as a server's certificate.
         Err(Error::InvalidCertificate(CertificateError::Other(why)))
             if why.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
         {
@@ -116,8 +119,9 @@ fn verify_listed(
 }
 
 impl Servers {
-    /// Without a check of the certificate, its signature proves nothing: an attacker would sign with a key of their own.
-    /// So keys and certificates that the library can't read do no harm then.
+    /// Verifies the signature of the handshake, but only if certificates are checked. Without that check the signature
+    /// proves nothing, because an attacker would sign with their own key. So keys and certificates that the library
+    /// can't read do no harm in that case.
     fn verify_handshake(
         &self,
         certificate: &CertificateDer<'_>,

@@ -1,6 +1,6 @@
 //! Integers of a fixed width in bits, least significant bit first, without gaps.
 
-/// How many integers are unpacked at a time: of any width, they take whole bytes.
+/// How many integers are unpacked at a time. Whatever their width, this many take whole bytes.
 pub(super) const LANES: usize = 8;
 
 /// Bytes that `count` integers of `width` bits take.
@@ -22,21 +22,22 @@ pub(super) fn pack(values: &[u64], width: u32, out: &mut Vec<u8>) {
         if used >= 64 {
             out.extend_from_slice(&word.to_le_bytes());
             used -= 64;
-            // Of a value that filled the word exactly nothing is left over.
+            // If the value filled the word exactly, no bits carry over.
             word = if used == 0 { 0 } else { value >> (width - used) };
         }
     }
     out.extend_from_slice(&word.to_le_bytes()[..used.div_ceil(8) as usize]);
 }
 
-/// Fills `lanes` with the first integers of `bytes`. Zeros stand for what is after their end. `None` if `width` is too
-/// large.
+/// Fills `lanes` with the first integers of `bytes`. Bits beyond the end of `bytes` are read as zeros. Returns `None`
+/// if `width` is too large.
 #[inline]
 pub(super) fn unpack(bytes: &[u8], width: u32, lanes: &mut [[u64; LANES]]) -> Option<()> {
     UNPACK.get(width as usize).map(|unpack| unpack(bytes, lanes))
 }
 
-/// For each width a function of its own, so that offsets and shifts are constants.
+/// Unpacks integers of one width. Each width gets its own copy of the function, so that offsets and shifts are
+/// constants.
 fn unpack_lanes<const WIDTH: usize>(mut bytes: &[u8], groups: &mut [[u64; LANES]]) {
     if WIDTH == 0 {
         return groups.fill([0; LANES]);
@@ -44,7 +45,7 @@ fn unpack_lanes<const WIDTH: usize>(mut bytes: &[u8], groups: &mut [[u64; LANES]
     let mask = u64::MAX >> (64 - WIDTH.clamp(1, 64));
     for lanes in groups {
         let mut padded;
-        // A word is read from each integer's first byte on.
+        // A whole word is read, starting at each integer's first byte.
         let group = match bytes.get(..WIDTH + 8) {
             Some(group) => group,
             None => {
@@ -91,7 +92,7 @@ mod tests {
             prop_assert_eq!(bytes.len(), packed_bytes(values.len(), width));
             let mask = if width == 0 { 0 } else { u64::MAX >> (64 - width) };
             let kept: Vec<u64> = values.iter().map(|v| v & mask).collect();
-            // Neither what an earlier block left behind nor what follows shines through.
+            // Neither old contents of `lanes` nor the bytes after the column may affect the result.
             for _ in 0..2 {
                 let mut lanes = [[u64::MAX; LANES]; 8];
                 prop_assert_eq!(unpack(&bytes, width, &mut lanes), Some(()));

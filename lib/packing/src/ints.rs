@@ -1,25 +1,27 @@
-//! A column of 64-bit integers: the values themselves, their differences, or the differences of those,
-//! whichever is smallest, as distances from a base in units of their greatest common divisor, bit-packed
-//! in blocks, with the few that are too wide for their block patched in.
+//! Encodes a column of 64-bit integers.
 //!
-//! Layout: `flags`, the first values that differences start from, the first residual, the unit if it is
-//! not 1, then blocks; `docs/reference/formats.md` has the details.
+//! The residuals are the values themselves, their differences, or the differences of those, whichever encodes smallest.
+//! They are stored as distances from a base, in units of their greatest common divisor, and are bit-packed in blocks.
+//! The few that are too wide for their block are stored as patches.
+//!
+//! Layout: `flags`, the first values that differences start from, the first residual, the unit if it is not 1, and then
+//! the blocks. `docs/reference/formats.md` has the details.
 
 use quorate_series::varint::{Reader, put_i64, put_u64, zigzag};
 
 use super::CodecError;
 use super::bitpack::{LANES, pack, packed_bytes, unpack};
 
-/// Residuals that share a width and a base.
+/// The number of residuals in a block. They share a width and a base.
 const BLOCK: usize = 256;
 const ORDER_MASK: u8 = 0b0011;
 /// A unit other than 1 follows.
 const HAS_UNIT: u8 = 0b0100;
-/// Every residual is the first one; there are no blocks.
+/// Every residual equals the first one, and there are no blocks.
 const CONSTANT: u8 = 0b1000;
 /// In the width byte of a block: patches follow.
 const HAS_PATCHES: u8 = 0x80;
-/// Lowest residuals of a block that may be patched.
+/// How many of a block's lowest residuals may be stored as patches.
 const LOW_OUTLIERS: usize = 6;
 
 /// Encodes columns. It keeps its buffers, so that many columns cost no allocation.
@@ -27,7 +29,7 @@ const LOW_OUTLIERS: usize = 6;
 pub struct IntsEncoder {
     /// Residuals of the orders 0, 1 and 2, as distances from their first in units.
     residuals: [Vec<i64>; 3],
-    /// The plans of their blocks.
+    /// The plans of the blocks, for each order.
     plans: [Vec<Plan>; 3],
     block: Vec<u64>,
 }
@@ -40,7 +42,7 @@ struct Plan {
     bits: u64,
 }
 
-/// How a column of residuals is taken.
+/// The first residual, the unit and the encoded size of a column of residuals.
 #[derive(Clone, Copy, Debug)]
 struct Shape {
     first: i64,
@@ -84,7 +86,8 @@ impl IntsEncoder {
         }
     }
 
-    /// Fills the residuals of the orders that may be smallest and says which one is.
+    /// Computes the residuals of each order that is worth trying. Returns the order that encodes smallest, with its
+    /// shape.
     fn choose(&mut self, values: &[i64]) -> (usize, Shape) {
         let likely = likely_orders(values);
         let mut best: Option<(usize, Shape)> = None;
@@ -146,7 +149,7 @@ fn scale(residuals: &mut [i64], first: i64) -> u64 {
             unit = gcd(unit, distance.unsigned_abs());
         }
     }
-    // Distances that wrapped around are exact only as they are.
+    // Distances that have wrapped around would not be exact after a division.
     if unit > 1 && overflow {
         return 1;
     }
@@ -174,8 +177,8 @@ fn gcd(mut a: u64, mut b: u64) -> u64 {
     a
 }
 
-/// Which orders are worth trying, by how far values, differences and differences of differences stray.
-/// Differences always are; measuring the others exactly costs as much as encoding.
+/// Returns which orders are worth trying, judging by the spread of the values, their differences and the differences of
+/// those. Differences are always tried. Measuring the other orders exactly would cost as much as encoding them.
 fn likely_orders(values: &[i64]) -> [bool; 3] {
     let (Some(first), Some(last)) = (values.first(), values.last()) else {
         return [true; 3];
@@ -317,7 +320,7 @@ pub fn decode(reader: &mut Reader<'_>, count: usize, out: &mut Vec<i64>) -> Resu
     decode_column(reader, count, out, |value| value).ok_or(CodecError::Malformed)
 }
 
-/// The same with each value converted. `None` if the column is malformed.
+/// Like `decode`, but converts each value. Returns `None` if the column is malformed.
 pub fn decode_column<T: Copy + Default>(
     reader: &mut Reader<'_>,
     count: usize,
@@ -395,7 +398,7 @@ fn decode_block(reader: &mut Reader<'_>, length: usize, block: &mut [[u64; LANES
     };
     let positions = reader.take(patches)?;
     let mut highs = skip_varints(reader, patches)?;
-    // With the bytes that follow, the last lanes need no padded copy.
+    // Passing the bytes after the block too saves a padded copy for the last lanes.
     let mut rest = *reader;
     reader.take(packed_bytes(length, width))?;
     unpack(
@@ -411,7 +414,7 @@ fn decode_block(reader: &mut Reader<'_>, length: usize, block: &mut [[u64; LANES
     Some(base)
 }
 
-/// A reader at the front of `count` varints, which `reader` leaves behind.
+/// Advances `reader` past `count` varints, and returns a reader at the first of them.
 fn skip_varints<'a>(reader: &mut Reader<'a>, count: usize) -> Option<Reader<'a>> {
     let start = *reader;
     for _ in 0..count {

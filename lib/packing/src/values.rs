@@ -1,10 +1,9 @@
-//! A column of floats, bit for bit.
+//! Encodes a column of floats, bit for bit.
 //!
-//! Most measured values are short decimals. If there is an exponent with which nearly all values of the
-//! column are integers divided by a power of ten, those integers are stored, and the few others raw.
-//! A sum of decimals is a few units in the last place away from one: for such a column the distances are
-//! stored too. Otherwise the bits of the floats are stored as integers in the order of the numbers they
-//! stand for.
+//! Most measured values are short decimals. If there is an exponent with which nearly all values of the column are
+//! integers divided by a power of ten, those integers are stored, and the few other values are stored raw. A sum of
+//! decimals is a few units in the last place away from a decimal, so for a column of such sums the distances are stored
+//! too. Otherwise the bits of the floats are stored as integers that sort like the numbers.
 
 use quorate_series::STALE_NAN_BITS;
 use quorate_series::varint::{Reader, put_u64};
@@ -14,15 +13,17 @@ use super::ints::{self, IntsEncoder};
 
 /// The largest exponent of ten tried.
 const EXPONENT_MAX: u8 = 15;
-/// Codec byte of a column of float bits; below it, the exponent of a column of decimals.
+/// The codec byte of a column of float bits. A smaller codec byte is the exponent of a column of decimals.
 const CODEC_BITS: u8 = 16;
-/// Up to this exponent, nanoseconds, decimals are taken without trying anything else.
+/// Up to this exponent, which suits nanoseconds, a column is encoded as decimals without trying other codecs.
 const GOOD_EXPONENT: u8 = 9;
-/// Up to this exponent, microseconds, decimals with distances are; beyond it, the digits may be noise.
+/// Up to this exponent, which suits microseconds, decimals with distances are used without trying other codecs. Beyond
+/// it, the digits may be noise.
 const GOOD_NEAR_EXPONENT: u8 = 6;
-/// Plus the exponent, codec byte of a column of decimals followed by a column of distances from them.
+/// This value plus the exponent is the codec byte of a column of decimals that is followed by a column of distances
+/// from them.
 const CODEC_NEAR: u8 = 32;
-/// A decimal may be this many units in the last place away.
+/// A value may be this many units in the last place away from its decimal.
 const NEAR_UNITS: i64 = 1 << 12;
 /// In the codec byte: exceptions follow.
 const HAS_EXCEPTIONS: u8 = 0x80;
@@ -30,8 +31,8 @@ const HAS_EXCEPTIONS: u8 = 0x80;
 const VALUES_FOR_AN_EXCEPTION: usize = 16;
 /// The number of values for the first guess of the exponent.
 const GUESS_VALUES: usize = 32;
-/// Integers beyond it are not tried: a float that large has no fraction to lose, and differences of
-/// mantissas must not overflow.
+/// Larger mantissas are not tried: a float that large has no fraction to lose, and differences of mantissas must not
+/// overflow.
 const MANTISSA_MAX: f64 = (1u64 << 60) as f64;
 const KIND_STALE: u8 = 0;
 const KIND_RAW: u8 = 1;
@@ -86,7 +87,7 @@ impl ValuesEncoder {
         }
     }
 
-    /// Appends a column of decimals if this is one, else a column of any floats.
+    /// Appends the values as a column of decimals if they are decimals, and otherwise as float bits.
     fn put_plain(&mut self, bits: &[u64], guess: Option<u8>, out: &mut Vec<u8>) {
         let found = guess
             .filter(|exponent| self.take_decimals(bits, *exponent) == 0)
@@ -137,7 +138,7 @@ impl ValuesEncoder {
         }
     }
 
-    /// Fills mantissas and exceptions and says how many of those have to be stored raw.
+    /// Fills the mantissas and the exceptions, and returns how many exceptions have to be stored raw.
     fn take_decimals(&mut self, bits: &[u64], exponent: u8) -> usize {
         let power = POWERS[usize::from(exponent)];
         self.mantissas.clear();
@@ -154,7 +155,7 @@ impl ValuesEncoder {
             }
             self.mantissas.push(last);
         }
-        // Exceptions at the front continue backwards what follows them.
+        // Exceptions at the start of the column get the mantissa of the first value after them.
         let leading = self
             .exceptions
             .iter()
@@ -215,8 +216,8 @@ fn near_mantissa(bits: u64, power: f64) -> Option<(i64, i64)> {
         .then_some((mantissa, distance))
 }
 
-/// The smallest exponent that suits all values but those that none suits; `None` if those are more than
-/// `unsuited_max`.
+/// Returns the smallest exponent that suits all values, ignoring those that no exponent suits. Returns `None` if there
+/// are more than `unsuited_max` of those.
 fn find_exponent(bits: &[u64], unsuited_max: usize) -> Option<u8> {
     let mut exponent = 0;
     let mut unsuited = 0;
@@ -243,7 +244,7 @@ fn find_exponent(bits: &[u64], unsuited_max: usize) -> Option<u8> {
     Some(exponent)
 }
 
-/// Float bits as integers in the order of the numbers; on bits, its own inverse.
+/// Maps float bits to integers that sort like the numbers. The mapping of the bits is its own inverse.
 #[inline]
 fn ordered(bits: u64) -> i64 {
     let bits = bits as i64;

@@ -42,7 +42,7 @@ enum Action {
         name: Replacement,
         value: Replacement,
     },
-    /// Keeps what matches, or what doesn't.
+    /// Keeps what matches if true, and what doesn't match if false.
     KeepIfMatch(bool),
     KeepIfEqual(bool),
     KeepLabelsIfMatch(bool),
@@ -53,7 +53,7 @@ enum Action {
 }
 
 impl Relabelling {
-    /// The rules under a key.
+    /// Reads the rules under a key.
     pub fn read(fields: &mut Fields<'_>, key: &str) -> Relabelling {
         let diagnostics = fields.diagnostics();
         let rules = fields.list(key).iter().filter_map(|node| {

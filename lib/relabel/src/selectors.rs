@@ -4,12 +4,12 @@ use quorate_promql::parse_selector;
 use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
 use quorate_yaml::Fields;
 
-/// Selects what any of its selectors does, and everything if it has none.
+/// A list of selectors. It selects a series if any of them does, and all series if it is empty.
 #[derive(Debug)]
 pub struct Selectors(Vec<Vec<Matcher>>);
 
 impl Selectors {
-    /// The selector under a key, or the list of them.
+    /// Reads the selector, or the list of selectors, under a key.
     pub fn read(fields: &mut Fields<'_>, key: &str) -> Selectors {
         let sets = fields.one_or_more(key).into_iter().filter_map(|(node, text)| {
             parse_selector(text)
@@ -44,10 +44,10 @@ pub fn parse_series(text: &str) -> Result<Labels, SeriesError> {
 /// Why a text doesn't name a series.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SeriesError {
-    /// It is not a selector.
+    /// The text is not a selector.
     #[error(transparent)]
     Syntax(#[from] quorate_promql::ParseError),
-    /// This matcher has another operator than `=`.
+    /// The given matcher has an operator other than `=`.
     #[error("expected a label and its value, found {0}")]
     NotEquality(String),
     /// The labels are invalid.

@@ -3,9 +3,9 @@
 /// Samples in ascending order of time.
 #[derive(Clone, Copy, Debug)]
 pub struct Samples<'a> {
-    /// Milliseconds.
+    /// The times of the samples, in milliseconds.
     pub times_ms: &'a [i64],
-    /// One for each time.
+    /// One value for each time.
     pub values: &'a [f64],
     /// The time that all others are taken relative to.
     pub origin_ms: i64,
@@ -17,7 +17,7 @@ impl Samples<'_> {
         Some(self.times_ms.get(at)?.saturating_sub(self.origin_ms))
     }
 
-    /// The value at a time that is after the sample before `next`, and not after `next`.
+    /// Interpolates the value at `time_ms`, which must be later than sample `next - 1` and no later than sample `next`.
     fn interpolated(&self, next: usize, time_ms: i64) -> Option<f64> {
         let (next_ms, value) = (self.time_ms(next)?, self.values[next]);
         if next_ms == time_ms {
@@ -39,11 +39,11 @@ pub struct Moments {
 }
 
 impl Moments {
-    /// Pairs the series at each time at which one has a sample and the other has one too, or one on either side to
-    /// interpolate between. `None` if that gives fewer than two pairs.
+    /// Pairs the two series at the time of each sample of either. The other series must have a sample at that time too,
+    /// or one on each side to interpolate between. Returns `None` if that gives fewer than two pairs.
     pub fn of(a: Samples<'_>, b: Samples<'_>) -> Option<Moments> {
         let (mut moments, mut next_a, mut next_b) = (Moments::default(), 0, 0);
-        // Small variations of large values keep their digits if the first value is subtracted.
+        // Subtracting the first value preserves the precision of small variations in large values.
         let first = (*a.values.first()?, *b.values.first()?);
         while let Some((a_ms, b_ms)) = a.time_ms(next_a).zip(b.time_ms(next_b)) {
             let time_ms = a_ms.min(b_ms);

@@ -16,9 +16,9 @@ pub enum Model {
 /// A fitted [`Model`].
 #[derive(Clone, PartialEq, Debug)]
 pub enum Fitted {
-    /// What is usual.
+    /// The range of usual values.
     Band(Band),
-    /// How the series goes on.
+    /// The forecast of the series.
     Trend(Trend),
 }
 
@@ -43,8 +43,8 @@ impl Fit {
         Some(Fit { fitted, hold })
     }
 
-    /// The value of a sparse series between two of its samples, given the values of the `recent` points. A series with a
-    /// value at nearly every point has none: its gaps are real.
+    /// Returns the value of a sparse series between two of its samples, given the values of the `recent` points.
+    /// Returns `None` for a series with a value at nearly every point, because its gaps are real.
     pub fn between_samples(&self, recent: &[f64]) -> Option<f64> {
         held(recent, self.hold).filter(|_| self.hold > 1)
     }

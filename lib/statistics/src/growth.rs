@@ -3,15 +3,17 @@
 use crate::pattern::{self, SimilarDays};
 use crate::quantile::{median, present, quantile};
 
-/// A change of less than this share of another is none.
+/// A change that is less than this share of a reference change counts as no change.
 const NO_CHANGE: f64 = 0.25;
-/// Growth depends on the weekday if that of one day is less than this share of the mean.
+/// Growth depends on the weekday if one day's growth is less than this share of the mean.
 const SLOW_DAY: f64 = 0.6;
-/// Growth has stopped if it failed to come on this many of its days. Two may be holidays.
+/// Growth has stopped if it was absent on this many of the last days on which it was expected. Two of them may be
+/// holidays.
 const LAST_DAYS: usize = 3;
 
-/// How far a series grows from the start of the coming week until each of its parts, given the parts of two weeks. `None`
-/// unless it moves in one direction, and much less on some weekdays. `has_slope` says that its last days grew alike.
+/// Returns how far a series grows from the start of the coming week until each part of that week, given the parts of
+/// two weeks. Returns `None` unless the series moves in one direction, and much less on some weekdays. `has_slope` says
+/// whether its last days grew alike.
 pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     let day = parts.len() / 14;
     // Each day begins at zero, so that a cleanup distorts one day only.
@@ -22,7 +24,8 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
             SimilarDays::of(&within_day, part).typical(),
             within_day[7 * day + part],
         );
-        // The days around a weekday that is known only once would outvote its pause.
+        // If a weekday has values in only one week, the adjacent days would outweigh it and hide that growth pauses on
+        // it.
         if within_day[part].is_nan() && last.abs() < typical.abs() {
             last
         } else {
@@ -65,8 +68,8 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     (has_repeated && speed.is_finite()).then(|| (0..7 * day).map(grown).collect())
 }
 
-/// Whether a daily growth is more than chance, which may end the days of any series a little higher than they began. It must
-/// be a fair part of how far the series moves within a day, or more than the days differ by.
+/// Whether a daily growth is more than chance, since any series may end its days a little higher than they began. The
+/// growth must be a fair part of how far the series moves within a day, or more than the days differ by.
 fn stands_out(growth: f64, within_day: &[f64]) -> bool {
     let furthest = |day: &[f64]| day.iter().fold(f64::NAN, |max, one| max.max(one.abs()));
     let reach = median(&mut present(
@@ -79,7 +82,8 @@ fn stands_out(growth: f64, within_day: &[f64]) -> bool {
     growth.abs() > NO_CHANGE * reach || growth.abs() > quantile(&mut errors(), 0.75)
 }
 
-/// The change of each weekday. A slow one that grew in either week is expected to grow again, at most as others do.
+/// Returns the expected change of each weekday. A slow weekday that grew in either week is expected to grow again, but
+/// no more than the fastest weekday.
 fn without_holidays(typical: [f64; 7], actual: &[f64; 14]) -> [f64; 7] {
     let sign = typical.iter().sum::<f64>().signum();
     let fastest = typical.iter().fold(0.0, |max: f64, one| max.max(sign * one));

@@ -6,7 +6,7 @@
 use crate::is_usable;
 use crate::quantile::{median, present};
 
-/// The distance of two points, milliseconds.
+/// The time between two points, in milliseconds.
 pub const POINT_MS: i64 = 300_000;
 /// The points of an hour.
 pub const HOUR: usize = 12;
@@ -16,14 +16,15 @@ pub const DAY: usize = 24 * HOUR;
 pub const WEEK: usize = 7 * DAY;
 /// The points of a history. It has each weekday twice, and is within the default retention.
 pub const HISTORY: usize = 2 * WEEK;
-/// The points for which one fit applies. Fits cost less the longer this is, but follow a new level later.
+/// The number of points for which one fit applies. The longer this is, the less fits cost, but the later they follow a
+/// new level.
 pub const PERIOD: usize = 2 * HOUR;
 /// How many points before its period a history ends. Late samples have arrived by then, and the fit of the next period
 /// can be computed before it is needed.
 pub const LAG: usize = 9;
 /// How far a history may begin before a time that it is used for, milliseconds.
 pub const REACH_MS: i64 = (HISTORY + LAG + PERIOD) as i64 * POINT_MS;
-/// The most points that one value of a sparse series stands for: an hour, and some jitter.
+/// The most points for which one value of a sparse series is held: an hour, and some jitter.
 const MAX_HOLD: usize = HOUR + 1;
 /// How many points up to a step are looked at besides the history.
 pub const RECENT: usize = MAX_HOLD + 2;
@@ -46,12 +47,12 @@ pub(crate) struct History {
     pub(crate) values: Vec<f64>,
     /// The point after the last value.
     pub(crate) end: i64,
-    /// For how many points a value stands. It is above 1 for a series that has fewer samples than there are points.
+    /// For how many points a value is held. It is above 1 for a series that has fewer samples than there are points.
     pub(crate) hold: usize,
 }
 
 impl History {
-    /// `None` if there are too few values.
+    /// Creates the history that ends before the point `end`. Returns `None` if there are too few values.
     pub(crate) fn new(points: &[f64], end: i64) -> Option<History> {
         let mut values = vec![f64::NAN; HISTORY];
         for (value, point) in values.iter_mut().rev().zip(points.iter().rev()) {
@@ -82,7 +83,8 @@ impl History {
     }
 }
 
-/// For how many points a value stands, given the points that have one: nine of ten are followed by another within that time.
+/// Returns for how many points a value is held, given the points that have values. Nine of ten values are followed by
+/// another within that many points.
 fn hold(known: &[usize]) -> usize {
     let mut distances = [0usize; MAX_HOLD + 1];
     for pair in known.windows(2) {
@@ -98,7 +100,7 @@ pub(crate) fn level(values: &[f64]) -> f64 {
     median(&mut present(known.take(DAY)))
 }
 
-/// The last of the `recent` values, or an earlier one that still stands for its point.
+/// Returns the newest usable value among the last `hold` of the `recent` values.
 pub(crate) fn held(recent: &[f64], hold: usize) -> Option<f64> {
     let mut latest = recent.iter().rev().take(hold).copied();
     latest.find(|value| is_usable(*value))

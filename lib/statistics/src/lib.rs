@@ -16,7 +16,7 @@ pub mod random;
 mod rhythm;
 pub mod trend;
 
-/// Scores are cut off at this size, so that a departure from a past without any variation has a finite one.
+/// Scores are clamped to this size, so that a departure from a history without any variation has a finite score.
 pub const MAX_SCORE: f64 = 1e6;
 
 /// Larger values count as missing, because sums of them could overflow.

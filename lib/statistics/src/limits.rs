@@ -8,21 +8,24 @@ use crate::quantile::{greater, lesser, median, nth, present, quantile};
 
 /// A deviation counts if it lasted this many points, as it must for an alert with `for: 15m`.
 const LASTING: usize = 3;
-/// The last points don't count, so that an incident doesn't become usual before it has become the level.
+/// This many last points of the history don't count, so that an incident doesn't become usual before it has become the
+/// level.
 const UNSETTLED: usize = 12 * HOUR;
 /// How far a limit is beyond the usual deviations. Without a margin, what happens every week would exceed it every
 /// other week.
 pub(crate) const MARGIN: f64 = 1.3;
-/// The least limit in median absolute deviations: two standard deviations of a normal distribution.
+/// The smallest limit, in median absolute deviations. It is two standard deviations of a normal distribution.
 const MIN_DEVIATIONS: f64 = 2.0 * 1.4826;
-/// The least limit of a series with a rhythm, as a share of its swing. Two calm weeks don't show how much its days vary.
+/// The smallest limit of a series with a rhythm, as a share of its swing. Two calm weeks don't show how much its days
+/// vary.
 const MIN_SWING_SHARE: f64 = 0.2;
 /// The share of the last week in which the deviations of a series without a rhythm count as usual. Such a series often has
 /// bursts on few days, so this leaves out only 50 minutes.
 const USUAL_SHARE: f64 = 0.995;
-/// The further margin of such a series if its single samples last long enough for an alert.
+/// The additional margin for a series without a rhythm whose single samples last long enough for an alert.
 const SPARSE_MARGIN: f64 = 1.15;
-/// The greatest limit of such a series, as a multiple of what three of four days stayed within.
+/// The largest limit of a series without a rhythm, as a multiple of the deviation that three of four days stayed
+/// within.
 const MAX_BURST: f64 = 4.0;
 
 /// The limits below and above the core. For each point of the history, `residuals` has the distance of its value from the
@@ -48,7 +51,7 @@ pub(crate) fn of(values: &[f64], residuals: &[f64], deviations: &[f64], swing: O
     limits.map(|limit| limit.max(noise))
 }
 
-/// The deviation that all of these reach in one direction, with its sign. NaN if one is missing.
+/// Returns the signed deviation that all of these reach in the same direction, or NaN if one is missing.
 fn lasting(deviations: &[f64]) -> f64 {
     let others = deviations[1..].iter().copied();
     let (least, most) = (

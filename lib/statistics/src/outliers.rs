@@ -10,15 +10,16 @@ use crate::{is_usable, scattered};
 
 /// A window is divided into this many parts.
 const PARTS: usize = 16;
-/// The most series that each is compared with. Beyond it they are a sample, which keeps the cost linear.
+/// The most peers that each series is compared with. If there are more series, the peers are a sample, which keeps the
+/// cost linear.
 pub const MAX_PEERS: usize = 256;
-/// The fewest series among which one can be the odd one.
+/// The fewest series among which one can be an outlier.
 pub const MIN_SERIES: usize = 3;
 /// A cluster has more than one in this many series.
 const CLUSTER_ONE_IN: usize = 20;
 /// The radius in units of a cluster's spread.
 const RADIUS: f64 = 3.0;
-/// The least radius as a share of the size of the cluster's values.
+/// The smallest radius, as a share of the magnitude of the cluster's values.
 const MIN_SHARE: f64 = 0.05;
 
 /// The means of a series in the parts of a window; NaN where it has no sample.
@@ -77,7 +78,7 @@ impl Shape {
     }
 }
 
-/// Where a series has enough neighbors for a cluster.
+/// The distance at which a series has enough neighbors for a cluster.
 #[derive(Clone, Copy)]
 struct Reach {
     distance: f64,
@@ -87,8 +88,8 @@ struct Reach {
     spread: f64,
 }
 
-/// A score for each shape, which is above 1 for an outlier. A shape that covers less than half as much of the window as
-/// most do has none, and none has one if fewer than [`MIN_SERIES`] are left.
+/// Returns a score for each shape, which is above 1 for an outlier. A shape that covers less than half as much of the
+/// window as most do gets no score. If fewer than [`MIN_SERIES`] shapes are left, none gets one.
 pub fn scores(shapes: &[Shape]) -> Vec<Option<f64>> {
     let usual_parts = median(&mut present(shapes.iter().map(|shape| shape.parts() as f64)));
     let is_compared = |series: &usize| 2.0 * shapes[*series].parts() as f64 >= usual_parts;
@@ -97,7 +98,7 @@ pub fn scores(shapes: &[Shape]) -> Vec<Option<f64>> {
         return vec![None; shapes.len()];
     }
     if peers.len() > MAX_PEERS {
-        // Every nth series would be no fair sample, because labels repeat with a period.
+        // Taking every nth series would not be a fair sample, because labels repeat with a period.
         peers.sort_unstable_by_key(|series| scattered(*series as u64));
         peers.truncate(MAX_PEERS);
     }

@@ -9,8 +9,9 @@ pub(crate) fn parts<const WIDTH: usize>(values: &[f64]) -> Vec<f64> {
     parts.iter().map(|part| median_of(*part)).collect()
 }
 
-/// How far each part of the day is from its day's median, over a week. So a jump distorts the values of one day only. A part
-/// that only one day has values for gets 0. The second result is the median of the days' medians.
+/// Returns how far each part of the day usually is from its day's median, over a week. Because each day has its own
+/// median, a jump distorts the values of one day only. A part that only one day has values for gets 0. The second
+/// result is the median of the days' medians.
 pub(crate) fn daily(week: &[f64], width: usize) -> (Vec<f64>, f64) {
     let levels: [f64; 7] = std::array::from_fn(|day| level(&week[day * DAY..][..DAY]));
     let mut values = Vec::with_capacity(levels.len() * width);
@@ -36,7 +37,7 @@ pub(crate) fn daily_at_level(week: &[f64], width: usize, otherwise: f64) -> Vec<
     relative.into_iter().map(|value| level + value).collect()
 }
 
-/// Gives the parts of some days that are NaN the value of a daily pattern.
+/// Replaces the parts that are NaN, in a span of days, with the values of a daily pattern.
 pub(crate) fn fill_gaps(parts: &mut [f64], daily: &[f64]) {
     let pairs = parts.iter_mut().zip(daily.iter().cycle());
     pairs
@@ -54,7 +55,8 @@ pub(crate) struct SimilarDays {
 }
 
 impl SimilarDays {
-    /// For a part of the week, given the parts of two weeks. Parts are counted on into the next week.
+    /// Collects the values for a part of the week, given the parts of two weeks. A part beyond the end of the week
+    /// wraps around.
     pub(crate) fn of(parts: &[f64], part: usize) -> SimilarDays {
         let (earlier, last) = parts.split_at(parts.len() / 2);
         let part = part % last.len();
@@ -85,7 +87,7 @@ impl SimilarDays {
         (!(a + b + c + d).is_nan()).then_some((one.min(other), one.max(other)))
     }
 
-    /// How far from a value the weekday went in both weeks.
+    /// Returns the value farthest from `from` that the weekday reached in both weeks.
     pub(crate) fn reached_twice(self, from: f64) -> f64 {
         let [one, other] = self.same_weekday;
         if (one + other).is_nan() {
@@ -96,7 +98,8 @@ impl SimilarDays {
     }
 }
 
-/// Predicts each of the parts of two weeks from similar days, but not from itself. So its error is that of a prediction.
+/// Predicts each part of two weeks from similar days, but not from itself, so that its error is that of a real
+/// prediction.
 pub(crate) fn from_other_days(parts: &[f64]) -> Vec<f64> {
     let (earlier, last) = parts.split_at(parts.len() / 2);
     let mut predicted = Vec::with_capacity(parts.len());
@@ -109,7 +112,7 @@ pub(crate) fn from_other_days(parts: &[f64]) -> Vec<f64> {
     predicted
 }
 
-/// The values of a day before and after a part, in a week that is joined to a circle.
+/// Returns the values one day before and one day after a part, wrapping around at the ends of the week.
 fn adjacent(week: &[f64], part: usize) -> [f64; 2] {
     let (all, day) = (week.len(), week.len() / 7);
     [part + all - day, part + day].map(|at| week[if at < all { at } else { at - all }])

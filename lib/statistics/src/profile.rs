@@ -10,7 +10,7 @@ pub(crate) struct Profile<T, const N: usize> {
 impl<T: Copy + Default + Into<f64> + TryFrom<i32>, const N: usize> Profile<T, N> {
     const MAX: f64 = ((1u32 << (8 * size_of::<T>() - 1)) - 1) as f64;
 
-    /// Stores the number of each part.
+    /// Stores `number(part)` for each part.
     pub(crate) fn of(number: impl Fn(usize) -> f64) -> Profile<T, N> {
         let numbers: [f64; N] = std::array::from_fn(number);
         let largest = numbers.iter().fold(0.0, |max: f64, value| max.max(value.abs()));
@@ -22,7 +22,7 @@ impl<T: Copy + Default + Into<f64> + TryFrom<i32>, const N: usize> Profile<T, N>
         }
     }
 
-    /// The number of a part. After the last part, the first one follows again.
+    /// Returns the number that is stored for a part. Parts wrap around after the last one.
     pub(crate) fn get(&self, part: usize) -> f64 {
         self.multiples[part % N].into() * self.unit
     }

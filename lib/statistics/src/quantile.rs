@@ -1,4 +1,4 @@
-//! Order statistics. They reorder their input, and are NaN of no values.
+//! Order statistics. The functions reorder their input, and return NaN if it is empty.
 
 /// The value at this rank, counted from 0 in ascending order.
 pub fn nth(values: &mut [f64], rank: usize) -> f64 {

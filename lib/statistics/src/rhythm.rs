@@ -7,7 +7,7 @@ const DAY_HOURS: usize = DAY / HOUR;
 const WEEK_HOURS: usize = WEEK / HOUR;
 /// A series repeats if it differs from its earlier self by less than this share of its swing.
 const MAX_CHANGE: f64 = 0.5;
-/// A swing of less than this share of the values is only their rounding.
+/// A swing of less than this share of the values is only rounding error.
 const MIN_SWING: f64 = 1e-6;
 
 /// The *swing* of a history that repeats: the mean distance of a day's values from their mean. `None` if it doesn't repeat.
@@ -25,7 +25,7 @@ pub(crate) fn swing(values: &[f64]) -> Option<f64> {
     let daily_swing = median(&mut present(
         days().map(|first| spread(&hours[first..][..DAY_HOURS])),
     ));
-    // Only four of seven days follow a day of their own kind, and a holiday takes two of those.
+    // Only four of seven days follow a day of the same kind (working day or weekend), and a holiday takes two of those.
     let daily_change = quantile(
         &mut present(days().map(|first| change(first, DAY_HOURS))),
         1.0 / 3.0,

@@ -15,17 +15,19 @@ const WEEK_PARTS: usize = WEEK / WIDTH;
 const SLOPE_POINTS: usize = 4 * DAY;
 /// A series has a slope only if that change is this many times its median absolute deviation.
 const SLOPE_DEVIATIONS: f64 = 1.5;
-/// Growth has stopped if the changes of this many last points are less than a share of it. After a cleanup, they are large.
+/// Growth has stopped if the day-to-day changes of this many last points are less than `STOPPED_SHARE` of the usual
+/// change. After a cleanup, those changes are large.
 const STOPPED_POINTS: usize = 6 * HOUR;
 const STOPPED_SHARE: f64 = 0.2;
 /// The present departure is the median of this many points, so that a single spike doesn't move the forecast.
 const PRESENT: usize = 3;
 /// The horizons for which persistence is measured, in points.
 const HORIZONS: [usize; 3] = [HOUR, 4 * HOUR, DAY];
-/// The shares that are tried. The first wins a tie, so a series that never moved stays where it has moved to.
+/// The shares of persistence that are tried. The first wins a tie, so a series that never moved before is expected to
+/// stay at its new value.
 const SHARES: [f64; 5] = [1.0, 0.75, 0.5, 0.25, 0.0];
 
-/// How a series goes on.
+/// The model from which a series is forecast.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Trend {
     /// The point at which the level applies.
@@ -38,7 +40,7 @@ pub struct Trend {
     weekly: Profile<i8, WEEK_PARTS>,
     /// The share of a departure that is left after each of the horizons.
     persistence: [f32; HORIZONS.len()],
-    /// Whether forecasts may be below zero. Those of a declining series may, so that an alert can ask when it runs out.
+    /// Whether forecasts may be below zero. They may for a declining series, so that an alert can ask when it runs out.
     may_be_negative: bool,
     hold: u8,
 }
@@ -76,7 +78,7 @@ impl Trend {
                 .level
                 .midpoint(median(&mut present(residuals.iter().copied())));
         }
-        // What accumulates has no level to return to.
+        // A series that accumulates has no level to return to.
         if slope == 0.0 {
             residuals.iter_mut().for_each(|value| *value -= trend.level);
             trend.persistence = persistence(&residuals).map(|share| share as f32);
@@ -84,7 +86,7 @@ impl Trend {
         trend
     }
 
-    /// The pattern, some points after the end of the history.
+    /// Returns the value of the pattern `ahead` points after the end of the history.
     fn seasonal(&self, ahead: f64) -> f64 {
         let width = WIDTH as f64;
         let place = (ahead - (width - 1.0) / 2.0).rem_euclid(WEEK as f64) / width;
@@ -107,7 +109,7 @@ impl Trend {
             }
             before = (horizon, share);
         }
-        // It fades on, unless all of it has lasted for a day.
+        // Beyond the last horizon the departure keeps fading, unless all of it has lasted for a day.
         before.1 / (1.0 + (1.0 - before.1) * (points / before.0 - 1.0))
     }
 
@@ -138,7 +140,7 @@ impl Trend {
 struct Course {
     /// The change from one point to the next.
     slope: f64,
-    /// What is added to that in each part of the coming week.
+    /// What is added to the slope's line in each part of the coming week.
     pattern: Vec<f64>,
     /// Whether the series returns to the values of earlier weeks.
     repeats_weekly: bool,

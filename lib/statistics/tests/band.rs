@@ -149,7 +149,7 @@ fn gaps_and_extreme_values_leave_the_rest() {
     assert!(fit(Model::Trend, huge, 0).is_some());
 }
 
-/// A series with two hours from each of some points multiplied by a factor.
+/// Returns the series with its values multiplied by `factor` for two hours from each of `starts`.
 fn with_incidents(series: impl Fn(i64) -> f64, factor: f64, starts: &[i64]) -> impl Fn(i64) -> f64 {
     move |point| {
         let is_incident = starts.iter().any(|start| (*start..start + 24).contains(&point));

@@ -19,7 +19,7 @@ fn forecast(series: impl Fn(i64) -> f64, point: i64, ahead: i64) -> f64 {
     forecast.unwrap()
 }
 
-/// Loses 20 a day, with a daily cycle that is larger than that.
+/// A disk's free space, which falls by 20 a day and has a daily cycle that is larger than that.
 fn disk(point: i64) -> f64 {
     500.0 - 20.0 * point as f64 / D as f64 + 30.0 * cycle(point) + 0.2 * noise(point)
 }
@@ -75,7 +75,7 @@ fn knows_the_weekend_after_eight_days() {
     }
 }
 
-/// Loses 10 between 8 and 18 o'clock of each working day.
+/// A disk's free space, which falls by 10 between 8 and 18 o'clock of each working day.
 fn office_disk(point: i64) -> f64 {
     let ((day, time), week) = (weekday(point), point.div_euclid(7 * D));
     let today = if day < 5 {

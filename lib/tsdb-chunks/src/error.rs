@@ -6,7 +6,7 @@ pub enum ChunkError {
     /// The chunk ends in the middle of a sample.
     #[error("it is cut short")]
     Truncated,
-    /// The encoding is not one of histograms.
+    /// The encoding is not a histogram encoding.
     #[error("it has the unknown encoding {0}")]
     UnknownEncoding(u8),
     /// A number doesn't fit its field. The text says which.

@@ -1,7 +1,7 @@
 //! Limits on the parser's work, and the messages for a text that exceeds them.
 //!
-//! The parser's own defaults refuse good files: many comments in a row, one anchor that is used often, a long list.
-//! What does harm is a small text that aliases multiply, so the limits here grow with the size of the text.
+//! The parser's own defaults refuse good files: many comments in a row, one anchor that is used often, a long list. The
+//! real danger is a small text that aliases multiply, so the limits here grow with the size of the text.
 
 use serde::de::IgnoredAny;
 use serde_saphyr::budget::BudgetBreach;
@@ -9,13 +9,13 @@ use serde_saphyr::{Error, Options};
 
 use crate::error::SyntaxError;
 
-/// Values that any text may have once its aliases are replaced, however short it is.
+/// The number of values that any text may have once its aliases are expanded, however short it is.
 const BASE_VALUES: usize = 250_000;
-/// A text may have one more value for this many of its bytes. `- a` and a line break are as many.
+/// A text may have one more value for this many of its bytes, which is the length of `- a` and a line break.
 const BYTES_PER_VALUE: usize = 4;
-/// Bytes by which aliases may make the scalars of a text longer. Texts that earlier releases have stored may need all of it.
+/// The bytes that aliases may add to the scalars of a text. Texts that earlier releases have stored may need all of it.
 const ALIASED_BYTES: usize = 64 << 20;
-/// The same for any new text of a tenant, however short it is.
+/// The bytes that aliases may add to any new text of a tenant, however short it is.
 const BASE_NEW_ALIASED_BYTES: usize = 2 << 20;
 /// Aliases may add this many more bytes for each byte of a new text.
 const NEW_ALIASED_BYTES_PER_BYTE: usize = 4;
@@ -26,8 +26,8 @@ fn max_values(text: &str) -> usize {
     BASE_VALUES + text.len() / BYTES_PER_VALUE
 }
 
-/// Refuses a new text of a tenant if its aliases add too much. It stops at that limit, so it comes before the text is parsed.
-/// Any other fault of the text is left to that.
+/// Fails if the aliases of a tenant's new text add too much. The check stops reading at the limit, so call it before
+/// parsing the text. Any other error in the text is left to the parser.
 pub fn check_aliases(text: &str) -> Result<(), SyntaxError> {
     if !text.contains('&') || !text.contains('*') {
         return Ok(());
@@ -111,7 +111,7 @@ pub(crate) fn exceeded(error: &Error, text: &str) -> Option<String> {
         },
         Error::AliasReplayLimitExceeded { .. } | Error::AliasReplayCounterOverflow { .. } => Some(too_many()),
         Error::AliasReplayStackDepthExceeded { .. } => Some(too_deep()),
-        // The scanner looks ahead, and meets a limit of its own before the parser meets ours.
+        // The scanner looks ahead, and reaches its own limit before the parser reaches ours.
         Error::ExternalMessage { msg, .. } if msg.contains("recursion limit") => Some(too_deep()),
         _ => None,
     }

@@ -12,7 +12,7 @@ pub struct SyntaxError {
 }
 
 impl SyntaxError {
-    /// `message` at the place of the parser's error.
+    /// Returns an error with `message` at the position of the parser's error.
     pub(crate) fn of(error: &serde_saphyr::Error, message: String) -> SyntaxError {
         let (line, column) = error
             .location()

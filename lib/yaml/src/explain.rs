@@ -6,7 +6,7 @@ use serde_saphyr::{Error, ExternalMessageSource};
 use crate::error::SyntaxError;
 use crate::{budget, repair};
 
-/// It looks like a space, but is part of the text.
+/// A no-break space looks like a space, but YAML treats it as part of the text.
 pub(crate) const NO_BREAK_SPACE: char = '\u{a0}';
 const NO_YAML: &str = "this is no valid YAML";
 const INDENT: &str =
@@ -50,13 +50,14 @@ fn cause(error: &Error) -> &Error {
     }
 }
 
-/// Within quotes, braces are a text like any other.
+/// Whether the line has a template placeholder before any quote. Within quotes, braces are ordinary text.
 fn has_placeholder(line: &str) -> bool {
     let unquoted = line.split(['\'', '"']).next().unwrap_or_default();
     ["{{", "{%", "${"].iter().any(|mark| unquoted.contains(mark))
 }
 
-/// The parser blames the value before a line that begins with a tab.
+/// Returns the line with the tab that caused the error. The parser reports the position of the value before that line
+/// instead.
 fn line_of_tab(error: &ScanError, text: &str) -> Option<u64> {
     let first = error.marker().line();
     let mut later = (1..).zip(text.lines()).skip(first);

@@ -85,7 +85,7 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// The entries of `node`; nothing is an empty mapping.
+    /// Returns the entries of `node`. A null node counts as an empty mapping.
     pub fn of(node: &'a Node, diagnostics: &'a Diagnostics) -> Fields<'a> {
         let mut entries: Vec<(&Key, &Node)> = Vec::new();
         match &node.value {
@@ -109,7 +109,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// No entries, at the place of `node`: every key has its default.
+    /// Returns an empty mapping at the position of `node`, so that every key has its default.
     pub fn none(node: &'a Node, diagnostics: &'a Diagnostics) -> Fields<'a> {
         Fields {
             node,
@@ -134,13 +134,13 @@ impl<'a> Fields<'a> {
             .filter(|node| !matches!(node.value, Value::Null))
     }
 
-    /// The value of a key that means something even if nothing follows it.
+    /// Takes the value of a key even if it is null, for keys whose presence alone means something.
     pub fn section(&mut self, name: &str) -> Option<&'a Node> {
         let at = self.entries.iter().position(|(key, _)| key.name == name)?;
         Some(self.entries.remove(at).1)
     }
 
-    /// A single value as text, with its place.
+    /// Takes a single value, and returns its node and its text.
     pub fn scalar(&mut self, name: &str) -> Option<(&'a Node, &'a str)> {
         let node = self.take(name)?;
         match node.text() {
@@ -198,7 +198,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// The items of a list of texts, with their places.
+    /// Takes a list of texts, and returns each with its node.
     pub fn texts(&mut self, name: &str) -> Vec<(&'a Node, &'a str)> {
         let mut texts = Vec::new();
         for item in self.list(name) {
@@ -223,7 +223,7 @@ impl<'a> Fields<'a> {
         self.read(name, parse).filter(|count| *count > 0)
     }
 
-    /// A text; `default` if its key isn't written at all.
+    /// Takes a text, or returns `default` if the key is missing altogether.
     pub fn text_or(&mut self, name: &str, default: &str) -> String {
         let is_written =
             matches!(&self.node.value, Value::Mapping(all) if all.iter().any(|(key, _)| key.name == name));
@@ -242,7 +242,7 @@ impl<'a> Fields<'a> {
             .collect()
     }
 
-    /// A text or a list of texts, with their places.
+    /// Takes a text or a list of texts, and returns each with its node.
     pub fn one_or_more(&mut self, name: &str) -> Vec<(&'a Node, &'a str)> {
         if self.has_list(name) {
             self.texts(name)

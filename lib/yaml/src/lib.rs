@@ -1,5 +1,5 @@
-//! YAML documents whose nodes know where they stand, so that each error in a file is reported with its line, and all
-//! of them at once.
+//! YAML documents whose nodes know their positions, so that all errors in a file are reported at once, each with its
+//! line.
 
 mod budget;
 mod error;

@@ -22,9 +22,9 @@ pub struct Node {
     pub column: u64,
     /// The value.
     pub value: Value,
-    /// A number or boolean as it was written: `1.10` is no version 1.1.
+    /// A number or boolean as it was written, so that version `1.10` doesn't become 1.1.
     written: Option<String>,
-    /// Where it stands in the text, in bytes.
+    /// The byte range of the node in the text.
     bytes: Range<usize>,
 }
 
@@ -52,7 +52,8 @@ pub struct Key {
     pub name: String,
 }
 
-/// Any good YAML makes a tree, unless a key is no text or a value isn't what its tag says.
+/// The message for valid YAML that can't be read as a tree. That happens only if a key is not a text, or a value
+/// doesn't match its tag.
 const NO_TREE: &str = "a text that begins with {, [ or !! needs quotes";
 
 impl Key {
@@ -85,7 +86,7 @@ impl Node {
         Node::parse_all_within(text, MAX_FILE_BYTES)
     }
 
-    /// As [`Node::parse_all`], for a kind of file that may have `max_bytes`.
+    /// Like [`Node::parse_all`], for a kind of file that may have up to `max_bytes`.
     pub fn parse_all_within(text: &str, max_bytes: usize) -> Result<Vec<Node>, SyntaxError> {
         if text.len() > max_bytes {
             return Err(SyntaxError {
@@ -135,7 +136,7 @@ impl Node {
         }
     }
 
-    /// About the memory of this value, in which each alias is replaced.
+    /// Returns roughly how much memory the value takes, with all aliases expanded.
     pub fn memory_bytes(&self) -> usize {
         let content_bytes = match &self.value {
             Value::Null => 0,
@@ -162,7 +163,7 @@ impl Node {
         }
     }
 
-    /// What this is, as in "found …".
+    /// Returns the kind of the value, for messages such as "found …".
     pub fn kind(&self) -> &'static str {
         match &self.value {
             Value::Null => "nothing",
@@ -174,7 +175,8 @@ impl Node {
     }
 }
 
-/// Scalars stay as close to what was written as possible; each key reads its own text.
+/// Sets the options that keep scalars as close as possible to what was written. The reader of each key parses the text
+/// itself.
 fn as_written(mut options: serde_saphyr::Options) -> serde_saphyr::Options {
     options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::PassThrough;
     options.non_finite_float_policy = serde_saphyr::NonFiniteFloatPolicy::AsString;

@@ -1,8 +1,8 @@
-//! Forms that YAML forbids and Go's parser takes, so that files of Prometheus and Alertmanager have them: a quoted text
-//! whose later lines aren't indented, a comment without a space before it, lines within brackets or quotes that are
-//! indented with tabs, and `\'` within double quotes.
+//! Repairs forms that YAML forbids but Go's parser accepts, and that files of Prometheus and Alertmanager therefore
+//! contain: a quoted text whose later lines aren't indented, a comment without a space before it, lines within brackets
+//! or quotes that are indented with tabs, and `\'` within double quotes.
 //!
-//! The text is changed where the parser stops. No value changes by that, and each line keeps its number.
+//! The text is changed where the parser stops. That changes no value, and each line keeps its number.
 
 use std::ops::Range;
 
@@ -13,7 +13,7 @@ const MAX_READ_BYTES: usize = 16 << 20;
 /// No line is indented by more than this at once.
 const MAX_INDENT: usize = 256;
 
-/// The text without those forms; `None` if it has none of them, too many, or another error in its syntax.
+/// Returns the repaired text. Returns `None` if it needs no repair, needs too many, or has another syntax error.
 pub(crate) fn repaired(text: &str) -> Option<String> {
     let indent = |line: &str| line.len() - line.trim_start_matches([' ', '-', '?', ':']).len();
     let deepest = text.lines().map(indent).max()?.min(MAX_INDENT);
@@ -79,13 +79,13 @@ fn brackets(text: &str) -> Result<Vec<Range<usize>>, ScanError> {
     Ok(found)
 }
 
-/// The number of spaces that a line begins with, if a tab and more than blanks follow them.
+/// Returns the number of a line's leading spaces, if a tab follows them and the line isn't blank.
 pub(crate) fn spaces_before_tab(line: &str) -> Option<usize> {
     let rest = line.trim_start_matches(' ');
     (rest.starts_with('\t') && !rest.trim().is_empty()).then_some(line.len() - rest.len())
 }
 
-/// Where the first line begins that has a tab behind at most `deepest` spaces.
+/// Returns the offset of the first line that has a tab after at most `deepest` spaces.
 fn line_with_tab(text: &str, deepest: usize) -> Option<usize> {
     let mut start = 0;
     for line in text.split_inclusive('\n') {
@@ -97,7 +97,7 @@ fn line_with_tab(text: &str, deepest: usize) -> Option<usize> {
     None
 }
 
-/// Where the first `\'` is within the double quotes that `text` begins with.
+/// Returns the offset of the first `\'` within the double-quoted text that `text` begins with.
 fn escaped_apostrophe(text: &str) -> Option<usize> {
     let mut bytes = (1..).zip(text.strip_prefix('"')?.bytes());
     while let Some((at, byte)) = bytes.next() {

@@ -19,7 +19,7 @@ pub fn deserialize<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Op
     }
 }
 
-/// As [`deserialize`], for each document of a text, after the line at which it begins.
+/// Like [`deserialize`], for each document of a text. Each result is paired with the line at which its document begins.
 pub fn deserialize_all<T: DeserializeOwned>(
     text: &str,
     expected: &str,

@@ -2,7 +2,8 @@
 
 use crate::{Node, Value};
 
-/// The document as YAML. For keys where `replace` has a text, it stands in place of a single value.
+/// Writes the document as YAML. If `replace` returns a text for a key, that text is written instead of the key's single
+/// value.
 pub fn write(root: &Node, replace: &dyn Fn(&str) -> Option<&'static str>) -> String {
     let mut out = String::new();
     put(&mut out, root, 0, replace);
@@ -22,7 +23,7 @@ fn put(out: &mut String, node: &Node, indent: usize, replace: &dyn Fn(&str) -> O
                 let begins_line = is_nested(item);
                 let start = out.len();
                 put(out, item, indent + 2, replace);
-                // The first line of the item stands behind the dash.
+                // The first line of the item follows the dash.
                 if begins_line {
                     out.replace_range(start..start + indent + 2, "");
                 }
@@ -62,7 +63,7 @@ fn is_nested(node: &Node) -> bool {
     }
 }
 
-/// Plain where that reads back the same, else in quotes with escapes that YAML and JSON share.
+/// Formats a scalar: unquoted if that reads back the same, and otherwise quoted, with escapes that YAML and JSON share.
 pub fn scalar(text: &str) -> String {
     let is_plain = text.starts_with(|c: char| c.is_ascii_alphabetic())
         && text

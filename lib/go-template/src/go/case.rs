@@ -1,6 +1,6 @@
-//! Capitals and small letters as Go makes them.
+//! Converts letter case as Go does.
 
-/// `strings.ToUpper`: a letter stays one letter, so `ß` stays.
+/// Implements `strings.ToUpper`, which maps each letter to a single letter, so `ß` is unchanged.
 pub fn to_upper(text: &str) -> String {
     let upper = |letter: char| {
         let mut all = letter.to_uppercase();
@@ -16,10 +16,10 @@ pub fn to_lower(text: &str) -> String {
         .collect()
 }
 
-/// `cases.Title` of `golang.org/x/text`: the first letter of each word becomes a capital. Alertmanager `lowers` the
-/// others and Prometheus doesn't.
+/// Implements `cases.Title` of `golang.org/x/text`, which capitalizes the first letter of each word. With `lowers`, the
+/// other letters become lower case, as in Alertmanager but not in Prometheus.
 ///
-/// Digits, `_` and a single `.`, `:` or apostrophe don't end a word: `db.example.org` is one.
+/// Digits, `_` and a single `.`, `:` or apostrophe don't end a word, so `db.example.org` is one word.
 pub fn title(text: &str, lowers: bool) -> String {
     let is_cased = |c: char| c.is_lowercase() || c.is_uppercase();
     let joins = |c: char| matches!(c, '.' | ':' | '\'' | '·' | '‘' | '’');
@@ -50,7 +50,7 @@ pub fn title(text: &str, lowers: bool) -> String {
 fn is_part_of_word(character: char) -> bool {
     match character {
         '_' | '\u{300}'..='\u{36f}' => true,
-        // Thai, Japanese and Chinese are written without spaces, and each sign ends a word.
+        // Thai, Japanese and Chinese are written without spaces, and each character ends a word.
         '\u{e00}'..='\u{eff}' | '\u{3040}'..='\u{9fff}' | '\u{f900}'..='\u{faff}' | '\u{20000}'.. => false,
         _ => character.is_alphanumeric(),
     }

@@ -47,7 +47,7 @@ fn without_zeros(text: &str) -> &str {
     text.trim_end_matches('0').trim_end_matches('.')
 }
 
-/// An integer as Go writes it in code: decimal, or with the prefix `0x`, `0b`, `0o` or `0`.
+/// Parses an integer literal of Go: decimal, or with the prefix `0x`, `0b`, `0o` or `0`.
 pub fn parse_integer(text: &str) -> Option<i64> {
     let unsigned = text.trim_start_matches(['+', '-']).to_ascii_lowercase();
     let sign = if text.starts_with('-') { -1 } else { 1 };

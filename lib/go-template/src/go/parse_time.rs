@@ -143,7 +143,7 @@ impl<'t> Reader<'t> {
         self.take(digits).filter(|_| digits >= min)?.parse().ok()
     }
 
-    /// Which of the names comes next, in any case.
+    /// Consumes the name that comes next, ignoring case, and returns its index in `names`.
     fn name(&mut self, names: &[&str], is_short: bool) -> Option<i8> {
         let names = names.iter().map(|name| if is_short { &name[..3] } else { name });
         let comes = |name: &str| {
@@ -204,7 +204,7 @@ impl<'t> Reader<'t> {
             Some("UTC") => TimeZone::UTC,
             None if offset_s == 0 => TimeZone::UTC,
             None => TimeZone::fixed(Offset::from_seconds(offset_s).ok()?),
-            // Go keeps the name of a zone and doesn't look for its offset. POSIX counts offsets to the west.
+            // Go keeps the name of a zone and doesn't look up its offset. In POSIX, offsets to the west are positive.
             Some(name) => {
                 let (sign, all) = (if offset_s < 0 { '+' } else { '-' }, offset_s.abs());
                 TimeZone::posix(&format!(

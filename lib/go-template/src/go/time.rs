@@ -1,4 +1,4 @@
-//! Times by Go's layouts, which show how the moment 2006-01-02 15:04:05 -0700 is to look.
+//! Formats times by Go's layouts. A layout shows how the reference time 2006-01-02 15:04:05 -0700 should look.
 
 use jiff::Zoned;
 use jiff::tz::TimeZone;
@@ -30,7 +30,7 @@ pub(super) const WEEKDAYS: [&str; 7] = [
 /// Go's zero time, the beginning of the year 1, in Unix seconds.
 pub const ZERO_TIME_S: i64 = -62_135_596_800;
 
-/// What a piece of a layout stands for. Of two that begin alike, the longer one comes first.
+/// The pieces of a layout and their meanings. If two begin alike, the longer one comes first.
 const PIECES: [(&str, Piece); 34] = {
     use Piece::*;
     [
@@ -75,7 +75,7 @@ const PIECES: [(&str, Piece); 34] = {
 pub(super) enum Piece {
     /// A character that stands for itself.
     Literal,
-    /// `.000` or `.999` and their like.
+    /// A fraction of a second, such as `.000` or `.999`.
     Fraction,
     Year,
     SpacedYear,
@@ -110,7 +110,7 @@ pub(super) fn pieces(layout: &str) -> impl Iterator<Item = (&str, Piece)> {
     std::iter::from_fn(move || {
         let next = rest.chars().next()?;
         let is_piece = |(text, _): &&(&str, Piece)| {
-            // "Jan" in "Janet" is no month, nor "Mon" in "Month".
+            // "Jan" in "Janet" is not a month, and "Mon" in "Month" is not a weekday.
             let word = matches!(*text, "Jan" | "Mon");
             rest.strip_prefix(text)
                 .is_some_and(|tail| !word || !tail.starts_with(|c: char| c.is_ascii_lowercase()))
@@ -265,7 +265,7 @@ pub fn format_duration_ns(nanoseconds: i64) -> String {
     if nanoseconds < 0 { format!("-{text}") } else { text }
 }
 
-/// `all / unit` with all digits that are left; `unit` is a power of ten.
+/// Formats `all / unit` as an exact decimal without trailing zeros. `unit` must be a power of ten.
 fn decimal(all: u64, unit: u64) -> String {
     let digits = unit.ilog10() as usize;
     let fraction = format!("{:0digits$}", all % unit);

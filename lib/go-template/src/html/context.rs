@@ -1,4 +1,4 @@
-//! Follows the template's own text, to know what a browser would make of the next value.
+//! Tracks the HTML context through the template's own text, to know how a browser would interpret the next value.
 
 use std::borrow::Cow;
 
@@ -11,9 +11,9 @@ pub(super) enum HtmlState {
     Comment,
     /// In a tag, between attributes.
     Tag,
-    /// In or behind the name of an attribute.
+    /// In or after the name of an attribute.
     Name(Content),
-    /// Behind `=`.
+    /// After `=`.
     BeforeValue(Content),
     /// In the value of an attribute. Without a quote, a space ends it.
     Attribute(Option<u8>, Content),
@@ -26,28 +26,28 @@ pub(super) enum HtmlState {
 pub(super) enum Content {
     Plain,
     Url(UrlPart),
-    /// A list of addresses with sizes.
+    /// A list of URLs with sizes.
     SourceSet,
     Css,
-    /// A string with its quote.
+    /// A CSS string, with its quote character.
     CssString(u8, UrlPart),
-    /// `url(…)` with what ends the address.
+    /// `url(…)`, with the character that ends the URL.
     CssUrl(u8, UrlPart),
-    /// With what ends the comment.
+    /// A CSS comment, with the text that ends it.
     CssComment(&'static str),
     Script,
     ScriptString(u8),
     ScriptComment(&'static str),
-    /// Behind a slash or a backquote. Only a parser of JavaScript would know what is a string from there on.
+    /// After a slash or a backquote. From there on, only a JavaScript parser could tell what is a string.
     UnknownScript,
 }
 
-/// What the template's own text has written of an address.
+/// How much of a URL the template's own text has written.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum UrlPart {
     Nothing,
     Path,
-    /// Behind `?` or `#`.
+    /// After `?` or `#`.
     Query,
 }
 
@@ -76,7 +76,7 @@ impl Context {
             let rest = &text.as_bytes()[at..];
             let length = self.next(rest);
             if let Some(instead) = replacement(before, self.place, &rest[..length], rest) {
-                // What is replaced begins and ends at an ASCII character or with the text.
+                // A replaced range begins and ends at an ASCII character, or at the start or end of the text.
                 changed.push_str(text.get(copied..at).unwrap_or_default());
                 changed.push_str(instead);
                 copied = at + length;
@@ -89,7 +89,7 @@ impl Context {
         }
     }
 
-    /// Advances, and returns by how many bytes. That may be 0, but then the place has changed.
+    /// Advances, and returns the number of bytes consumed. That may be 0, but then the state has changed.
     fn next(&mut self, rest: &[u8]) -> usize {
         let first = rest[0];
         let (place, length) = match self.place {
@@ -165,7 +165,7 @@ impl Context {
     }
 }
 
-/// What is written for the bytes `taken` of `rest`, if not they themselves.
+/// Returns the text to write instead of the bytes `taken` from `rest`, or `None` if they are written unchanged.
 fn replacement(before: HtmlState, after: HtmlState, taken: &[u8], rest: &[u8]) -> Option<&'static str> {
     let comment_end = |place| match place {
         HtmlState::Comment => Some(""),
@@ -185,7 +185,8 @@ fn replacement(before: HtmlState, after: HtmlState, taken: &[u8], rest: &[u8]) -
 }
 
 impl Content {
-    /// A browser replaces entities in an attribute before it reads the language.
+    /// Returns the state after a piece of an attribute's value. A browser replaces entities in an attribute before it
+    /// parses the embedded language.
     fn after_attribute(mut self, value: &[u8]) -> Content {
         const QUOTES: [(&str, &str); 6] = [
             ("&quot;", "\""),
@@ -212,7 +213,7 @@ impl Content {
         self
     }
 
-    /// What follows the next byte or bytes, and how many they are.
+    /// Consumes the next byte or bytes. Returns the new state and the number of bytes.
     fn next(self, rest: &[u8]) -> (Content, usize) {
         use Content::*;
         let first = rest[0];
@@ -254,7 +255,7 @@ impl UrlPart {
     }
 }
 
-/// The language of an attribute, by its name in small letters.
+/// Returns the language of an attribute's value, given the attribute's name in lower case.
 pub(super) fn content_of(name: &str) -> Content {
     const URLS: [&str; 16] = [
         "action",

@@ -4,7 +4,7 @@ use percent_encoding::percent_encode_byte;
 
 use super::context::{Content, content_of};
 
-/// What stands for a value that would be harmful in its place. People search the web for this word.
+/// The replacement for a value that would be harmful in its context. People search the web for this word.
 pub(super) const REFUSED: &str = "ZgotmplZ";
 
 /// Replaces the characters for which `instead` has a text.
@@ -34,13 +34,13 @@ pub fn html_function(text: &str) -> String {
     replaced(text, |c| "\0\"'&<>".contains(c).then(|| entity(c)))
 }
 
-/// For text and attributes with quotes. The entities of what is HTML already stay.
+/// Escapes for element text and quoted attributes. If `is_html`, existing entities are kept.
 pub(super) fn quoted(text: &str, is_html: bool) -> String {
     let is_special = |c| matches!(c, '\0' | '"' | '\'' | '+' | '<' | '>') || (c == '&' && !is_html);
     replaced(text, |c| is_special(c).then(|| entity(c)))
 }
 
-/// For attributes without quotes. An empty one would take the next attribute as its value.
+/// Escapes for unquoted attributes. An empty value is refused, because the next attribute would become the value.
 pub(super) fn unquoted(text: &str, is_html: bool) -> String {
     if text.is_empty() {
         return REFUSED.to_owned();
@@ -53,7 +53,7 @@ pub(super) fn unquoted(text: &str, is_html: bool) -> String {
     })
 }
 
-/// The name of an attribute, if it is one whose value can do nothing.
+/// Filters an attribute name. Only names of attributes whose values are harmless pass.
 pub(super) fn attribute_name(text: &str) -> String {
     const ACTIVE: [&str; 20] = [
         "async",
@@ -85,7 +85,7 @@ pub(super) fn attribute_name(text: &str) -> String {
     REFUSED.to_owned()
 }
 
-/// Whether a browser goes to this address without running anything.
+/// Whether a browser opens this URL without running any code.
 pub(super) fn is_harmless(address: &str) -> bool {
     match address.split_once(':') {
         Some((scheme, _)) if !scheme.contains('/') => ["http", "https", "mailto"]
@@ -95,7 +95,7 @@ pub(super) fn is_harmless(address: &str) -> bool {
     }
 }
 
-/// Percent-encodes. In a `whole` address, the signs between its parts and what is encoded already stay.
+/// Percent-encodes a text. In a `whole` URL, the delimiters between its parts and existing escapes are kept.
 pub(super) fn url(text: &str, whole: bool) -> String {
     let bytes = text.as_bytes();
     let mut out = String::with_capacity(text.len());
@@ -120,7 +120,7 @@ pub(super) fn url(text: &str, whole: bool) -> String {
     out
 }
 
-/// Addresses with commas between them, each perhaps with a size.
+/// Escapes a `srcset`: a comma-separated list of URLs, each with an optional size.
 pub(super) fn source_set(text: &str) -> String {
     let mut out = String::new();
     for (at, source) in text.split(',').enumerate() {
@@ -160,7 +160,7 @@ pub(super) fn css_string(text: &str) -> String {
             out.push_str("\\\\");
         } else if "\0\t\n\x0c\r\"&'()+/:;<>{}".contains(character) {
             out.push_str(&format!("\\{:x}", u32::from(character)));
-            // A space ends the number where what follows could be taken for more of it.
+            // A space ends the escape if the next character could be read as part of its number.
             if characters
                 .peek()
                 .is_none_or(|next| next.is_ascii_hexdigit() || next.is_ascii_whitespace())

@@ -1,7 +1,7 @@
 //! Writes values into HTML so that they stay text, whatever they hold, as Go's `html/template` does.
 //!
-//! Go finds the place of each action before the template runs. Here the text is followed while it is written, which
-//! gives the same for every template that Go accepts.
+//! Go determines the context of each action before the template runs. Here the context is tracked while the text is
+//! written, which gives the same result for every template that Go accepts.
 
 mod context;
 mod escape;
@@ -17,7 +17,7 @@ use context::{Content, Context, HtmlState, UrlPart};
 use escape::REFUSED;
 pub use escape::html_function;
 
-/// The most bytes that escaping makes of one: `\u0022` in a script, or `&#34;` with the backslash of JSON.
+/// The most bytes that one byte can grow to by escaping: `\u0022` in a script, or `&#34;` with the backslash of JSON.
 const GROWTH: usize = 6;
 
 /// The state of the HTML that is being written.
@@ -25,12 +25,12 @@ const GROWTH: usize = 6;
 pub(crate) struct Html(Context);
 
 impl Html {
-    /// What is written for text of the template itself.
+    /// Returns the output for a piece of the template's own text.
     pub(crate) fn text<'t>(&mut self, text: &'t str) -> Cow<'t, str> {
         self.0.follow(text)
     }
 
-    /// What is written for a value. The template's own `escaper` takes the place of ours where both do the same.
+    /// Returns the escaped output for a value. The template's own `escaper` replaces ours where both do the same.
     pub(crate) fn value(
         &mut self,
         value: &Value,
@@ -77,7 +77,7 @@ impl Html {
     }
 }
 
-/// Escapes `text`, which is what `value` shows, for the language of its place.
+/// Escapes `text`, which is the formatted `value`, for the language of its context.
 fn within(
     content: Content,
     value: &Value,
@@ -102,7 +102,7 @@ fn within(
         Content::Css => escape::css_value(&text),
         Content::Script if escaper.is_some() => to_json(&text.into(), budget)?,
         Content::Script => match to_json(value, budget)? {
-            // Spaces keep a number or a word from joining what stands beside it.
+            // Spaces keep a number or a word from merging with the adjacent code.
             json if json.starts_with(['"', '[', '{']) => json,
             json => format!(" {json} "),
         },

@@ -1,4 +1,4 @@
-//! Answers that are written by hand, and connections that just end.
+//! Tests with raw responses, and with connections that end abruptly.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -38,7 +38,7 @@ fn serve(answer: String, cut: usize) -> (String, JoinHandle<String>) {
     (url, thread)
 }
 
-/// The body behind these headers, or the error.
+/// Returns the body of a response with these headers, or the error.
 async fn body_of(rest: &str, cut: usize) -> Result<String, String> {
     let (url, _) = serve(format!("HTTP/1.1 200 OK\r\n{rest}"), cut);
     let answer = send(&client(Path::new(""), CONFIG), &url).await;

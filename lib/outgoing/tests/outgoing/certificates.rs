@@ -1,4 +1,4 @@
-//! Encrypted connections: who is trusted, and what is said if nobody is.
+//! Encrypted connections: who is trusted, and the errors if nobody is.
 
 use std::fs;
 use std::path::Path;
@@ -47,7 +47,7 @@ impl Authority {
     }
 }
 
-/// The server's side; with an authority, clients need a certificate.
+/// Returns a server's TLS configuration. If `clients` names an authority, clients need a certificate.
 pub(crate) fn tls(own: &Issued, clients: Option<&Authority>) -> Arc<ServerConfig> {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier = match clients {
@@ -136,7 +136,7 @@ async fn a_certificate_may_be_for_another_name_or_stand_for_itself() {
     );
     assert_eq!(send(&named, &url).await.unwrap().status, 200);
 
-    // As `openssl req -x509` makes them.
+    // A certificate like those that `openssl req -x509` creates.
     let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let key = KeyPair::generate().unwrap();
@@ -179,7 +179,7 @@ async fn a_server_knows_us_by_our_certificate_even_if_it_is_renewed() {
         "tls_config: {ca_file: ca.crt, cert_file: tls.crt, key_file: tls.key}",
     );
     assert_eq!(send(&known, &url).await.unwrap().status, 200);
-    // Half written: the old ones stay in use.
+    // While the new certificate is half written, the old ones stay in use.
     write(dir.path(), "tls.crt", "-----BEGIN");
     assert_eq!(send(&known, &url).await.unwrap().status, 200);
     save(&next.issue("us"));

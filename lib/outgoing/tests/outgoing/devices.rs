@@ -87,7 +87,7 @@ impl<'a> Device<'a> {
         device
     }
 
-    /// "up", or the error.
+    /// Sends a request, and returns "up" or the error.
     async fn ask(&self, tls: &str) -> String {
         let config = HttpConfig::from_yaml(&format!("tls_config: {{{tls}}}")).unwrap();
         let request = Request {

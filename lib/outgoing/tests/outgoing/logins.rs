@@ -126,7 +126,7 @@ async fn answers_have_bounds() {
     let error = client.send(request.clone()).await.unwrap_err();
     assert!(matches!(error, Error::TooLong { max_bytes: 999, .. }), "{error}");
 
-    // Takes connections and says nothing.
+    // This listener accepts connections and never responds.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     request.url = format!("http://{}/hush", silent.local_addr().unwrap());
     request.timeout = Duration::from_millis(50);

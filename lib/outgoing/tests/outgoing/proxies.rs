@@ -42,7 +42,7 @@ async fn socks() -> String {
         let (mut client, _) = listener.accept().await.unwrap();
         client.read_exact(&mut [0; 3]).await.unwrap();
         client.write_all(&[5, 0]).await.unwrap();
-        // Version, command, nothing, kind of address: a name, and its length.
+        // The head has the version, the command, a reserved byte, the address type (a name) and the name's length.
         let mut head = [0; 5];
         client.read_exact(&mut head).await.unwrap();
         assert_eq!(head[..4], [5, 1, 0, 3]);

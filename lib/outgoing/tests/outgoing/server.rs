@@ -23,7 +23,7 @@ use tokio_rustls::TlsAcceptor;
 #[derive(Debug, Clone)]
 pub(crate) struct Asked {
     pub(crate) method: Method,
-    /// As it stands in the request: behind a proxy, with the server.
+    /// The URI as it is in the request line. Through a proxy, it includes the server.
     pub(crate) uri: String,
     pub(crate) version: Version,
     pub(crate) headers: HeaderMap,
@@ -38,7 +38,7 @@ impl Asked {
 
 pub(crate) type Answer = http::Response<Full<Bytes>>;
 
-/// Ends with the test's runtime.
+/// A test server, which ends with the test's runtime.
 #[derive(Clone)]
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
@@ -129,7 +129,7 @@ async fn serve(
         .await;
 }
 
-/// A client for a configuration as it stands in a file.
+/// Creates a client from the text of a configuration file.
 pub(crate) fn client(folder: &Path, config: &str) -> Client {
     let config = HttpConfig::from_yaml(config).unwrap();
     Client::new(&config, folder).unwrap()
@@ -146,7 +146,7 @@ pub(crate) fn request(url: &str) -> Request {
     }
 }
 
-/// In a task of its own, as programs do it.
+/// Sends a request from a task of its own, as real programs do.
 pub(crate) async fn send(client: &Client, url: &str) -> Result<Response, Error> {
     let (client, request) = (client.clone(), request(url));
     tokio::spawn(async move { client.send(request).await })

@@ -1,4 +1,4 @@
-//! Tokens that another server gives out.
+//! Tokens that an OAuth 2.0 server issues.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,11 +12,11 @@ use serde_json::{Value, json};
 
 use crate::server::{Answer, Asked, Server, answer, client, send};
 
-/// Gives out `token-1`, `token-2` and so on.
+/// A provider that issues `token-1`, `token-2` and so on.
 struct Provider {
     given: AtomicU32,
     lasts_s: AtomicU64,
-    /// Logins are read from the form alone.
+    /// Whether logins are read only from the form.
     reads_forms: bool,
 }
 

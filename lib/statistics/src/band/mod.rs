@@ -1,8 +1,8 @@
 //! The range of values that is usual for a series in each quarter hour of a period.
 //!
-//! The *core* of the band spans the series' pattern, and that pattern as the last day has shifted it. A series with a rhythm
-//! has a weekly pattern, and any other a daily one. A *limit* is added on either side, which follows from how far the series
-//! has left the core before.
+//! The *core* of the band spans the series' pattern, both as it is and as the last day has shifted it. A series with a
+//! rhythm has a weekly pattern, and any other series a daily one. A *limit* is added on either side, which depends on
+//! how far the series has left the core before.
 
 mod shift;
 mod usual;
@@ -13,11 +13,11 @@ use crate::{limits, rhythm};
 use shift::{Scale, Shift};
 use usual::Pattern;
 
-/// The points of a quarter of an hour, for each of which the pattern has a value.
+/// The number of points in a quarter of an hour. The pattern has one value for each quarter.
 const WIDTH: usize = HOUR / 4;
 /// The core includes the pattern of an hour earlier and later, because daylight saving time moves it that far.
 const NEAR: usize = HOUR / WIDTH;
-/// The least limit as a share of the level.
+/// The smallest limit, as a share of the level.
 const MIN_SHARE: f64 = 0.02;
 
 /// What is usual for a series during the period of a fit.
@@ -61,8 +61,8 @@ impl Band {
             let core = shift.widen(span(near.iter().map(|usual| (*usual, *usual))));
             part.iter_mut().for_each(|value| *value = beyond(*value, core));
         }
-        // A root changes by half as much as its square, and a value that repeats exactly must have a score of 0 although
-        // its root was rounded.
+        // A square root changes by half the percentage of its square. And a value that repeats exactly must have a
+        // score of 0, although its root was rounded.
         let (min_share, rounding) = match scale {
             Scale::Linear => (MIN_SHARE, 0.0),
             Scale::Root => (MIN_SHARE / 2.0, f64::EPSILON),
@@ -108,7 +108,8 @@ impl Band {
         usual.core.1 + usual.above
     }
 
-    /// Above 1 if the value is unusually high, and below -1 if it is unusually low. `None` for NaN.
+    /// Returns the score of a value: above 1 if it is unusually high, and below -1 if it is unusually low. Returns
+    /// `None` for NaN.
     pub fn score(&self, time_ms: i64, value: f64) -> Option<f64> {
         let usual = self.at(time_ms);
         let deviation = beyond(value, usual.core);
@@ -117,7 +118,7 @@ impl Band {
     }
 }
 
-/// The range that includes some ranges.
+/// Returns the smallest range that includes all of these ranges.
 fn span(ranges: impl Iterator<Item = (f64, f64)>) -> (f64, f64) {
     ranges.fold((f64::INFINITY, f64::NEG_INFINITY), |all, one| {
         (lesser(all.0, one.0), greater(all.1, one.1))

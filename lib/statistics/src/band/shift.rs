@@ -10,13 +10,13 @@ use crate::quantile::{greater, lesser, median, present};
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Scale {
     Linear,
-    /// The noise of a count grows with its level. That of its square root is about the same by day and by night, and zero
-    /// is far from it even where the noise is large.
+    /// Values are compared by their square roots. The noise of a count grows with its level, but that of its square
+    /// root is about the same by day and by night. And the root is far from zero even where the noise is large.
     Root,
 }
 
 impl Scale {
-    /// The series' own value for one on this scale.
+    /// Converts a value on this scale back to the series' own scale.
     pub(super) fn restore(self, value: f64) -> f64 {
         match self {
             Scale::Linear => value,
@@ -24,7 +24,7 @@ impl Scale {
         }
     }
 
-    /// How far the series' own value rises over a length on this scale.
+    /// Converts a distance on this scale, which starts at `from`, to the series' own scale.
     pub(super) fn distance(self, from: f64, length: f64) -> f64 {
         match self {
             Scale::Linear => length,
@@ -38,9 +38,9 @@ impl Scale {
 #[derive(Clone, Copy)]
 pub(super) struct Shift {
     scale: Scale,
-    /// What was added to the series' own values.
+    /// The amount that was added to the series' own values.
     offset: f64,
-    /// What their roots were multiplied by.
+    /// The factor by which the square roots of the values were multiplied.
     factor: f64,
 }
 
@@ -59,7 +59,7 @@ impl Shift {
             Scale::Linear => 1.0,
             Scale::Root => last_day(&|value, usual| if usual > 0.0 { value / usual } else { f64::NAN }),
         };
-        // A pattern of next to nothing gives no factor, and a huge one would overflow.
+        // A pattern close to zero gives no usable factor, and a huge factor would overflow.
         let factor = if factor < MAX_SCORE.sqrt() { factor } else { 1.0 };
         Shift {
             scale,
@@ -68,7 +68,7 @@ impl Shift {
         }
     }
 
-    /// A value of the pattern with the offset, and with the factor.
+    /// Returns a value of the pattern shifted in both ways: by the offset, and by the factor.
     pub(super) fn apply(self, usual: f64) -> [f64; 2] {
         match self.scale {
             Scale::Linear => [usual + self.offset; 2],
@@ -79,7 +79,7 @@ impl Shift {
         }
     }
 
-    /// The range that includes a range of the pattern, and what it is shifted to.
+    /// Widens a range of the pattern so that it also includes the shifted range.
     pub(super) fn widen(self, (low, high): (f64, f64)) -> (f64, f64) {
         (
             self.apply(low).into_iter().fold(low, lesser),

@@ -10,11 +10,11 @@ use crate::quantile::{greater, lesser, median_of};
 pub(super) struct Pattern {
     is_weekly: bool,
     pub(super) level: f64,
-    /// The history itself.
+    /// The value of each quarter of the history.
     quarters: Vec<f64>,
     /// What would have been expected in each quarter of the history.
     pub(super) past: Vec<f64>,
-    /// The daily pattern. It is empty if the weekly one needs no gap filled.
+    /// The daily pattern. It is empty if the weekly pattern has no gap to fill.
     daily: Vec<f64>,
 }
 
@@ -40,8 +40,8 @@ impl Pattern {
         }
     }
 
-    /// What would have been expected in a quarter of the history, or else the value of a week earlier, as far as that is
-    /// nearer to `value`. Otherwise the quietest day of every week would look like a new level.
+    /// Returns what would have been expected in a quarter of the history, moved towards the value of a week earlier as
+    /// far as that brings it nearer to `value`. Otherwise the quietest day of every week would look like a new level.
     pub(super) fn nearest(&self, quarter: usize, value: f64) -> f64 {
         let earlier = quarter
             .checked_sub(WEEK / WIDTH)
@@ -52,7 +52,8 @@ impl Pattern {
         }
     }
 
-    /// The expected value of a quarter that is counted from the end of the history, and the range that is as likely.
+    /// Returns the expected value of a quarter, counted from the end of the history, and the range of equally likely
+    /// values.
     pub(super) fn ahead(&self, quarter: usize) -> (f64, (f64, f64)) {
         let days = SimilarDays::of(&self.quarters, quarter);
         let typical = days.typical();

@@ -48,7 +48,8 @@ impl<'a> BitReader<'a> {
         Ok((raw >> 1) as i64 ^ -((raw & 1) as i64))
     }
 
-    /// A number of `size` bits whose positive half has one more value than usual.
+    /// Reads a signed number of `size` bits. Unlike in two's complement, the positive half of the range has the extra
+    /// value.
     pub(super) fn signed(&mut self, size: u32) -> Result<i64, ChunkError> {
         let raw = self.read(size)? as i64;
         Ok(if size < 64 && raw > 1 << (size - 1) {
@@ -58,7 +59,8 @@ impl<'a> BitReader<'a> {
         })
     }
 
-    /// `tsdb/chunkenc/varbit.go`: ones up to a zero encode the size.
+    /// Reads the size of a number, as in `tsdb/chunkenc/varbit.go`. The count of ones before the first zero selects the
+    /// size.
     fn varbit_size(&mut self) -> Result<u32, ChunkError> {
         const SIZES: [u32; 8] = [0, 3, 6, 9, 12, 18, 25, 56];
         for size in SIZES {

@@ -12,13 +12,13 @@ use crate::ChunkError;
 pub const ENCODING_INTEGER: u8 = 2;
 /// Chunks of histograms whose counts are floats.
 pub const ENCODING_FLOAT: u8 = 3;
-/// Number of samples and flags.
+/// The size of the header, which has the number of samples and the flags.
 const HEADER_BYTES: usize = 3;
 /// The limit on a histogram's spans, buckets or custom bounds, far above any real one.
 const MAX_CELLS: u64 = 1 << 16;
 const CUSTOM_SCHEMA: i32 = -53;
 
-/// Numbers of counter reset hints.
+/// The numeric values of the counter reset hints.
 const RESET: u32 = 1;
 const NOT_RESET: u32 = 2;
 const GAUGE: u32 = 3;
@@ -170,7 +170,7 @@ fn integers(
     let mut zeros = first(bits.varbit_uint()? as i64);
     let mut sum = Value::new(bits.read(64)?);
     let positive = buckets(&layout.positive);
-    // Each the difference from the bucket before.
+    // Each bucket is stored as its difference from the bucket before it.
     let mut deltas = Vec::new();
     for _ in 0..positive + buckets(&layout.negative) {
         deltas.push(first(bits.varbit_int()?));

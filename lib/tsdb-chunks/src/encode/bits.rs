@@ -1,4 +1,4 @@
-//! Writing what Prometheus's chunks hold bit by bit.
+//! A bit writer for Prometheus's chunks.
 
 /// Bits, most significant first.
 #[derive(Default)]
@@ -9,7 +9,7 @@ pub(super) struct BitWriter {
 }
 
 impl BitWriter {
-    /// Behind whole bytes.
+    /// Creates a writer that appends to `bytes`.
     pub(super) fn after(bytes: Vec<u8>) -> BitWriter {
         BitWriter { bytes, free: 0 }
     }
@@ -40,7 +40,7 @@ impl BitWriter {
         self.write(value, 8);
     }
 
-    /// `tsdb/chunkenc/varbit.go`: as many ones as there are smaller sizes, a zero, the number.
+    /// Writes a number as in `tsdb/chunkenc/varbit.go`: a one for each smaller size, then a zero, and then the number.
     pub(super) fn varbit_int(&mut self, value: i64) {
         let fits = |size: u32| size > 0 && (-((1 << (size - 1)) - 1)..=1 << (size - 1)).contains(&value);
         self.varbit(value as u64, |size| value == 0 || fits(size));

@@ -6,13 +6,13 @@ use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 
 use super::bits::{BitWriter, ValueWriter};
 
-/// Most samples of a chunk.
+/// The most samples in a chunk.
 const SAMPLES_PER_CHUNK: usize = 120;
 /// Size from which a chunk gets no more samples, in bytes before compression.
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// How many of the histograms, from the first one on, go into one chunk: readers take them all to have the same
-/// buckets and no counter reset between them.
+/// Returns how many of the histograms, from the first one on, fit into one chunk. Readers assume that all histograms of
+/// a chunk have the same buckets and no counter reset between them.
 pub fn chunk_length<'a>(mut histograms: impl Iterator<Item = &'a Arc<Histogram>>) -> usize {
     let Some(mut last) = histograms.next() else {
         return 0;
@@ -28,7 +28,7 @@ pub fn chunk_length<'a>(mut histograms: impl Iterator<Item = &'a Arc<Histogram>>
     count
 }
 
-/// Whether a histogram has the layout of the one before and can be what that has grown to.
+/// Whether a histogram has the same layout as the one before, and can follow it without a counter reset.
 fn continues(before: &Histogram, now: &Histogram) -> bool {
     let is_gauge = |h: &Histogram| h.counter_reset_hint == CounterResetHint::Gauge;
     let grown = |before: &[f64], now: &[f64]| before.iter().zip(now).all(|(before, now)| now >= before);
@@ -83,7 +83,7 @@ pub fn encode(samples: &[(i64, &Arc<Histogram>)]) -> Vec<u8> {
     bits.bytes
 }
 
-/// What changes from sample to sample.
+/// Returns the numbers of a histogram that change from sample to sample.
 fn numbers(histogram: &Histogram) -> impl Iterator<Item = f64> {
     let buckets = histogram
         .positive_buckets
@@ -97,7 +97,8 @@ fn numbers(histogram: &Histogram) -> impl Iterator<Item = f64> {
 fn layout(bits: &mut BitWriter, histogram: &Histogram) {
     let threshold = histogram.zero_threshold;
     let raw = threshold.to_bits();
-    // Powers of two from 2^-243 to 2^10 take a byte. What is negative or subnormal has another exponent here.
+    // Powers of two from 2^-243 to 2^10 take one byte. For a negative or subnormal number, this exponent is outside
+    // that range.
     let exponent = (raw >> 52) as i64 - 1_023;
     match raw & ((1 << 52) - 1) {
         _ if threshold == 0.0 => bits.write(0, 8),
@@ -126,7 +127,7 @@ fn spans(bits: &mut BitWriter, spans: &[Span]) {
     }
 }
 
-/// Thousandths are written as numbers, others bit by bit.
+/// Writes a custom bound: as an integer if it is a small number of thousandths, and otherwise as its raw bits.
 fn custom_bound(bits: &mut BitWriter, bound: f64) {
     let thousandths = (bound * 1_000.0).round();
     let is_small = (0.0..=33_554_430.0).contains(&(bound * 1_000.0));

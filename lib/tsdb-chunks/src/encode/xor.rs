@@ -2,10 +2,10 @@
 
 use super::bits::{BitWriter, ValueWriter};
 
-/// Most samples of a chunk, as Prometheus cuts them.
+/// The most samples in a chunk, as in Prometheus.
 pub const SAMPLES_PER_CHUNK: usize = 120;
 
-/// The chunk of these samples, which ascend by time and are at most 65,535.
+/// Encodes samples as a chunk. They must be in ascending order of time, and there may be at most 65,535.
 pub fn encode(timestamps_ms: &[i64], values: &[f64]) -> Vec<u8> {
     let mut bits = BitWriter::default();
     let count = u16::try_from(timestamps_ms.len().min(values.len())).unwrap_or(u16::MAX);
