@@ -44,7 +44,7 @@ impl Role {
 pub struct Scope {
     /// The role.
     pub role: Role,
-    /// `None`: all tenants, and the cluster itself.
+    /// The tenant. `None` means all tenants, and the cluster itself.
     pub tenant: Option<String>,
 }
 
@@ -55,7 +55,7 @@ impl Scope {
         tenant: None,
     };
 
-    /// Whether it includes a role for a tenant, or for all if there is none.
+    /// Whether the scope grants `role` for a tenant, or for all tenants if `tenant` is `None`.
     pub fn allows(&self, role: Role, tenant: Option<&str>) -> bool {
         let includes = self.role == role || self.role == Role::Admin;
         includes && (self.tenant.is_none() || self.tenant.as_deref() == tenant)
@@ -122,7 +122,7 @@ pub struct Grant {
     pub reads_all: bool,
     /// The sender's address.
     pub from: Option<IpAddr>,
-    /// The tenant that it is about.
+    /// The tenant that the request is about.
     pub tenant: Arc<str>,
 }
 
@@ -158,11 +158,11 @@ impl Grant {
 /// An audit record: a change that a client requested.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// When, in milliseconds since 1970.
+    /// When the change was requested, in milliseconds since 1970.
     pub time_ms: i64,
     /// The name of the client.
     pub who: String,
-    /// The address that it came from; empty if that isn't known.
+    /// The client's address, or empty if that isn't known.
     pub from: String,
     /// A description of the change.
     pub what: String,
@@ -171,19 +171,19 @@ pub struct Change {
 /// Requests of one kind that a node has refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RefusedRequests {
-    /// When the first came, in milliseconds since 1970.
+    /// When the first request came, in milliseconds since 1970.
     pub first_ms: i64,
-    /// When the last came.
+    /// When the last request came.
     pub last_ms: i64,
-    /// How many they were.
+    /// The number of requests.
     pub times: u64,
     /// The name that the sender gave; empty if it gave none.
     pub who: String,
-    /// The address that they came from.
+    /// The address that the requests came from.
     pub from: String,
-    /// What they asked for.
+    /// What the requests asked for.
     pub what: String,
-    /// Why they were refused.
+    /// Why the requests were refused.
     pub why: String,
 }
 
@@ -195,28 +195,28 @@ pub type RefusedBy = (u64, Result<Vec<RefusedRequests>, String>);
 pub struct Token {
     /// The public part of the token.
     pub id: String,
-    /// A description of its purpose.
+    /// A description of the token's purpose.
     pub name: String,
-    /// What it allows.
+    /// What the token allows.
     pub scopes: Vec<Scope>,
-    /// When it was made, in milliseconds since 1970.
+    /// When the token was created, in milliseconds since 1970.
     pub created_ms: i64,
-    /// When it expires.
+    /// When the token expires.
     pub expires_ms: i64,
 }
 
 /// A token to be made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewToken {
-    /// What it is for.
+    /// A description of the token's purpose.
     pub name: String,
-    /// What it allows.
+    /// What the token allows.
     pub scopes: Vec<Scope>,
-    /// How long it is valid.
+    /// How long the token is valid.
     pub lifetime_ms: u64,
 }
 
-/// A user who logs in with a password. The password is not part of it.
+/// A user who logs in with a password. The struct doesn't hold the password.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct User {
     /// The name.
@@ -237,45 +237,45 @@ pub struct NewUser {
     pub password: String,
 }
 
-/// A person is signed in with one browser.
+/// The sign-in of a person in one browser.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Session {
-    /// It is no secret.
+    /// The session's id, which is not a secret.
     pub id: String,
     /// What the person is called.
     pub name: String,
-    /// The identity provider. The session counts only while that is the configured one.
+    /// The identity provider. The session is valid only while this is the configured provider.
     pub issuer: String,
     /// The identity provider's id of the person, which never changes.
     pub subject: String,
     /// The roles that the person's latest sign-in has given.
     pub scopes: Vec<Scope>,
-    /// When it began, in milliseconds since 1970.
+    /// When the session began, in milliseconds since 1970.
     pub created_ms: i64,
-    /// When it ends.
+    /// When the session expires.
     pub expires_ms: i64,
 }
 
 impl Session {
-    /// The sender's name in the audit log, and of acknowledgements and silences.
+    /// Returns the person's name as the audit log, acknowledgements and silences show it.
     pub fn who(&self) -> String {
         Session::who_of(&self.name)
     }
 
-    /// The same for a person with this name, who may have no session.
+    /// Like `who`, for a person with this name, who may have no session.
     pub fn who_of(name: &str) -> String {
         format!("person {name}")
     }
 }
 
-/// Some sessions.
+/// A selection of sessions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Sessions {
-    /// All of the person with this subject, or else with this name.
+    /// All sessions of the person with this subject, or else with this name.
     OfPerson(String),
-    /// All of the person with this subject, if there are any.
+    /// All sessions of the person with this subject, if there are any.
     OfSubject(String),
-    /// This one.
+    /// A single session.
     One(Session),
 }
 

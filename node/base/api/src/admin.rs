@@ -7,7 +7,8 @@ use quorate_series::Matcher;
 
 use crate::{ApiError, Caller};
 
-/// A bound this far from 1970 stands for no bound. The HTTP API and gRPC have different defaults beyond it.
+/// A time this far from 1970 means that the range is unbounded. The defaults of the HTTP API and of gRPC differ, but
+/// both are beyond it.
 const UNBOUNDED_MS: i64 = i64::MAX / 2;
 
 /// What to delete.
@@ -55,13 +56,13 @@ impl DeleteParams {
 
 /// Administration of what is stored.
 pub trait AdminApi: Send + Sync {
-    /// [`ErrorCode::Disabled`] unless `enable_admin_api` is set.
+    /// Fails with [`ErrorCode::Disabled`] unless `enable_admin_api` is set.
     fn check(&self) -> Result<(), ApiError>;
-    /// Deletes what is stored of the series that match when each shard gets to it. What is written later
-    /// stays. Deleting again after an error is harmless.
+    /// Deletes the samples of the matching series that each shard has when it processes the deletion. Samples that are
+    /// written later stay. Deleting again after an error is harmless.
     fn delete_series(&self, caller: Caller, params: DeleteParams) -> BoxFuture<'_, Result<(), ApiError>>;
-    /// Removes deleted samples from the disks of all nodes, and deletes first what the retention of the caller's tenant
-    /// hides. Returns when that is done, with a warning for each node or shard that did not take part.
+    /// Removes deleted samples from the disks of all nodes, after deleting those that the retention of the caller's
+    /// tenant hides. Returns when that is done, with a warning for each node or shard that did not take part.
     fn clean_tombstones(&self, caller: Caller) -> BoxFuture<'_, Result<Vec<String>, ApiError>>;
 }
 

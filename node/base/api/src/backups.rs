@@ -11,7 +11,8 @@ use crate::{ApiError, Change};
 
 /// The backups that the cluster makes.
 pub trait BackupApi: Send + Sync {
-    /// The status as this node sees it, with the outcome of the request with this number, unless that is 0.
+    /// Returns the status as this node sees it. Unless `request` is 0, it includes the outcome of the request with that
+    /// number.
     fn status(&self, request: u64) -> Result<BackupStatus, ApiError>;
 
     /// Stores a request for a backup with its audit record.
@@ -20,7 +21,8 @@ pub trait BackupApi: Send + Sync {
     /// Makes the cluster the owner of a store, which is `store.url` if `store` is empty.
     fn take_over(&self, store: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
 
-    /// Stores a request for a backup to `store.url`, although that lacks the cluster's backups or archived data.
+    /// Stores a request for a backup to `store.url`, even though that store lacks the cluster's backups or archived
+    /// data.
     fn accept_store(&self, request: u64, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
 
     /// Makes a backup before a change that deletes samples, if the cluster has a store. `change` describes it. After an
@@ -36,22 +38,22 @@ pub trait BackupApi: Send + Sync {
     /// Whether the cluster has archived data.
     fn has_archive(&self) -> Result<bool, ApiError>;
 
-    /// The status of the archive without `reads`. It asks one replica of each group.
+    /// Returns the status of the archive without `reads`, by asking one replica of each group.
     fn archive_status(&self) -> BoxFuture<'_, Result<ArchiveStatus, ApiError>>;
 
     /// What this node has read from the archive. `None` if the cluster doesn't use it.
     fn archive_reads(&self) -> Option<ArchiveReads>;
 
-    /// Gives up the lost items of the status that had this `lost_hash`, and returns their number.
+    /// Discards the lost items that were listed in the status with this `lost_hash`, and returns their number.
     fn discard_lost(&self, lost_hash: u64, record: Change) -> BoxFuture<'_, Result<u64, ApiError>>;
 }
 
 /// The steps of `quorate cluster recover`. None of them needs a quorum.
 pub trait RecoveryApi: Send + Sync {
-    /// What this node has.
+    /// Reports what this node has stored.
     fn survey(&self) -> Result<SurveyResponse, ApiError>;
 
-    /// Chooses the replicas that the cluster goes on with. The plan carries `record` into the audit log.
+    /// Chooses the replicas that the cluster continues with. The plan carries `record` into the audit log.
     fn plan(
         &self,
         request: PlanRecoveryRequest,

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use quorate_ingest::Batch;
 
-/// Batches kept for reuse, and the most memory that a kept one may hold.
+/// The number of batches that are kept for reuse. The next constant limits the memory of a kept batch.
 const KEPT: usize = 16;
 const KEPT_BYTES: usize = 8 << 20;
 
-/// Lends batches. Clones lend the same ones.
+/// A pool that lends batches. Clones share the pool.
 #[derive(Debug, Clone, Default)]
 pub struct BatchPool(Arc<Mutex<Vec<Batch>>>);
 

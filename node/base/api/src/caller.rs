@@ -10,10 +10,10 @@ use crate::ApiError;
 /// The tenant and the deadline of a request.
 #[derive(Debug, Clone)]
 pub struct Caller {
-    /// From `X-Scope-OrgID`, checked by [`check_tenant`].
+    /// The tenant from `X-Scope-OrgID`, checked by [`check_tenant`].
     pub tenant: Arc<str>,
-    /// After this the frontend has given up. It drops the future then, as it does when the client goes
-    /// away: work on other threads has to notice.
+    /// The time at which the frontend gives up. It then drops the future, as it does when the client disconnects, so
+    /// work on other threads has to notice that.
     pub deadline: Instant,
 }
 

@@ -55,8 +55,8 @@ pub struct Cardinality {
 }
 
 impl Cardinality {
-    /// Sets the figures of all tenants to 0, unless the reader may read them all or there is no other tenant. Returns
-    /// whether they stay.
+    /// Zeroes the figures that cover all tenants, unless the reader may read all tenants or there is no other tenant.
+    /// Returns whether those figures were kept.
     pub fn restrict(&mut self, reads_all: bool) -> bool {
         if reads_all || self.all_series <= self.registered_series {
             return true;

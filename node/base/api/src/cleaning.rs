@@ -5,8 +5,8 @@ use quorate_proto::v1::GetCleaningResponse;
 
 use crate::{ApiError, Change};
 
-/// The inputs of a tenant's aggregation are stored under its name with this ending, which no client can name. They have
-/// the tenant's limits, and a retention of their own.
+/// The suffix of the tenant name under which the inputs of a tenant's aggregation are stored. No client can use such a
+/// name. The inputs have the tenant's limits, and their own retention.
 pub const INPUTS_SUFFIX: &str = "/inputs";
 
 /// The cleaning of tenants.

@@ -11,9 +11,9 @@ use crate::{ApiError, Cardinality, HeadStats, Limit, NoReport, NodeReport};
 /// What this node knows of the cluster, and what each node says of itself.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Overview {
-    /// As this node sees it.
+    /// The status as this node sees it.
     pub status: ClusterStatus,
-    /// By shard, how many slots of the ring it owns.
+    /// The number of ring slots that each shard owns.
     pub slots: BTreeMap<u32, usize>,
     /// The report of each node by its id, or the error of asking it.
     pub reports: BTreeMap<u64, Result<NodeReport, NoReport>>,
@@ -22,7 +22,7 @@ pub struct Overview {
 /// The cluster, as this node sees it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ClusterStatus {
-    /// Given to the cluster when it was bootstrapped.
+    /// The id that the cluster got when it was bootstrapped.
     pub cluster_id: String,
     /// The epoch of the ring.
     pub ring_epoch: u64,
@@ -39,19 +39,19 @@ pub struct ClusterStatus {
 /// A node.
 #[derive(Debug, Clone, PartialEq)]
 pub struct NodeStatus {
-    /// Its id.
+    /// The node's id.
     pub id: u64,
-    /// Where it serves HTTP.
+    /// The address at which the node serves HTTP.
     pub http: String,
-    /// Where it serves gRPC.
+    /// The address at which the node serves gRPC.
     pub grpc: String,
-    /// Its zone; empty without one.
+    /// The node's zone, or empty if it has none.
     pub zone: String,
-    /// Its share of the load, among those of the others.
+    /// The node's share of the load, relative to the weights of the other nodes.
     pub weight: f64,
-    /// Whether it answered this node lately.
+    /// Whether the node has recently responded to the local node.
     pub reachable: bool,
-    /// The version that it runs; empty if unknown.
+    /// The version that the node runs, or empty if that is unknown.
     pub version: String,
 }
 
@@ -64,17 +64,17 @@ pub struct GroupStatus {
     pub replicas: Vec<ReplicaStatus>,
     /// The node that leads, if it is known.
     pub leader_node: Option<u64>,
-    /// The term of the replica here.
+    /// The term of the local replica.
     pub term: u64,
-    /// The last entry in the log of the replica here.
+    /// The last entry in the log of the local replica.
     pub last_log_index: u64,
-    /// The last entry that the replica here knows to be committed.
+    /// The last entry that the local replica knows to be committed.
     pub committed_index: u64,
-    /// The last entry that the replica here has applied.
+    /// The last entry that the local replica has applied.
     pub applied_index: u64,
-    /// The last entry whose effect the replica here has flushed.
+    /// The last entry whose effect the local replica has flushed.
     pub flushed_index: u64,
-    /// Series of the replica here.
+    /// The number of series in the local replica.
     pub series: u64,
     /// The Raft role of the local replica: `leader`, `follower`.
     pub state: String,
@@ -83,11 +83,11 @@ pub struct GroupStatus {
 /// A replica of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaStatus {
-    /// Its id.
+    /// The replica's id.
     pub replica: u64,
-    /// The node that holds it.
+    /// The node that holds the replica.
     pub node: u64,
-    /// Whether it has a vote.
+    /// Whether the replica is a voter.
     pub voter: bool,
 }
 
@@ -96,13 +96,13 @@ pub struct ReplicaStatus {
 pub struct GroupChecksum {
     /// The shard or span group.
     pub group: u32,
-    /// The last entry that it had applied.
+    /// The last entry that the replica had applied.
     pub applied_index: u64,
     /// The checksum over tenants, labels, timestamps and the bits of values, or over spans.
     pub checksum: u64,
-    /// Series.
+    /// The number of series.
     pub series: u64,
-    /// Samples, or the spans of a span group.
+    /// The number of samples, or of spans for a span group.
     pub samples: u64,
 }
 
@@ -120,16 +120,16 @@ pub struct LimitsInForce {
 pub struct LimitValue {
     /// The limit.
     pub limit: &'static Limit,
-    /// Its value.
+    /// The value in force.
     pub value: u64,
-    /// Whether it is the tenant's own.
+    /// Whether the value is the tenant's override.
     pub own: bool,
 }
 
 /// Changes of limits: all of them are made, or none.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LimitChanges {
-    /// `None` changes the limits of all tenants that don't override them.
+    /// The tenant whose limits change. `None` changes the limits of all tenants that don't override them.
     pub tenant: Option<String>,
     /// Names and values. `None` removes the tenant's override.
     pub changes: Vec<(String, Option<u64>)>,
@@ -149,16 +149,16 @@ pub trait ClusterApi: Send + Sync {
     fn check_stop(&self, nodes: BTreeSet<u64>) -> BoxFuture<'_, Result<CheckStopResponse, ApiError>>;
     /// Computes the checksums of the local replicas of these shards and span groups, or of all shards if none is named.
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>>;
-    /// What the series of a tenant look like, in lists of at most `limit` entries. Looks at every series here.
+    /// Returns statistics of a tenant's series, in lists of at most `limit` entries. Scans every series on this node.
     fn head_stats(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<HeadStats, ApiError>>;
-    /// The same with churn, memory and disk. Reads flushed chunks, so it takes seconds.
+    /// Like `head_stats`, but adds churn, memory and disk. Reads flushed chunks, so it takes seconds.
     fn cardinality(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<Cardinality, ApiError>>;
-    /// Transfers the leadership of a group to a node. [`ErrorCode::NotLeader`](quorate_proto::ErrorCode::NotLeader) if this node doesn't
-    /// lead it now.
+    /// Transfers the leadership of a group to a node. Fails with
+    /// [`ErrorCode::NotLeader`](quorate_proto::ErrorCode::NotLeader) if this node doesn't lead the group now.
     fn transfer_leader(&self, group: u32, to_node: u64) -> BoxFuture<'_, Result<(), ApiError>>;
-    /// The limits that count for all tenants, or for one.
+    /// Returns the limits in force for all tenants, or for one.
     fn limits(&self, tenant: Option<&str>) -> Result<LimitsInForce, ApiError>;
-    /// Changes limits, and says which are in force then. Returns once every shard applies them.
+    /// Changes limits, and returns those that are then in force. Completes once every shard applies them.
     fn set_limits(
         &self,
         changes: LimitChanges,

@@ -8,11 +8,11 @@ use tonic::Status;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {message}", code.name())]
 pub struct ApiError {
-    /// Status, `errorType` and retry behaviour follow from it.
+    /// The error code, which determines the status, the `errorType` and the retry behaviour.
     pub code: ErrorCode,
     /// The message for the caller. It says what was expected or what is missing.
     pub message: String,
-    /// When a retry makes sense. For retryable codes without it, frontends say one second.
+    /// How long to wait before a retry. For a retryable code without it, frontends advise one second.
     pub retry_after_ms: Option<u64>,
 }
 
@@ -26,7 +26,8 @@ impl ApiError {
         }
     }
 
-    /// The error of a read of `what`, such as "samples", whose group has no quorum. The group's number means nothing to a client.
+    /// Rewrites the message for a read of `what`, such as "samples", whose group has no quorum. The group's number
+    /// would mean nothing to a client.
     pub fn without_majority(self, what: &str) -> ApiError {
         let message = format!(
             "no majority of the nodes that store these {what} responds; `quorate cluster status` shows which are down, \
@@ -35,7 +36,7 @@ impl ApiError {
         ApiError { message, ..self }
     }
 
-    /// The same error, asking for a retry after `ms` milliseconds.
+    /// Returns this error with the advice to retry after `ms` milliseconds.
     pub fn retry_after(self, ms: u64) -> ApiError {
         ApiError {
             retry_after_ms: Some(ms),
@@ -60,7 +61,7 @@ impl From<QueueError> for ApiError {
     }
 }
 
-/// A status that carries the code, and when a retry makes sense.
+/// Converts the error to a status that carries its code and the advice on when to retry.
 impl From<ApiError> for Status {
     fn from(error: ApiError) -> Status {
         quorate_proto::status_with_wait(error.code, error.message, error.retry_after_ms)

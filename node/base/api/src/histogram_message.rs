@@ -3,7 +3,8 @@
 use quorate_proto::v1::{self, histogram};
 use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 
-/// A float histogram, because the counts of all stored histograms are floats.
+/// Returns the message for a histogram. It is always a float histogram, because the counts of all stored histograms are
+/// floats.
 pub fn message(timestamp_ms: i64, histogram: &Histogram) -> v1::Histogram {
     let spans = |spans: &[Span]| {
         let span = |span: &Span| v1::BucketSpan {
@@ -30,7 +31,7 @@ pub fn message(timestamp_ms: i64, histogram: &Histogram) -> v1::Histogram {
     }
 }
 
-/// The histogram that a node has sent: its counts are floats.
+/// Converts a message that a node has sent, whose counts are therefore floats.
 pub fn histogram(sent: &v1::Histogram) -> Histogram {
     let spans = |spans: &[v1::BucketSpan]| {
         let span = |span: &v1::BucketSpan| Span {

@@ -12,7 +12,7 @@ use crate::ApiError;
 const RETRY_AFTER_MS: u64 = 1_000;
 /// A charge of at most this size may use a budget's reserve. Nearly all queries are that small.
 const SMALL_BYTES: u64 = 16 << 10;
-/// The reserve is this part of the budget.
+/// The reserve is the budget divided by this number.
 const BYTES_PER_RESERVED_BYTE: u64 = 8;
 
 /// A budget of bytes shared by everything that receives writes. Clones share it.
@@ -40,7 +40,8 @@ impl BytesInFlight {
         BytesInFlight::of(limit, limit / BYTES_PER_RESERVED_BYTE)
     }
 
-    /// A budget of which concurrent requests get only `shared` bytes. One that is alone may still take all of it.
+    /// Creates a budget in which concurrent requests get only `shared` bytes. A request that is alone may still take
+    /// the whole `limit`.
     pub fn shared_up_to(limit: u64, shared: u64) -> BytesInFlight {
         BytesInFlight::of(limit, limit.saturating_sub(shared))
     }
@@ -65,7 +66,7 @@ impl BytesInFlight {
         self.inner.limit
     }
 
-    /// Charges `bytes` until the charge is dropped. [`ErrorCode::Overloaded`] if they don't fit.
+    /// Charges `bytes` until the charge is dropped. Fails with [`ErrorCode::Overloaded`] if they don't fit.
     pub fn charge(&self, bytes: u64) -> Result<Charge, ApiError> {
         let mut charge = Charge {
             budget: self.inner.clone(),

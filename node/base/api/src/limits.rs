@@ -13,21 +13,21 @@ const U32_MAX: u64 = u32::MAX as u64;
 /// The declaration of a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limit {
-    /// Its name in commands, in stored state, and in the section `limits` of the configuration.
+    /// The limit's name in commands, in stored state, and in the section `limits` of the configuration.
     pub name: &'static str,
-    /// The lines of its documentation, each with a leading space.
+    /// The lines of the limit's documentation, each with a leading space.
     pub help: &'static [&'static str],
-    /// Whether a tenant can override it.
+    /// Whether a tenant can override the limit.
     pub by_tenant: bool,
     /// Whether the value is a duration in milliseconds.
     pub is_time: bool,
     /// The value if the configuration gives none, and in a cluster that is older than the limit.
     pub default: u64,
-    /// Its smallest value.
+    /// The smallest allowed value.
     pub min: u64,
-    /// Its largest value.
+    /// The largest allowed value.
     pub max: u64,
-    /// The format level from which it can be set.
+    /// The format level from which the limit can be set.
     pub level: u32,
 }
 

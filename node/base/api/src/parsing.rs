@@ -12,8 +12,8 @@ use crate::ApiError;
 /// Shorter texts without regular expressions are parsed in microseconds.
 const QUICK_BYTES: usize = 4 << 10;
 
-/// The texts that are parsed on blocking threads. A flood of them would otherwise take all of these threads, which
-/// queries and writes need too. Like the threads, the queue belongs to the process.
+/// The queue for texts that are parsed on blocking threads. Without it, a flood of such texts would take all blocking
+/// threads, which queries and writes need too. Like the threads, the queue is shared by the whole process.
 pub static QUEUE: LazyLock<FairQueue> = LazyLock::new(|| {
     FairQueue::new(QueueOptions {
         max_running: Bound::fixed(32),
@@ -59,7 +59,7 @@ pub async fn parse_admitted<T: Send + 'static>(
         .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
 }
 
-/// Reads a query of which only the selectors matter: the matchers of each.
+/// Parses a query of which only the selectors matter, and returns the matchers of each.
 pub async fn parse_for_selectors(
     tenant: &str,
     query: String,

@@ -15,11 +15,11 @@ pub type GroupingKey = BTreeMap<String, String>;
 pub struct GroupPush<'a> {
     /// The metrics in an exposition format.
     pub body: &'a [u8],
-    /// Their format.
+    /// The format of `body`.
     pub format: ExpositionFormat,
     /// Whether the group keeps its metrics of other names.
     pub keeps_others: bool,
-    /// How long the group stays without another push; 0 is for ever. `None`: as the configuration says.
+    /// How long the group stays without another push. 0 means forever, and `None` uses the configured time.
     pub ttl_ms: Option<i64>,
 }
 
@@ -28,18 +28,18 @@ pub struct GroupPush<'a> {
 pub struct PushedGroup {
     /// The labels that identify the group.
     pub key: GroupingKey,
-    /// The last push that was taken.
+    /// The time of the last accepted push.
     pub pushed_ms: i64,
-    /// The last push that contradicted itself or the group.
+    /// The time of the last push that contradicted itself or the group.
     pub failed_ms: i64,
-    /// The names of its metrics, and when each was pushed.
+    /// The names of the group's metrics, each with the time at which it was pushed.
     pub families: Vec<(String, i64)>,
 }
 
 /// The groups of tenants.
 pub trait PushgatewayApi: Send + Sync {
-    /// Changes a group, or deletes it if there is no `push`, and stores the samples that follow from it. Clients don't
-    /// resend, so it tries until the caller's deadline.
+    /// Changes a group, or deletes it if there is no `push`, and stores the resulting samples. Clients don't resend, so
+    /// this retries until the caller's deadline.
     fn change<'a>(
         &'a self,
         caller: &'a Caller,

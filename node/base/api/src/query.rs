@@ -12,12 +12,12 @@ use quorate_series::{Labels, Matcher, Metadata, SampleColumns, SeriesExemplars};
 
 use crate::{ApiError, Caller};
 
-/// What a read promises.
+/// The consistency that a read guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadLevel {
     /// Every write acknowledged before the query began is visible on every shard it touches.
     Linearizable,
-    /// No replica read is older than the bound.
+    /// No replica that is read is staler than the bound.
     Bounded,
     /// Whatever a replica has.
     Local,
@@ -43,7 +43,7 @@ impl ReadLevel {
 /// What a query wants of the replicas it reads. `None` is the node's configured default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ReadOptions {
-    /// The promise.
+    /// The consistency level.
     pub level: Option<ReadLevel>,
     /// Bound of [`ReadLevel::Bounded`], in milliseconds.
     pub max_staleness_ms: Option<u64>,
@@ -58,14 +58,14 @@ pub struct ReadOptions {
 /// An instant query.
 #[derive(Debug, Clone, PartialEq)]
 pub struct InstantParams {
-    /// PromQL. Failing to parse it is [`ErrorCode::BadData`](quorate_proto::ErrorCode::BadData) with a message like
-    /// `1:5: parse error: …`; the frontend says which parameter it was.
+    /// The PromQL query. A parse error is [`ErrorCode::BadData`](quorate_proto::ErrorCode::BadData) with a message like
+    /// `1:5: parse error: …`. The frontend adds which parameter it was.
     pub query: String,
     /// Milliseconds since the Unix epoch.
     pub time_ms: i64,
     /// `None` is the configured lookback.
     pub lookback_ms: Option<i64>,
-    /// What to read.
+    /// The consistency and other options of the read.
     pub read: ReadOptions,
 }
 
@@ -82,11 +82,11 @@ pub struct RangeParams {
     pub step_ms: i64,
     /// `None` is the configured lookback.
     pub lookback_ms: Option<i64>,
-    /// What to read.
+    /// The consistency and other options of the read.
     pub read: ReadOptions,
 }
 
-/// What a metadata question is about.
+/// The parameters of a request for series, label names or label values.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MetaParams {
     /// PromQL selectors; a series counts when it matches any. Empty: all series.
@@ -98,33 +98,33 @@ pub struct MetaParams {
     /// The callee may stop once it has this many results; the frontend asks for one more than it will
     /// return, to know that there were more.
     pub max_results: Option<usize>,
-    /// What to read.
+    /// The consistency and other options of the read.
     pub read: ReadOptions,
 }
 
-/// Which samples are wanted as they are stored.
+/// The parameters of a read of raw samples.
 #[derive(Debug, Clone)]
 pub struct RawParams {
-    /// Sets of matchers; a series counts when all of any set hold.
+    /// Sets of matchers. A series is selected if it matches all matchers of any set.
     pub matchers: Vec<Vec<Matcher>>,
     /// Milliseconds since the Unix epoch.
     pub start_ms: i64,
     /// Milliseconds since the Unix epoch, inclusive.
     pub end_ms: i64,
-    /// What to read.
+    /// The consistency and other options of the read.
     pub read: ReadOptions,
 }
 
 /// Which exemplars are wanted.
 #[derive(Debug, Clone)]
 pub struct ExemplarParams {
-    /// Sets of matchers; a series counts when all of any set hold.
+    /// Sets of matchers. A series is selected if it matches all matchers of any set.
     pub matchers: Vec<Vec<Matcher>>,
     /// Milliseconds since the Unix epoch.
     pub start_ms: i64,
     /// Milliseconds since the Unix epoch, inclusive.
     pub end_ms: i64,
-    /// What to read.
+    /// The consistency and other options of the read.
     pub read: ReadOptions,
 }
 
@@ -133,16 +133,16 @@ pub struct ExemplarParams {
 pub struct MetadataParams {
     /// The metric family; `None` for all.
     pub family: Option<String>,
-    /// What to read.
+    /// The consistency and other options of the read.
     pub read: ReadOptions,
 }
 
 /// A series and its samples, stale markers included.
 #[derive(Debug, Clone)]
 pub struct RawSeries {
-    /// Its labels.
+    /// The labels of the series.
     pub labels: Labels,
-    /// Its samples.
+    /// The samples of the series.
     pub samples: SampleColumns,
 }
 
@@ -154,7 +154,7 @@ pub const SAMPLES_PER_PART: usize = 64 * 1024;
 pub struct RawPart {
     /// Series, each whole.
     pub series: Vec<RawSeries>,
-    /// What was read; with the last part.
+    /// The report of what was read. Only the last part has it.
     pub report: Option<ReadReport>,
 }
 
@@ -171,11 +171,11 @@ pub struct QueryResponse<T> {
     pub report: ReadReport,
     /// What an evaluation cost; zeros where nothing was evaluated.
     pub cost: QueryCost,
-    /// To be kept until the answer is sent.
+    /// The answer's memory reservation, which must be kept until the answer is sent.
     pub memory: Reserved,
 }
 
-/// The share of an answer in the memory for queries. It is given back when the last clone is dropped.
+/// An answer's reservation in the memory for queries. It is released when the last clone is dropped.
 #[derive(Debug, Clone, Default)]
 pub struct Reserved {
     _lease: Option<Arc<dyn Any + Send + Sync>>,
@@ -187,7 +187,7 @@ impl Reserved {
         Reserved { _lease: Some(lease) }
     }
 
-    /// The pieces of an answer, which keep its share for as long as they exist.
+    /// Wraps an iterator over the pieces of an answer, so that the reservation lasts as long as the iterator.
     pub fn keep_during<I: Iterator>(self, mut pieces: I) -> impl Iterator<Item = I::Item> {
         std::iter::from_fn(move || {
             let _share = &self;
@@ -208,9 +208,9 @@ impl PartialEq for Reserved {
 pub struct QueryCost {
     /// How long the query waited for its turn.
     pub queued: Duration,
-    /// How long it was parsed and its replicas were asked how far they are.
+    /// How long it took to parse the query and to ask the replicas for their progress.
     pub prepared: Duration,
-    /// How long it was evaluated, reading included.
+    /// How long the evaluation took, including the reads.
     pub evaluated: Duration,
     /// Samples read.
     pub samples: u64,
@@ -223,7 +223,7 @@ pub struct QueryCost {
 /// What was read, and how fresh it was.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadReport {
-    /// The promise that was kept.
+    /// The consistency level that the read met.
     pub level: ReadLevel,
     /// One for each replica read.
     pub shards: Vec<ShardRead>,
@@ -236,9 +236,9 @@ pub struct ShardRead {
     pub shard: u32,
     /// The node whose replica was read.
     pub node: u64,
-    /// Applied log index before the first touch.
+    /// The applied log index before the replica was first read.
     pub applied_before: u64,
-    /// Applied log index after the last touch.
+    /// The applied log index after the replica was last read.
     pub applied_after: u64,
     /// Upper bound of the age of what was read: 0 for linearizable, `None` when unknown.
     pub staleness_ms: Option<u64>,
@@ -264,9 +264,10 @@ pub trait QueryApi: Send + Sync {
         caller: Caller,
         params: RawParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Vec<RawSeries>>, ApiError>>;
-    /// The same as it is read, shard by shard, however much it is. Only as much is read ahead as a slow consumer needs,
-    /// and dropping the stream ends the reading. It fails rather than leave out a shard, whatever
-    /// [`ReadOptions::partial_response`] says: a stream has no warnings that could report the gap.
+    /// Like `raw`, but streams the series as they are read, shard by shard, however many there are. It reads ahead only
+    /// as much as a slow consumer needs, and dropping the stream ends the reading. It fails rather than leave out a
+    /// shard, whatever [`ReadOptions::partial_response`] says, because a stream has no warnings that could report the
+    /// gap.
     fn raw_stream(&self, caller: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>>;
     /// The exemplars of series that match, by series, sorted by labels.
     fn exemplars(

@@ -9,10 +9,10 @@ use parking_lot::Mutex;
 
 use crate::{ApiError, BytesInFlight, Charge};
 
-/// The responses of one tenant may take this part of the memory budget, up to [`MAX_TENANT_BYTES`].
+/// The responses of one tenant may take the memory budget divided by this number, up to [`MAX_TENANT_BYTES`].
 const BUDGET_PER_TENANT_BYTE: u64 = 16;
 const MAX_TENANT_BYTES: u64 = 256 << 20;
-/// Those of all tenants may take this many times as much.
+/// The responses of all tenants together may take this many times as much as those of one.
 const SHARES: u64 = 2;
 /// A response up to this size mostly fits into the buffers of its socket, so it isn't held for long.
 const SMALL_RESPONSE_BYTES: usize = 256 << 10;
@@ -46,7 +46,7 @@ impl AsRef<[u8]> for ChargedBody {
 }
 
 impl ResponseBudget {
-    /// The budget of a node with this much memory. With 0, that is not known.
+    /// Creates the budget for a node with this much memory. 0 means that the memory is not known.
     pub fn new(memory_bytes: u64) -> ResponseBudget {
         let tenant_bytes = match memory_bytes {
             0 => MAX_TENANT_BYTES,
@@ -99,7 +99,7 @@ impl ResponseBudget {
 }
 
 impl ResponseCharge {
-    /// Adds `bytes`. A response of any size fits if its tenant has few others.
+    /// Adds `bytes`. A response of any size fits if its tenant has few other responses.
     pub fn grow(&mut self, bytes: u64) -> Result<(), ApiError> {
         let busy = |whose: &str, limit: u64, mut error: ApiError| {
             error.message = format!(

@@ -13,11 +13,11 @@ use crate::ApiError;
 /// A query that can be evaluated here, or sent to other nodes.
 #[derive(Debug)]
 pub struct ParsedQuery {
-    /// As it was written.
+    /// The query as it was written.
     pub text: String,
     /// The parsed expression.
     pub expr: Expr,
-    /// The experimental parts of PromQL that it was parsed with.
+    /// The experimental PromQL features that the query was parsed with.
     pub features: Features,
 }
 
@@ -36,16 +36,16 @@ pub struct RuleQuery {
     pub query: Arc<ParsedQuery>,
     /// Unix milliseconds.
     pub time_ms: i64,
-    /// How long its evaluation may take.
+    /// How long the evaluation may take.
     pub timeout: Duration,
 }
 
 /// The result of a [`RuleQuery`].
 #[derive(Debug)]
 pub struct RuleQueryResult {
-    /// An error is the query's own fault: it is wrong, too large or too slow.
+    /// The value, or an error that is the query's own fault: it is wrong, too large or too slow.
     pub value: Result<Value, String>,
-    /// How long its evaluation took.
+    /// How long the evaluation took.
     pub took: Duration,
 }
 

@@ -8,9 +8,9 @@ use crate::{ApiError, Change};
 /// A tenant's own Alertmanagers, by the URLs that alerts are posted to.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct AlertmanagerList {
-    /// Those that get alerts.
+    /// The Alertmanagers that get alerts.
     pub active: Vec<String>,
-    /// Those that relabelling has dropped.
+    /// The Alertmanagers that relabelling has dropped.
     pub dropped: Vec<String>,
     /// Failures of discovery and of requests, and alerts that were dropped.
     pub problems: Vec<String>,
@@ -26,20 +26,20 @@ pub trait ScrapeApi: Send + Sync {
         record: Change,
     ) -> BoxFuture<'_, Result<Vec<String>, ApiError>>;
 
-    /// What was applied, without its secrets. Empty: nothing.
+    /// Returns the applied configuration without its secrets, or an empty text if there is none.
     fn config(&self, tenant: &str) -> Result<String, ApiError>;
 
     /// The names of the jobs, sorted.
     fn jobs(&self, tenant: &str) -> Vec<String>;
 
-    /// The targets, each with its last scrape on any node. Nodes that don't answer are among the problems.
+    /// Returns the targets, each with its last scrape on any node. Nodes that don't respond are listed as problems.
     fn targets<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ListTargetsResponse>;
 
     /// The Alertmanagers of the section `alerting`, with the problems of all nodes.
     fn alertmanagers<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, AlertmanagerList>;
 }
 
-/// Has no jobs and keeps none: for tests of frontends.
+/// A `ScrapeApi` that has no jobs and keeps none, for tests of frontends.
 #[derive(Debug)]
 pub struct NoScraping;
 

@@ -9,7 +9,7 @@ use quorate_proto::v1::{MembershipSettings, SetSettingsRequest};
 
 /// A signal has this many ids for its groups.
 pub const MAX_GROUPS_OF_SIGNAL: u32 = 64;
-/// Groups that are added take the records whose times are this many minutes later.
+/// Newly added groups take the records whose times are at least this many minutes after the change.
 pub const GROUP_SWITCH_MINUTES: u64 = 15;
 
 /// The type of a setting and its bounds.
@@ -23,30 +23,31 @@ pub enum SettingKind {
     Duration(u64),
     /// At least this many bytes per second, or 0 for no limit.
     Rate(u64),
-    /// The number of the record groups whose ids begin with this one. It can only be raised, up to [`MAX_GROUPS_OF_SIGNAL`].
+    /// The number of record groups of the signal whose group ids start at this value. It can only be raised, up to
+    /// [`MAX_GROUPS_OF_SIGNAL`].
     Groups(u32),
 }
 
 /// The declaration of a setting.
 #[derive(Debug, Clone, Copy)]
 pub struct Setting {
-    /// Its position in [`SETTINGS`], by which it is stored.
+    /// The setting's index in [`SETTINGS`], by which it is stored.
     pub id: u32,
-    /// Its key in `quorate cluster set`.
+    /// The setting's key in `quorate cluster set`.
     pub name: &'static str,
-    /// The name of its field in the gRPC messages.
+    /// The name of the setting's field in the gRPC messages.
     pub field: &'static str,
-    /// The values that it takes, for the help of the command.
+    /// A description of the accepted values, for the help of the command.
     pub help: &'static str,
-    /// Its type and bounds.
+    /// The setting's type and bounds.
     pub kind: SettingKind,
-    /// Its value until an operator changes it.
+    /// The value until an operator changes it.
     pub default: u64,
-    /// The format level from which it can be set.
+    /// The format level from which the setting can be set.
     pub level: u32,
-    /// Returns its value in a status.
+    /// Returns the setting's value in a status.
     pub get: fn(&MembershipSettings) -> u64,
-    /// Returns the value that a request gives it.
+    /// Returns the value that a request gives the setting.
     pub requested: fn(&SetSettingsRequest) -> Option<u64>,
     /// Puts a value into a request.
     pub request: fn(&mut SetSettingsRequest, u64),

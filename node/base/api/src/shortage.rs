@@ -3,11 +3,11 @@
 /// Why a node has no room for more data. Later variants are worse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shortage {
-    /// It is close to its memory budget, so it has no room for spans and log lines.
+    /// The node is close to its memory budget, so it has no room for spans and log lines.
     MemoryForRecords,
-    /// It has exceeded its memory budget, and hasn't dropped well below it since.
+    /// The node has exceeded its memory budget, and hasn't dropped well below it since.
     Memory,
-    /// Its free disk space is below the reserve.
+    /// The node's free disk space is below the reserve.
     Disk,
 }
 

@@ -15,11 +15,11 @@ pub struct WriteReport {
     pub stored: u64,
     /// Samples that were there already with the same bits.
     pub duplicates: u64,
-    /// How many of both are native histograms.
+    /// How many of the stored and duplicate samples are native histograms.
     pub histograms: u64,
-    /// Exemplars that came to their shards, which keep the last ones.
+    /// The exemplars that reached their shards. A shard keeps only the newest ones.
     pub exemplars: u64,
-    /// Samples refused permanently, by reason, in the order in which they were met.
+    /// Samples that were refused permanently, by reason, in the order in which the reasons first occurred.
     pub rejections: Vec<Refused>,
 }
 
@@ -68,8 +68,8 @@ impl WriteReport {
         Some(out)
     }
 
-    /// How many of OpenTelemetry's data `points` were refused at most, and why. Shards count samples, and one point may
-    /// have many.
+    /// Returns an upper bound on how many of OpenTelemetry's data `points` were refused, and the reasons. Shards count
+    /// samples, and one point may have many.
     pub fn rejected_points(&self, points: u64) -> Option<(u64, String)> {
         Some((self.refused_samples().min(points), self.refusals()?))
     }
@@ -78,11 +78,11 @@ impl WriteReport {
 /// Samples refused for one reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refused {
-    /// As in the label `reason` of `quorate_rejected_samples_total`.
+    /// The reason, as in the label `reason` of `quorate_rejected_samples_total`.
     pub reason: &'static str,
     /// The number of samples. It is 0 if a series without samples or an exemplar was refused.
     pub samples: u64,
-    /// The first, with series, timestamp and bound.
+    /// A description of the first refusal, with its series, timestamp and bound.
     pub first: String,
 }
 
@@ -91,7 +91,7 @@ pub struct Refused {
 pub struct Receipt {
     /// The shard.
     pub shard: u32,
-    /// The ring epoch under which it was placed.
+    /// The ring epoch under which the part was placed.
     pub epoch: u64,
     /// Term of the log entry.
     pub term: u64,
@@ -106,9 +106,10 @@ pub struct Receipt {
 pub struct WriteOutcome {
     /// The parts whose result is final.
     pub report: WriteReport,
-    /// Where they were committed.
+    /// Where those parts were committed.
     pub receipts: Vec<Receipt>,
-    /// Set when some part is not resolved; sending all again is harmless. The code is retryable.
+    /// The error if some part has no final result. Its code is retryable, and sending the whole write again is
+    /// harmless.
     pub failure: Option<ApiError>,
 }
 
@@ -133,12 +134,13 @@ pub fn limit_behind(reason: &str) -> Option<&'static str> {
     }
 }
 
-/// Takes samples, by whatever protocol they came.
+/// Accepts samples from any protocol.
 ///
 /// A frontend decodes a request into a [`WriteApi::batch`], within the [`WriteApi::decode_limits`] of its tenant, and
-/// has the batch stored.
+/// then has the batch stored.
 pub trait WriteApi: Send + Sync {
-    /// An empty batch. [`ErrorCode::Overloaded`] while this node has no memory for writes, so ask before any is used.
+    /// Returns an empty batch. Fails with [`ErrorCode::Overloaded`] while this node has no memory for writes, so call
+    /// it before using any memory.
     fn batch(&self) -> Result<LentBatch, ApiError>;
     /// The limits that a tenant's requests are decoded under.
     fn decode_limits(&self, tenant: &str) -> DecodeLimits;
@@ -185,10 +187,10 @@ impl From<DecodeError> for ApiError {
 
 /// Counts the outcomes of writes.
 pub trait WriteObserver: Send + Sync {
-    /// A write was resolved.
+    /// Counts a write whose result is final.
     fn count_write(&self, protocol: &'static str, report: &WriteReport);
-    /// A limit kept samples out.
+    /// Counts samples that a limit has refused.
     fn count_limited(&self, limit: &'static str, samples: u64);
-    /// A write was refused for lack of memory.
+    /// Counts a write that was refused for lack of memory.
     fn count_shed(&self);
 }

@@ -103,7 +103,8 @@ impl Apis {
         Ok(status)
     }
 
-    /// The backup has a limit of its own, so its time doesn't count against the caller's deadline.
+    /// Makes a backup before a deletion. The backup has its own time limit, so its time doesn't count against the
+    /// caller's deadline.
     async fn back_up_before(&self, what: &str, caller: &mut Caller) -> Result<(), ApiError> {
         let began = Instant::now();
         self.backups.before(what.to_owned()).await?;

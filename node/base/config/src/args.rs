@@ -43,12 +43,12 @@ impl ServerArgs {
         self.load_keys("")
     }
 
-    /// The section `store`. The other keys may be incomplete, as in a file that several nodes share.
+    /// Loads only the section `store`. The other keys may be incomplete, as in a file that several nodes share.
     pub fn load_store(&self) -> anyhow::Result<StoreConfig> {
         Ok(self.load_keys("store")?.config.store)
     }
 
-    /// The section `backup`, likewise.
+    /// Like `load_store`, for the section `backup`.
     pub fn load_backup(&self) -> anyhow::Result<BackupConfig> {
         Ok(self.load_keys("backup")?.config.backup)
     }
@@ -68,7 +68,7 @@ impl ServerArgs {
     }
 }
 
-/// All errors, a line each, and how many.
+/// Formats the errors, one per line, followed by their number.
 pub fn report(errors: &[Diagnostic]) -> String {
     let mut out = String::from("the configuration can't be used:\n");
     for error in errors {

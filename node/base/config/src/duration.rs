@@ -40,7 +40,7 @@ pub fn parse(text: &str) -> Option<Duration> {
     (next_unit > 0 && total_ms <= i64::MAX as u64).then(|| Duration::from_millis(total_ms))
 }
 
-/// Formats like Prometheus: years, weeks and days only where they leave no rest.
+/// Formats a duration like Prometheus, which uses years, weeks and days only where they leave no remainder.
 pub fn format(duration: Duration) -> String {
     let mut rest = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     if rest == 0 {
@@ -58,7 +58,7 @@ pub fn format(duration: Duration) -> String {
     out
 }
 
-/// As [`format()`], of milliseconds.
+/// Like [`format()`], for a duration in milliseconds.
 pub fn format_ms(duration_ms: u64) -> String {
     format(Duration::from_millis(duration_ms))
 }

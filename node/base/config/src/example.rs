@@ -32,7 +32,7 @@ pub struct Key {
     pub path: String,
     /// Its help text, in one line.
     pub help: String,
-    /// The values that it accepts, in words. A section has none.
+    /// A description of the values that the key accepts. A section has none.
     pub accepts: Option<&'static str>,
     /// Its default as it is written in the file.
     pub default: String,

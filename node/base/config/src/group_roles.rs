@@ -21,7 +21,7 @@ fn read(text: &str) -> Result<(String, Scope), String> {
 
 impl Setting for GroupRoles {
     fn set(&mut self, text: &str) -> Result<(), String> {
-        // The name of a group in LDAP has commas itself, so only one after a role separates.
+        // An LDAP group name contains commas itself, so only a comma after a role is a separator.
         let is_role = |value: &str| value.contains('@') || Role::ALL.iter().any(|role| role.name() == value);
         let (mut all, mut item) = (Vec::new(), String::new());
         for piece in text.split_inclusive(',') {

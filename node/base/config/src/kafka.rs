@@ -111,7 +111,7 @@ const FORMATS: [(&str, MessageFormat); 16] = [
     ("text_logs", MessageFormat::Lines(LineFormat::Text)),
     ("syslog", MessageFormat::Lines(LineFormat::Syslog)),
 ];
-/// Kafka's own bound.
+/// Kafka's own limit on the length of a topic's name.
 const MAX_TOPIC_BYTES: usize = 249;
 
 leaf!(List<HostPort>, List<KafkaTopic>);

@@ -5,7 +5,7 @@ use quorate_ingest::lines::{LineContext, LineFormat, LineLimits};
 use super::extra_label::pair;
 use super::setting::wrong;
 
-/// Leaves room for the labels in the messages.
+/// The most extra labels of a topic. It leaves room for the labels in the messages.
 const MAX_EXTRA_LABELS: usize = 32;
 
 /// What stands in brackets after a format, as in `json_logs[message=msg&extra_label=env=prod]`.
@@ -42,7 +42,8 @@ impl LineOptions {
             return Err(format!("expected extra_label at most {MAX_EXTRA_LABELS} times"));
         }
         if !options.parameters.is_empty() {
-            // Otherwise the decoder would refuse them with each message, and all would be skipped.
+            // Check the parameters now. Otherwise the decoder would refuse them with each message, and all messages
+            // would be skipped.
             let context = LineContext {
                 limits: LineLimits::DEFAULT,
                 max_memory_bytes: usize::MAX,

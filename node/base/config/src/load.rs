@@ -44,13 +44,13 @@ pub fn environment_variable(key: &str) -> String {
     format!("QUORATE_{}", key.replace('.', "_").to_ascii_uppercase())
 }
 
-/// Reads a configuration. On failure there is at least one error; they are sorted by place, those of
-/// the file in its order.
+/// Reads a configuration. A failure has at least one error. The errors are sorted by where their values were given, and
+/// those of the file by their position in it.
 pub fn load(sources: &Sources<'_>) -> Result<Loaded, Vec<Diagnostic>> {
     load_keys(sources, "")
 }
 
-/// The same, but only the keys that begin with `prefix` have to be right.
+/// Like `load`, but only the keys that begin with `prefix` have to be valid.
 pub(super) fn load_keys(sources: &Sources<'_>, prefix: &str) -> Result<Loaded, Vec<Diagnostic>> {
     let mut loader = Loader::default();
     let mut config = Config::default();
@@ -205,7 +205,7 @@ impl Loader {
         }
     }
 
-    /// Environment variables, then flags over them.
+    /// Applies the environment variables, and then the flags, which override them.
     fn text_sources(&mut self, sources: &Sources<'_>, config: &mut Config) {
         config.visit("", &[], &mut |Item { path, setting, .. }| {
             let Some(setting) = setting else { return };
@@ -259,7 +259,7 @@ pub(super) fn keys() -> Vec<String> {
     keys
 }
 
-/// The command that takes a file of Prometheus or Alertmanager with this key at its top.
+/// If `key` is a top-level key in a file of Prometheus or Alertmanager, returns the command that takes such a file.
 fn command_for_foreign_key(key: &str) -> Option<&'static str> {
     match key {
         "scrape_configs" | "scrape_config_files" => Some("quorate scrape apply FILE"),

@@ -10,7 +10,7 @@ use quorate_api::limits::{
 use crate::duration::format_ms;
 
 const DAY_MS: u64 = 86_400_000;
-/// Samples are archived by whole days, so the shortest `local_retention` is one.
+/// Samples are archived by whole days, so the shortest `local_retention` is one day.
 pub const MIN_SAMPLES_MS: u64 = DAY_MS;
 /// The history of `anomaly_score` and `forecast` is two weeks that end up to three hours ago.
 const HISTORY_MS: u64 = 15 * DAY_MS;
@@ -20,13 +20,13 @@ const HISTORY_MS: u64 = 15 * DAY_MS;
 pub struct LocalRetention {
     /// What messages call the data.
     pub signal: &'static str,
-    /// How long it stays on the nodes.
+    /// The limit for how long the data stays on the nodes.
     pub limit: &'static Limit,
-    /// How long it is kept at all.
+    /// The limit for how long the data is kept at all.
     pub retention: &'static Limit,
 }
 
-/// One for each signal.
+/// The local retention of each signal.
 pub const ALL: [LocalRetention; 3] = [
     LocalRetention {
         signal: "samples",
@@ -46,7 +46,7 @@ pub const ALL: [LocalRetention; 3] = [
 ];
 
 impl LocalRetention {
-    /// The one whose limit has this name.
+    /// Returns the local retention whose limit has this name.
     pub fn named(name: &str) -> Option<LocalRetention> {
         ALL.into_iter().find(|local| local.limit.name == name)
     }
@@ -55,7 +55,8 @@ impl LocalRetention {
         self.limit.name == LOCAL_RETENTION.name
     }
 
-    /// Why it can't have this value on a node with or without `store.url`, and with or without scheduled backups.
+    /// Returns why the limit can't have this value, if it can't. `has_store` says whether the node has a `store.url`,
+    /// and `has_schedule` whether it has scheduled backups.
     pub fn refusal(&self, value_ms: u64, has_store: bool, has_schedule: bool) -> Option<String> {
         let signal = self.signal;
         if value_ms == 0 {
@@ -79,14 +80,14 @@ impl LocalRetention {
         }
     }
 
-    /// Whether its warnings depend on the limit of this name.
+    /// Whether the result of `warnings` depends on the limit of this name.
     pub fn depends_on(&self, name: &str) -> bool {
         name == self.limit.name
             || name == self.retention.name
             || (self.is_of_samples() && name == OOO_WINDOW.name)
     }
 
-    /// What is unwise about it. `value_ms` gives the cluster's value of a limit.
+    /// Returns the warnings about this local retention. `value_ms` gives the cluster's value of a limit.
     pub fn warnings(&self, value_ms: impl Fn(&Limit) -> u64) -> Vec<String> {
         let (local_ms, retention_ms) = (value_ms(self.limit), value_ms(self.retention));
         let local = format_ms(local_ms);

@@ -7,14 +7,14 @@ use anyhow::{Context as _, ensure};
 use glob::Pattern;
 use quorate_sorting::Order as _;
 
-/// Most files that a pattern or a folder may stand for.
+/// The most files that a pattern or a folder may expand to.
 pub const MAX_FILES: usize = 100_000;
 
 fn has_wildcard(part: Component<'_>) -> bool {
     part.as_os_str().to_string_lossy().contains(['*', '?', '['])
 }
 
-/// Whether a path has a wildcard, and is not the name of a file in `folder` as it stands.
+/// Whether a path has a wildcard, and is not literally the name of a file in `folder`.
 pub fn is_pattern(folder: &Path, path: &Path) -> bool {
     path.components().any(has_wildcard) && !folder.join(path).exists()
 }
@@ -27,8 +27,8 @@ pub fn fixed_part(pattern: &Path) -> PathBuf {
         .collect()
 }
 
-/// The paths that a pattern names, sorted. A relative one begins in `folder`, whose own name is no pattern. A path
-/// without wildcards is returned whether it exists or not.
+/// Returns the paths that match a pattern, sorted. A relative pattern is resolved against `folder`, whose own name is
+/// taken literally. A path without wildcards is returned whether it exists or not.
 pub fn matching(folder: &Path, pattern: &Path) -> anyhow::Result<Vec<PathBuf>> {
     if !is_pattern(folder, pattern) {
         return Ok(vec![folder.join(pattern)]);
@@ -76,7 +76,8 @@ pub fn names_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(names)
 }
 
-/// Go writes `[^a]` for `[!a]`, escapes by a backslash, and takes `**` for `*`.
+/// Compiles one part of a pattern in Go's syntax, which writes `[^a]` for `[!a]`, escapes with a backslash, and treats
+/// `**` as `*`.
 fn compile(part: &str) -> Result<Pattern, glob::PatternError> {
     let mut translated = String::new();
     let mut characters = part.chars().peekable();

@@ -111,7 +111,7 @@ impl Setting for Peers {
     }
 }
 
-/// Reports the last of `peers` if its id or address was there before.
+/// Reports the last of `peers` if an earlier peer has the same id or address.
 fn repeated(peers: &[Peer], position: usize, item: &Node, problems: &mut Vec<Problem>) {
     let Some((last, before)) = peers.split_last() else {
         return;
@@ -149,7 +149,7 @@ fn repeated(peers: &[Peer], position: usize, item: &Node, problems: &mut Vec<Pro
     }
 }
 
-/// Checks a whole list for the same things as [`repeated`], where there are no places.
+/// Checks a whole list for the same things as [`repeated`], for sources that have no line numbers.
 fn checked(peers: Vec<Peer>) -> Result<Vec<Peer>, String> {
     if peers.len() > MAX_PEERS {
         return Err(format!(

@@ -274,7 +274,7 @@ fn items(text: &str) -> impl Iterator<Item = &str> {
         .filter(|item| !item.is_empty())
 }
 
-/// From a list of YAML, or from one text.
+/// Sets a list from a YAML sequence, or from a single text.
 fn set_list(setting: &mut dyn Setting, node: &Node) -> Result<(), Problem> {
     let items = match &node.value {
         Value::Sequence(items) => items,

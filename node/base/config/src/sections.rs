@@ -381,7 +381,7 @@ section! {
 }
 
 impl ReadConfig {
-    /// `max_memory_bytes_per_query` under a memory budget.
+    /// Returns `max_memory_bytes_per_query`, or a third of the memory budget if that key is 0.
     pub fn memory_bytes_per_query(&self, memory_budget_bytes: u64) -> u64 {
         match self.max_memory_bytes_per_query.0 {
             0 => memory_budget_bytes / 3,
@@ -476,7 +476,7 @@ section! {
 }
 
 impl ScrapingConfig {
-    /// Each of `folders`.
+    /// Returns the paths in the comma-separated `folders`.
     pub fn folders(&self) -> Vec<PathBuf> {
         let names = self.folders.split(',').map(str::trim);
         names.filter(|name| !name.is_empty()).map(PathBuf::from).collect()
@@ -592,8 +592,8 @@ impl Config {
 }
 
 impl Config {
-    /// Whether `insecure` lets every request in. It yields to a configured source of credentials, as behind a proxy that
-    /// ends TLS.
+    /// Whether `insecure` lets every request in. It doesn't if a source of credentials is configured, as it may be
+    /// behind a proxy that terminates TLS.
     pub fn admits_everybody(&self) -> bool {
         self.insecure && !self.has_source_of_credentials()
     }
@@ -607,8 +607,8 @@ impl Config {
         !self.oidc.issuer.is_empty() || self.credentials_dir.is_some()
     }
 
-    /// Where archived data is read from, the best first. A restored cluster finds it where its backup was, until `store.url`
-    /// has a copy.
+    /// Returns the stores that archived data is read from, in order of preference. A restored cluster finds the data
+    /// where its backup was, until `store.url` has a copy.
     pub fn archive_places(&self) -> Vec<&StoreUrl> {
         let places = [&self.store.url, &self.store.read_only_url, &self.restore_from];
         let mut urls = Vec::from_iter(places.into_iter().flatten());

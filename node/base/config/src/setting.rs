@@ -15,8 +15,8 @@ pub(super) trait Setting {
     fn show(&self) -> String;
     /// What [`Setting::set`] takes, as in "expected …".
     fn expected(&self) -> &'static str;
-    /// Takes the value from the file. Only a value that is no scalar needs more than the default; each
-    /// problem is pushed with the node it is about.
+    /// Takes the value from the file. Only values that aren't scalars need to override the default implementation. Each
+    /// problem is pushed with the node that it is about.
     fn set_node(&mut self, node: &Node, problems: &mut Vec<Problem>) {
         match node.scalar() {
             Some(text) => {
@@ -61,7 +61,7 @@ impl Problem {
 pub(super) struct Item<'a> {
     /// From the root, e.g. `write.balance`.
     pub(super) path: &'a str,
-    /// The doc comment, a line each, with its leading space.
+    /// The lines of the doc comment, each with its leading space.
     pub(super) doc: &'a [&'static str],
     /// The value; `None` for a section, whose keys follow.
     pub(super) setting: Option<&'a mut dyn Setting>,

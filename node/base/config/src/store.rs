@@ -9,7 +9,7 @@ use crate::setting::{Setting, leaf, section, wrong};
 use crate::values::ByteSize;
 
 const EXPECTED: &str = "an absolute path, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azure://CONTAINER/PREFIX";
-/// The cluster's state holds the URLs of waiting backups.
+/// The length of a URL is limited because the cluster's state holds the URLs of waiting backups.
 const MAX_URL_BYTES: usize = 1_024;
 
 section! {
@@ -105,7 +105,8 @@ impl Provider {
 }
 
 impl StoreUrl {
-    /// Whether it is `dir` or a directory below it. Links are not followed, because the store may be a mount that hangs.
+    /// Whether the store is `dir` or a directory below it. Links are not followed, because the store may be a mount
+    /// that hangs.
     pub fn is_inside(&self, dir: &Path) -> bool {
         let dir = std::path::absolute(dir);
         matches!((self, dir), (StoreUrl::Directory(store), Ok(dir)) if store.starts_with(&dir))
@@ -117,7 +118,7 @@ impl FromStr for StoreUrl {
 
     fn from_str(text: &str) -> Result<StoreUrl, String> {
         if text.contains("://") && text.contains(['@', '?']) {
-            // It isn't repeated, because it may hold a secret.
+            // The message doesn't repeat the URL, because it may hold a secret.
             return Err(format!(
                 "expected {EXPECTED}, without credentials or parameters; other keys of the store take those"
             ));

@@ -29,7 +29,7 @@ pub struct TextInput<R> {
 }
 
 impl<R: Read> TextInput<R> {
-    /// Reads from `input`, whatever its form.
+    /// Creates a reader of `input`, in any of the supported encodings.
     pub fn new(input: R) -> Self {
         TextInput {
             input,
@@ -41,7 +41,7 @@ impl<R: Read> TextInput<R> {
         }
     }
 
-    /// Reads more, and turns all that is complete into `ready`.
+    /// Reads more input, and decodes all complete characters into `ready`.
     fn fill(&mut self) -> io::Result<()> {
         let before = self.raw.len();
         self.raw.resize(before + BUFFER_BYTES, 0);
@@ -50,7 +50,7 @@ impl<R: Read> TextInput<R> {
         self.ended = read? == 0;
         let form = match self.form {
             Some(form) => form,
-            // A mark has up to three bytes.
+            // A byte-order mark has up to three bytes.
             None if self.raw.len() < 3 && !self.ended => return Ok(()),
             None => {
                 let (form, mark_bytes) = recognise(&self.raw)?;
@@ -162,12 +162,12 @@ pub fn read_text(input: impl Read, max_bytes: u64) -> io::Result<String> {
     })
 }
 
-/// The text of a line, which counts from 1.
+/// Returns the bytes of a line as text, or fails if they aren't UTF-8. `line` is its number, from 1.
 pub fn line_text(line: u64, bytes: &[u8]) -> io::Result<&str> {
     std::str::from_utf8(bytes).map_err(|_| not_utf8(line, bytes))
 }
 
-/// `bytes` is the line, and perhaps more.
+/// Returns the error for a line that isn't UTF-8. `bytes` is the line, and perhaps more.
 fn not_utf8(line: u64, bytes: &[u8]) -> io::Error {
     let valid = match std::str::from_utf8(bytes) {
         Ok(all) => all,

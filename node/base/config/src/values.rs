@@ -124,7 +124,7 @@ impl ByteSize {
         bytes.map(ByteSize)
     }
 
-    /// In bytes, for APIs that count memory.
+    /// Returns the size as a `usize`, for APIs that count memory.
     pub fn bytes(self) -> usize {
         usize::try_from(self.0).unwrap_or(usize::MAX)
     }

@@ -48,7 +48,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// The same context, but samples go through `write`.
+    /// Returns a copy of this context in which samples go through `write`.
     pub fn with_write(&self, write: Arc<dyn WriteApi>) -> Context {
         Context {
             write,

@@ -1,7 +1,7 @@
 //! The metrics of this process, served at `/metrics`.
 //!
-//! What changes with each request is counted here as it happens. What already stands somewhere else,
-//! such as a group's term or the memory of the process, is collected at the scrape.
+//! Figures that change with each request are counted here as it happens. Figures that are already kept elsewhere, such
+//! as a group's term or the memory of the process, are collected at each scrape.
 
 mod process;
 mod queues;
@@ -33,7 +33,8 @@ use quorate_runtime::FairQueue;
 /// A counter for each protocol.
 pub type ByProtocol = Family<[(&'static str, &'static str); 1], Counter>;
 
-/// Concurrent requests with spans share this part of the memory budget, so that they never make the node refuse samples.
+/// Concurrent requests with spans share the memory budget divided by this number, so that they never make the node
+/// refuse samples.
 const BUDGET_PER_SPAN_BYTE_IN_FLIGHT: u64 = 5;
 
 /// The version of this program.
@@ -183,12 +184,13 @@ impl Metrics {
         &self.inflight
     }
 
-    /// The same for spans and log lines. It is separate, so that a flood of them never gets samples refused.
+    /// Returns the budget of bytes in flight for spans and log lines. It is separate, so that a flood of them never
+    /// gets samples refused.
     pub fn span_bytes_in_flight(&self) -> &BytesInFlight {
         &self.span_inflight
     }
 
-    /// The budget of bytes that requests which read hold until they are answered: forms and long addresses.
+    /// Returns the budget for the bytes that read requests hold until they are answered: their forms and long URLs.
     pub fn read_bytes_in_flight(&self) -> &BytesInFlight {
         &self.read_inflight
     }
@@ -220,14 +222,14 @@ impl Metrics {
         &self.connections
     }
 
-    /// Everything, in the OpenMetrics text format.
+    /// Renders all metrics in the OpenMetrics text format.
     pub fn render(&self) -> Result<String, fmt::Error> {
         let mut out = String::new();
         encode(&mut out, &self.registry.read())?;
         Ok(out)
     }
 
-    /// Everything, in Prometheus's text format.
+    /// Renders all metrics in Prometheus's text format.
     pub fn render_text(&self) -> Result<String, fmt::Error> {
         self.render().map(|text| text::from_open_metrics(&text))
     }

@@ -9,7 +9,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
-/// Gives the metrics of the moment. Called at every scrape, so it must be quick and must not block.
+/// Provides the current metrics. It is called at every scrape, so it must be quick and must not block.
 pub trait MetricSource: Send + Sync + Debug + 'static {
     /// The current values.
     fn metrics(&self) -> CoreMetrics;
@@ -22,7 +22,7 @@ pub struct CoreMetrics {
     pub groups: Vec<GroupMetrics>,
     /// The link from this node to each other node.
     pub links: Vec<LinkMetrics>,
-    /// Tenants that have a limit of series. Their number has to be bounded.
+    /// The tenants that have a series limit. The source has to keep this list bounded.
     pub tenants: Vec<TenantMetrics>,
     /// How long the log writer's synced writes took, in seconds.
     pub log_sync: HistogramMetrics,
@@ -56,11 +56,11 @@ pub struct LinkMetrics {
 /// A tenant's series and their limit.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TenantMetrics {
-    /// Its name.
+    /// The tenant's name.
     pub tenant: String,
-    /// Its series that count for the limit, on the shards that this node leads.
+    /// The tenant's series that count towards the limit, on the shards that this node leads.
     pub active_series: u64,
-    /// Its limit in the whole cluster; 0 for none.
+    /// The tenant's limit in the whole cluster, or 0 if it has none.
     pub max_series: u64,
 }
 
@@ -70,8 +70,8 @@ pub type Reasons = Vec<(&'static str, u64)>;
 /// A histogram kept elsewhere.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct HistogramMetrics {
-    /// Upper bound of each bucket and how many observations fell into it and no lower one. The last
-    /// bound is infinite.
+    /// The upper bound of each bucket, and its own count of observations, which is not cumulative. The last bound is
+    /// infinite.
     pub buckets: Vec<(f64, u64)>,
     /// Sum of all observations.
     pub sum: f64,
@@ -88,7 +88,7 @@ pub struct GroupMetrics {
     pub leader_node: Option<u64>,
     /// Whether this replica leads.
     pub leads: bool,
-    /// Whether no majority of the group was heard of for too long.
+    /// Whether the replica has had no contact with a majority of the group for too long.
     pub quorum_lost: bool,
     /// Newest entry in the log.
     pub last_log_index: u64,
@@ -102,15 +102,15 @@ pub struct GroupMetrics {
     pub purged_index: u64,
     /// Series that are not retired.
     pub series: u64,
-    /// Those of them that count for `max_series_per_shard`.
+    /// The series that count towards `max_series_per_shard`.
     pub active_series: u64,
     /// Memory of samples that aren't flushed, in bytes.
     pub head_bytes: u64,
-    /// Sets of stored samples that a read of everything goes through.
+    /// The number of generations, which are the sets of stored samples that a full read has to go through.
     pub generations: u64,
     /// Samples in storage.
     pub stored_samples: u64,
-    /// Bytes that they take before compression by blocks.
+    /// The bytes that the stored samples take before block compression.
     pub stored_bytes: u64,
     /// Proposals waiting for a batch.
     pub queue_depth: u64,

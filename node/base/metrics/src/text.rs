@@ -1,7 +1,8 @@
-//! Prometheus's text format, made of OpenMetrics.
+//! Converts OpenMetrics to Prometheus's text format.
 
-/// In OpenMetrics a counter's samples have `_total` behind the name that its type and help are given for. In Prometheus's
-/// text all have the same name; readers take the type for that of another metric otherwise.
+/// Converts a text in OpenMetrics. There, a counter's samples have the suffix `_total`, but its `TYPE` and `HELP` lines
+/// don't. In Prometheus's format all must have the same name, or readers would take the type for that of another
+/// metric.
 pub(super) fn from_open_metrics(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut help = None;
@@ -18,7 +19,7 @@ pub(super) fn from_open_metrics(text: &str) -> String {
                 out.push_str(line);
                 out.push('\n');
             }
-            // Comes before the type, on which its name depends.
+            // `HELP` comes before `TYPE`, but its name depends on the type, so it is held back.
             Some(("HELP", _, text)) => help = Some(text),
             Some(("TYPE", name, kind)) => {
                 let (suffix, kind) = match kind {
@@ -29,13 +30,13 @@ pub(super) fn from_open_metrics(text: &str) -> String {
                     other => ("", other),
                 };
                 if let Some(help) = help.take() {
-                    // Only OpenMetrics escapes quotes there.
+                    // Only OpenMetrics escapes quotes in help texts.
                     let help = help.replace("\\\"", "\"");
                     out.push_str(&format!("# HELP {name}{suffix} {help}\n"));
                 }
                 out.push_str(&format!("# TYPE {name}{suffix} {kind}\n"));
             }
-            // The unit and the end have no line.
+            // Prometheus's format has no `UNIT` or `EOF` line.
             Some(_) => {}
         }
     }

@@ -20,7 +20,7 @@ pub struct RateLimits {
 
 #[derive(Debug)]
 struct Bucket {
-    /// Below zero after a request that was larger than what was left.
+    /// The tokens that are left. The number is negative after a request that was larger than what was left.
     tokens: f64,
     filled_at: Instant,
 }
@@ -83,7 +83,7 @@ mod tests {
         let end = start + Duration::from_secs(100);
         assert!(limits.take("u", 1, 1_000, end).is_ok());
         assert!(limits.take("t", 1_000_000, 0, end).is_ok(), "no limit");
-        // One request larger than all there is passes, and is paid for afterwards.
+        // A request that is larger than the whole bucket passes, and is paid for afterwards.
         let later = end + Duration::from_secs(60);
         assert!(limits.take("t", 30_000, 1_000, later).is_ok());
         let after = |seconds| limits.take("t", 1, 1_000, later + Duration::from_secs(seconds));

@@ -26,7 +26,7 @@ pub enum Encoding {
     FlushedGzip,
     /// zlib, as HTTP names it.
     Deflate,
-    /// The same without zlib's header and checksum, as Loki takes it.
+    /// Like `Deflate`, but without zlib's header and checksum, as Loki takes it.
     RawDeflate,
     /// Frames of Zstandard.
     Zstd,
@@ -83,7 +83,8 @@ impl Encoding {
             }
             Ok(false)
         };
-        // The compressed size says little about the work, so the output decides when to leave the worker.
+        // The compressed size says little about the work, so the size of the output decides when to move off the async
+        // worker.
         if read_beyond(LARGE_BODY_BYTES)? || off_worker(true, || read_beyond(max_bytes))? {
             return Ok(plain);
         }
@@ -136,7 +137,8 @@ fn unpack_snappy_block<A: MemoryAccount>(
     }
 }
 
-/// Whether a frame lacks the four zeros that end it. The decoder takes one that is cut between two blocks.
+/// Whether an LZ4 frame lacks the four zero bytes that end it. The decoder would accept a frame that is cut between two
+/// blocks.
 fn is_cut_lz4(body: &[u8]) -> bool {
     const HAS_CHECKSUM: u8 = 4;
     let Some(frame) = body.strip_prefix(LZ4_FRAME) else {

@@ -14,7 +14,8 @@ pub fn off_worker<T>(long: bool, work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// For async code: runs `work` [at low priority](at_low_priority) if it is `long`, while the worker's other tasks go on.
+/// For async code: runs `work` [at low priority](at_low_priority) if it is `long`, while the worker's other tasks keep
+/// running.
 pub fn off_worker_at_low_priority<T: Send>(long: bool, work: impl FnOnce() -> T + Send) -> T {
     if long {
         off_worker(true, || at_low_priority(work))

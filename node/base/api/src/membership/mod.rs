@@ -80,7 +80,7 @@ fn write_value(f: &mut fmt::Formatter<'_>, key: &str, value: Option<impl fmt::Di
 
 /// The nodes of the cluster, and the moves of replicas between them.
 pub trait MembershipApi: Send + Sync {
-    /// The nodes, the placement and the moves as this node sees them. It needs no quorum.
+    /// Returns the nodes, the placement and the moves as this node sees them. Needs no quorum.
     fn status(&self) -> BoxFuture<'_, Result<MembershipStatus, ApiError>>;
     /// Whether a replica is moving or damaged, or a node isn't active or is in maintenance. It asks no other node.
     fn is_changing(&self) -> bool;

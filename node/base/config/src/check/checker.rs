@@ -19,7 +19,7 @@ pub(super) struct Checker<'a> {
 }
 
 impl Checker<'_> {
-    /// Reports `message` unless `holds`. It is about the first of `keys` that was given somewhere.
+    /// Reports `message` unless `holds`. The error points at the first of `keys` that was given anywhere.
     pub(super) fn require(&mut self, keys: &[&str], holds: bool, message: impl FnOnce() -> String) {
         if let Some(error) = self.error_unless(keys, holds, message) {
             self.findings.errors.push(error);
@@ -65,7 +65,7 @@ impl Checker<'_> {
         }
     }
 
-    /// `small` must not be above `large`, or, if `strict`, must be below it.
+    /// Reports an error if `small` is above `large`. If `strict`, equal values are an error too.
     pub(super) fn ordered<T: PartialOrd + Setting>(
         &mut self,
         small: (&str, &T),

@@ -54,14 +54,15 @@ impl FairQueue {
     ) -> Result<Permit, QueueError> {
         let (start, started) = oneshot::channel();
         let (tenant, id) = self.0.lock().enqueue(tenant, max_running, start)?;
-        // The permit exists while the request waits too, so that its drop cleans up wherever the future is canceled.
+        // The permit is created before the request waits, so that dropping it cleans up wherever the future is
+        // canceled.
         let permit = Permit {
             queue: self.clone(),
             tenant,
             id,
         };
         let Some(deadline) = deadline else {
-            // The sender is dropped unused only with the permit.
+            // The sender is dropped without sending only when the permit is dropped.
             let _ = started.await;
             return Ok(permit);
         };

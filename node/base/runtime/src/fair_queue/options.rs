@@ -38,7 +38,7 @@ impl fmt::Display for Bound {
 /// What a queue keeps for tenants that run nothing, so that they needn't wait at all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reserve {
-    /// The last permits of `max_running`. There must be fewer than that.
+    /// This many of the `max_running` permits. The number must be less than `max_running`.
     Permits(usize),
     /// One permit for each tenant, in addition to `max_running`.
     OnePerTenant,
@@ -49,7 +49,7 @@ pub enum Reserve {
 pub struct QueueOptions {
     /// The value of the label `queue` in metrics.
     pub name: &'static str,
-    /// What errors call its requests, in the plural.
+    /// What errors call the queue's requests, in the plural.
     pub requests: &'static str,
     /// The running requests of all tenants.
     pub max_running: Bound,

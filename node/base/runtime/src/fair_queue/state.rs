@@ -15,7 +15,7 @@ pub struct QueueStats {
     pub name: &'static str,
     /// The requests that have a permit.
     pub running: usize,
-    /// The requests that wait for one.
+    /// The requests that wait for a permit.
     pub waiting: usize,
     /// All requests that were refused because their tenant's queue was full.
     pub refused: u64,
@@ -31,15 +31,15 @@ struct Tenant {
     name: Arc<str>,
     running: usize,
     max_running: Bound,
-    /// By their ids, which rise.
+    /// The waiting requests by their ids, which increase with each request.
     waiting: BTreeMap<u64, oneshot::Sender<()>>,
-    /// The tick at which it arrived, or last got or freed a permit. Freeing counts, because otherwise a tenant would win
-    /// its own permit again from one that arrived while the request ran.
+    /// The tick at which the tenant arrived, or last got or freed a permit. Freeing counts, because otherwise a tenant
+    /// would win its own permit back from one that arrived while the request ran.
     served_at: u64,
 }
 
 impl Tenant {
-    /// `None` if it has no use for a permit.
+    /// Returns the tenant's rank, or `None` if it has no waiting request or is at its limit.
     fn rank(&self) -> Option<Rank> {
         let (first_id, _) = self.waiting.first_key_value()?;
         if self.running >= self.max_running.max {
@@ -142,7 +142,8 @@ impl State {
         }
     }
 
-    /// Starts requests while there are permits. If the first tenant gets none, no later one does: it runs no fewer.
+    /// Starts requests while there are permits. If the first tenant in the ranking can't get one, no later tenant can,
+    /// because those run at least as many requests.
     fn dispatch(&mut self) {
         while let Some((_, name)) = self.ranked.first_key_value()
             && self.has_permit_for(&self.tenants[name])
