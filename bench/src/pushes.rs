@@ -1,4 +1,4 @@
-//! The same samples as OpenTelemetry, Influx and Graphite send them.
+//! Encodes one set of samples as OpenTelemetry, Influx and Graphite send them.
 
 use std::io::Write as _;
 use std::ops::Range;

@@ -46,7 +46,7 @@ impl Grown {
         cluster
     }
 
-    /// Only the first node.
+    /// Starts only the first node.
     fn bootstrap(has_certificates: bool) -> Grown {
         let mut cluster = Grown::new(has_certificates);
         let mut flags = ["--node-id=1", "--shards=1", "--replication-factor=1"]
@@ -73,7 +73,7 @@ impl Grown {
         let member = if id == 1 { 2 } else { 1 };
         let mut command = self.command(member, &["cluster", "invite", "--host=127.0.0.1", "--json"]);
         command.args(invite);
-        // It is refused for as long as the node that it is for counts as reachable.
+        // The invitation is refused for as long as the node that it is for counts as reachable.
         let printed = wait_for("an invitation", || succeeded(&mut command));
         let invitation: Value = serde_json::from_str(&printed).unwrap();
         let token = invitation["token"].as_str().unwrap();
@@ -217,7 +217,7 @@ fn without_certificates_all_addresses_change_at_once() {
 
 fn the_first_node_loses_its_disk(has_certificates: bool) {
     let mut cluster = Grown::start(has_certificates);
-    // While the others are down, nothing tells it of its cluster.
+    // While the others are down, the first node can't learn of its cluster.
     (2..=3).for_each(|id| cluster.kill(id));
     cluster.wipe(1);
     cluster.run(1);
@@ -233,7 +233,7 @@ fn the_first_node_loses_its_disk(has_certificates: bool) {
     cluster.wipe(1);
     cluster.run(1);
     if !has_certificates {
-        // It might be an unrelated server, so it neither bootstraps a cluster nor takes the member's place.
+        // The node might be an unrelated server, so it neither bootstraps a cluster nor replaces the member.
         wait_until("the first node's advice", || {
             cluster.log(1).contains("start it with --join")
         });

@@ -78,7 +78,7 @@ pub(crate) fn line<'a>(report: &'a Report, subject: &str) -> &'a Advice {
     report.advice.iter().find(|line| line.subject == subject).unwrap()
 }
 
-/// Since when all reads are known, from the warning that this is too short.
+/// Returns the time since which all reads are known. It is taken from the warning that this period is too short.
 fn observed_since(nodes: &Nodes) -> String {
     wait_for("the period of observation", || {
         let report = advise(nodes, "7d")?;
@@ -123,7 +123,7 @@ fn fill(nodes: &Nodes) -> String {
     config
 }
 
-/// Reads on node 2, in every way.
+/// Reads on node 2, with every kind of read.
 fn read(nodes: &Nodes) {
     let query = "count(jobs_total or requests_total or queue_length or scraped_used or {__name__=~'by_.*'})";
     assert!(value(nodes, 2, query).is_some());

@@ -28,7 +28,8 @@ const UNUSED: [&str; 13] = [
     "scraped",
     "scraped_and_pushed",
 ];
-/// Nothing reads these either, but they are in use, or a drop would do nothing.
+/// Metrics that nothing reads either, but for which no drop may be advised: they are in use, or a drop would do
+/// nothing.
 const SPARED: [&str; 8] = [
     "replica_lag_seconds",
     "of_rule_that_has_not_run",

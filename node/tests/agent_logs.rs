@@ -158,11 +158,12 @@ fn each_line_counts_once(files: usize, kills: u32) {
         agent.kill().unwrap();
         assert_no_loss_is_reported();
         if is_cut_off {
-            // The newest request may lack its places.
+            // The newest request is skipped, because its file positions may not be stored yet.
             let committed = requests(&buffer).into_iter().rev().skip(1).take(4);
             sent_before = committed.map(|path| (fs::read(&path).unwrap(), path)).collect();
         } else if kill % 5 == 0 {
-            // As if their removal was lost in a power cut, and the machine stayed off for a day.
+            // Put the sent requests back, as if their removal was lost in a power cut and the machine stayed off for a
+            // day.
             for (content, path) in sent_before.drain(..) {
                 fs::write(&path, content).unwrap();
                 let yesterday = SystemTime::now() - Duration::from_secs(86_400);

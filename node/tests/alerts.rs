@@ -13,7 +13,7 @@ use serde_json::Value;
 pub(crate) struct Hook {
     pub(crate) address: String,
     pub(crate) received: Arc<Mutex<Vec<Value>>>,
-    /// How many requests it refuses first.
+    /// How many requests the server refuses before it accepts any.
     refuses: Arc<Mutex<u32>>,
 }
 

@@ -61,7 +61,7 @@ fn write_incident(nodes: &Nodes) {
     nodes.run("silence add SlowCheckout --comment planned --author ann");
 }
 
-/// Each call, with a place in its result and what must be there.
+/// Returns each call, with a path into its result and the value that must be there.
 #[rustfmt::skip]
 fn calls() -> Vec<(&'static str, Value, &'static str, Value)> {
     let (db, slow) = ("{service_name=\"db\"}", "latency_seconds{job=\"checkout\"}");

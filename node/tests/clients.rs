@@ -11,7 +11,7 @@ use crate::support::{
 use quorate_proto::v1::Histogram;
 use serde_json::json;
 
-/// Between samples.
+/// The time between two samples.
 const STEP_MS: i64 = 15_000;
 const SAMPLES: i64 = 120;
 
@@ -133,7 +133,7 @@ fn promtool_asks_all_that_it_can(cluster: &Cluster, last_ms: i64) {
     assert_contains!(said, "bad_data: invalid parameter \"query\": 1:5: parse error");
 }
 
-/// Asks both, and compares the series in an order of their own.
+/// Sends a request to both servers, and compares the series after sorting them.
 fn compare(ours: &str, theirs: &str, path: &str, parameters: &[(&str, &str)]) {
     let ask = |address: &str| {
         let mut data = data(address, path, parameters);
@@ -155,8 +155,8 @@ fn a_prometheus_that_reads_from_a_node_answers_as_the_node(cluster: &Cluster, la
         cluster.http(0)
     );
     let prometheus = Prometheus::start(&dir.join("prometheus"), &config, &[]);
-    // Numbers only: 2.42 doesn't read histograms from elsewhere yet.
-    // Between samples: a window of 2.42 includes its left end, one of 3.x does not.
+    // Only floats are compared, because 2.42 doesn't read histograms from a remote store yet. The queries end between
+    // samples, because a window includes its left end in 2.42 but not in 3.x.
     let end_ms = last_ms + 1_000;
     let (start, end) = (seconds(end_ms - 20 * 60_000), seconds(end_ms));
     for query in [

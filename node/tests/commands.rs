@@ -16,8 +16,9 @@ const PRODUCT: &[&str] = &[
     "storage",
 ];
 
-/// The commands about certificates, removal, healing and upgrades that messages advise, each with a file of tests and the
-/// text with which that runs it. [`every_command_that_needs_only_a_node_succeeds`] runs those that aren't only parsed.
+/// The commands about certificates, removal, healing and upgrades that messages advise. Each comes with a test file,
+/// and the text in that file that runs the command. [`every_command_that_needs_only_a_node_succeeds`] runs those that
+/// aren't only parsed.
 const ADVISED: &[(&str, &str, &str)] = &[
     ("cert client", "node/tests/push/syslog.rs", "cert client"),
     ("cert init", "node/tests/access/new_ca.rs", "run(dir, &replace"),
@@ -85,7 +86,7 @@ const FOREIGN_FLAGS: &[&str] = &[
     "web",
 ];
 
-/// Commands that are only parsed, by how they begin, and why.
+/// The beginnings of the commands that are parsed but not run, each with the reason.
 const ONLY_PARSED: &[(&str, &str)] = &[
     (
         "quorate server",
@@ -192,7 +193,7 @@ const ONLY_PARSED: &[(&str, &str)] = &[
     ("quorate storage verify", "needs a node that doesn't run"),
 ];
 
-/// What stands for something of the reader's own, and what it is here.
+/// The placeholders that readers replace with their own values, each with its replacement in this test.
 const PLACEHOLDERS: &[(&str, &str)] = &[
     ("http://other:9090", "http://HTTP"),
     ("https://other/", "http://HTTP/"),
@@ -269,11 +270,11 @@ fn files(below: &[&str], ending: &str) -> Vec<(PathBuf, String)> {
     found
 }
 
-/// README first: its commands build on each other.
+/// Returns the documents. The README comes first, because its commands build on each other.
 fn documents() -> Vec<(PathBuf, String)> {
     let mut documents = files(&["README.md"], ".md");
     documents.extend(files(&["CONTRIBUTING.md", "docs", "deploy"], ".md"));
-    // It has synopses, not examples. Its help texts are checked at their source.
+    // The reference of the commands has synopses, not examples. Its help texts are checked at their source.
     documents.retain(|(path, _)| !path.ends_with("reference/commands.md"));
     documents
 }
@@ -312,7 +313,7 @@ fn shown_texts() -> Vec<String> {
     for (_, source) in sources.filter(|(path, _)| !is_test(path)) {
         // Comments and tests are shown to nobody.
         let shown = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
-        // A string may go on in the next line.
+        // A string may continue on the next line.
         let shown: String = shown.split("\\\n").map(str::trim_start).collect();
         let lines = shown.lines().filter(|line| !line.trim().starts_with("//"));
         texts.extend(lines.map(str::to_owned));
@@ -413,7 +414,7 @@ fn complaint(words: &[String]) -> Option<clap::Error> {
 
 #[test]
 fn every_command_passes_the_checks_of_its_parser() {
-    // They are there only if the profile compiles clap_builder with debug assertions.
+    // The checks exist only if the profile compiles `clap_builder` with debug assertions.
     let checked = std::panic::catch_unwind(|| {
         let twice = [clap::Arg::new("twice"), clap::Arg::new("twice")];
         clap::Command::new("wrong").args(twice).debug_assert();
@@ -506,7 +507,8 @@ fn a_test_runs_every_advised_command_about_certificates_and_members() {
     }
 }
 
-/// `quorate export` in a sentence is a name: what it needs may be missing, but it has to exist.
+/// A command in a sentence, such as `quorate export`, is only a name. Its required arguments may be missing, but it has
+/// to exist.
 #[test]
 fn every_command_that_a_sentence_names_exists() {
     let mut checked = 0;
@@ -514,7 +516,7 @@ fn every_command_that_a_sentence_names_exists() {
         let prose = text.split("```").step_by(2);
         let spans = prose.flat_map(|part| part.split('`').skip(1).step_by(2));
         for span in spans.filter(|span| span.starts_with("quorate ")) {
-            // `verify|dump` are two.
+            // `verify|dump` names two commands.
             let (start, others) = span.split_once('|').unwrap_or((span, ""));
             let stem = start.rsplit_once(' ').map_or("", |(stem, _)| stem);
             let commands = others.split('|').filter(|other| !other.is_empty());

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::support::nodes::Nodes;
 use crate::support::{agent, assert_contains, status_and_text, wait_until};
 
-/// As an editor on Windows saves it. One of its two panels can't be shown.
+/// A dashboard as an editor on Windows saves it. One of its two panels can't be shown.
 pub(crate) const FILE: &str = "\u{feff}{\"uid\": \"hosts\",  \"title\": \"Hosts é\", \"tags\": [\"linux\"],\r\n\
     \"panels\": [{\"type\": \"timeseries\"}, {\"type\": \"geomap\", \"title\": \"Map\"}]}\r\n";
 const ALL: &str = "/api/v1/dashboards";

@@ -1,4 +1,4 @@
-//! What stands in `deploy` must work as it stands there, as far as that shows without deploying it.
+//! The files in `deploy` must work as they are, as far as that can be checked without deploying them.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -54,7 +54,7 @@ fn strings(value: &Value) -> Vec<&str> {
         .unwrap_or_default()
 }
 
-/// What a container's node is configured to.
+/// Returns the configuration of a container's node.
 fn configured(service: &Value) -> Loaded {
     let environment: BTreeMap<String, String> =
         serde_json::from_value(service["environment"].clone()).unwrap();
@@ -262,7 +262,7 @@ fn the_unit_forbids_bootstrapping_once_the_node_has_been_a_member() {
 #[test]
 fn systemd_takes_the_units() {
     for name in ["quorate.service", "quorate-agent.service"] {
-        // It wants the binary to be there.
+        // systemd's check needs the unit's binary to exist.
         let unit = text(&format!("systemd/{name}")).replace("/usr/bin/quorate", binary().to_str().unwrap());
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join(name);

@@ -9,7 +9,7 @@ use crate::support::{
 
 const DAY_MS: i64 = 24 * 3_600_000;
 const SERIES: usize = 500;
-/// With these, the half megabyte that an empty node takes is a small part of the folder.
+/// With this many samples, the half megabyte that an empty node takes is a small part of the folder.
 const SAMPLES: i64 = 2_000;
 const ADMIN: (&str, &str) = ("QUORATE_ENABLE_ADMIN_API", "true");
 
@@ -44,7 +44,7 @@ fn visible_samples(address: &str) -> i64 {
     instant_value(address, "sum(count_over_time(noise[10d])) or vector(0)").unwrap() as i64
 }
 
-/// The lengths of all files in a folder. Some may go meanwhile.
+/// Returns the total length of the files in a folder. Some may be deleted meanwhile.
 fn bytes_in(path: &Path) -> u64 {
     match std::fs::read_dir(path) {
         Ok(entries) => entries.flatten().map(|entry| bytes_in(&entry.path())).sum(),

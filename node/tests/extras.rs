@@ -16,7 +16,7 @@ use quorate_proto::v1::{
 use quorate_test_support::DevNode;
 use serde_json::{Value, json};
 
-/// `prometheus.WriteRequest`: what it holds has the field numbers of our own messages.
+/// A `prometheus.WriteRequest`. Its contents have the same field numbers as our own messages.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Request {
     #[prost(message, repeated, tag = "1")]
@@ -60,7 +60,8 @@ fn exemplar(trace: &str, value: f64, timestamp: i64) -> Exemplar {
     }
 }
 
-/// A sample of each job, two exemplars with it or behind it, and what 30 metrics are.
+/// Returns a request with a sample of each job, two exemplars with or after each sample, and the metadata of 30
+/// metrics.
 fn request(start_ms: i64) -> Request {
     let mut all = Vec::new();
     for number in 0..JOBS {
@@ -70,7 +71,7 @@ fn request(start_ms: i64) -> Request {
         };
         let first = exemplar("first", 0.5, start_ms);
         let second = exemplar("second", 2.0, start_ms + 1_500);
-        // As senders that aren't Prometheus send them, and as Prometheus does: a series each.
+        // Other senders put exemplars in the same series as the sample. Prometheus sends a separate series for each.
         if number % 2 == 0 {
             all.push(series(number, vec![sample], vec![first, second]));
         } else {
@@ -194,7 +195,7 @@ fn exemplars_and_metadata_are_read_from_every_node() {
     let (status, text) = cluster.write(0, &request(start_ms));
     assert_eq!(status, 204, "{text}");
     check_every_node(&cluster, start_ms, "as written");
-    // What comes again, comes too late or can't be stored is no error, and changes nothing.
+    // Data that is repeated, late or can't be stored causes no error, and changes nothing.
     let (status, text) = cluster.write(1, &request(start_ms));
     assert_eq!(status, 204, "{text}");
     let late = series(0, vec![], vec![exemplar("late", 7.0, start_ms - 1)]);
@@ -220,7 +221,8 @@ fn exemplars_and_metadata_are_read_from_every_node() {
         let line = format!("quorate_exemplars_dropped_total{{reason=\"{reason}\"}}");
         sum_of(&cluster, &line)
     };
-    // Of the resend, the last one of a series is known to be a duplicate, the one before only to be late.
+    // In the repeated request, a series' last exemplar is recognized as a duplicate, and the one before it only as
+    // late.
     wait_until("all replicas to have counted", || {
         dropped("duplicate") + dropped("out_of_order") >= stored + 3
     });

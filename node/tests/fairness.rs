@@ -7,7 +7,7 @@ use crate::support::nodes::Nodes;
 use crate::support::{JSON, exposed_metric, get_with, now_ms, wait_until};
 use crate::traces;
 
-/// Each series sorts its windows so often that only the client or the timeout ends it.
+/// A query that sorts the windows of each series so often that only the client or the timeout ends it.
 const ENDLESS: &str = "sum(quantile_over_time(0.9,quantile_over_time(0.9,load[20m:10ms])[20m:10ms]))";
 
 fn with_flags(flags: &[&str]) -> Nodes {

@@ -133,7 +133,7 @@ impl Tenant<'_> {
             };
             Value::from_iter((0..bytes / 1_000).map(alert)).to_string()
         });
-        // Versions and annotations make way for each other, so only dashboards are refused.
+        // Versions and annotations evict each other, so only dashboards are refused.
         for _ in 0..20 {
             self.post(
                 "/api/annotations",
@@ -225,8 +225,8 @@ fn memory_mib(cluster: &Cluster, key: &str) -> usize {
     (status_bytes(cluster.nodes()[0].pid, key).unwrap() >> 20) as usize
 }
 
-/// Bounds the peak without the pages of the binary, which are many in a build for tests. The node's own budget counts them,
-/// and lets lists exceed it as queries do.
+/// Asserts that the peak memory is within the budget, not counting the pages of the binary, which are many in a test
+/// build. The node's own budget counts those pages, and lets lists exceed it as queries do.
 #[track_caller]
 fn assert_peak_within(cluster: &Cluster, budget_mib: usize) {
     let peak_mib = memory_mib(cluster, "VmHWM") - memory_mib(cluster, "RssFile");

@@ -1,4 +1,4 @@
-//! What a client of the gRPC services meets with its library's defaults.
+//! How the gRPC services behave for a client that uses its library's defaults.
 
 #[expect(dead_code, reason = "its `main` only reads the command line")]
 #[path = "../../client/examples/write_and_query.rs"]
@@ -23,7 +23,8 @@ async fn connect(cluster: &Cluster, node: usize) -> Channel {
     channel.connect().await.unwrap()
 }
 
-/// The items of all messages. The report must be on the last one only, and one message must not be enough.
+/// Returns the number of items in all messages. Asserts that there are several messages, and that only the last has the
+/// report.
 async fn count<M>(answer: Result<Response<Streaming<M>>, Status>, look: fn(M) -> (usize, bool)) -> usize {
     let messages = answer.unwrap().into_inner().map(|message| look(message.unwrap()));
     let (counts, reports): (Vec<usize>, Vec<bool>) = messages.unzip().await;

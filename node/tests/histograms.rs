@@ -59,7 +59,7 @@ fn stale(timestamp: i64) -> Histogram {
     }
 }
 
-/// As a reader gets it: counts are floats, and not differences.
+/// Returns a histogram as a reader gets it: its counts are floats, and not differences.
 fn as_read(sent: &Histogram) -> Histogram {
     let mut read = sent.clone();
     read.sum.get_or_insert_default();
@@ -83,12 +83,12 @@ fn as_read(sent: &Histogram) -> Histogram {
     read
 }
 
-/// Encoded, so that all bits are compared.
+/// Encodes histograms, so that all their bits are compared.
 fn bytes(histograms: &[Histogram]) -> Vec<Vec<u8>> {
     histograms.iter().map(|h| h.encode_to_vec()).collect()
 }
 
-/// The same without hints, which other storages give anew.
+/// Like `bytes`, but without the counter reset hints, which other storages compute anew.
 fn bytes_without_hints(histograms: &[Histogram]) -> Vec<Vec<u8>> {
     let plain = |h: &Histogram| Histogram {
         reset_hint: if h.reset_hint == 3 { 3 } else { 0 },
@@ -241,7 +241,7 @@ async fn what_a_prometheus_has_stored_of_histograms_is_imported() {
     let start_ms = now_ms() - 3_000_000;
     let time = |step: i64| start_ms + step * 5_000;
     let counts: Vec<Histogram> = (0..500)
-        // Falls once, in the middle.
+        // The counter resets once, in the middle.
         .map(|step| integer(time(step), step % 300 + 1))
         .collect();
     let ended = vec![integer(time(0), 1), integer(time(1), 2), stale(time(2))];
@@ -282,7 +282,7 @@ async fn what_a_prometheus_has_stored_of_histograms_is_imported() {
         );
     }
 
-    // And back: a Prometheus that gets the export answers as we do.
+    // In the other direction, a Prometheus that gets the export answers as we do.
     let back = receiver(&dir.path().join("back"));
     let url = format!("http://{}/api/v1/write", back.address);
     let sent = run(&cluster, &["export", "--remote-write", &url]);

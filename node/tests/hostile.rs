@@ -11,7 +11,7 @@ use crate::support::{Cluster, agent, float_series, get, now_ms, own_metric, say,
 
 const SERIES: usize = 2_000;
 const SAMPLES: i64 = 200;
-/// What one query may hold. All that is stored is more.
+/// The limits on what one query may hold. The stored data exceeds them.
 const LIMITS: [(&str, &str); 2] = [
     ("QUORATE_READ_MAX_SAMPLES", "300000"),
     ("QUORATE_READ_MAX_MEMORY_BYTES_PER_QUERY", "64MiB"),
@@ -81,7 +81,7 @@ fn attacks() -> Vec<Attack> {
         says: "bytes",
     };
     let long_regex = format!("load{{instance=~\"{}\"}}", "a|".repeat(3 * megabyte / 2));
-    // No list of alternatives, for which more would be allowed.
+    // The regex is not a plain list of alternatives, for which the limit is higher.
     let regex = format!("load{{instance=~\"(ab)*{}\"}}", "a|".repeat(100_000));
     // Each takes megabytes once it is compiled.
     let heavy_regexes = format!("{{{}}}", "a=~\"((\\\\pL{10}){9})*\",".repeat(10_000));

@@ -9,7 +9,7 @@ use crate::support::commands::output;
 use crate::support::{agent, data, free_address, is_missing, now_ms, wait_for};
 
 const IMAGE: &str = "localhost/quorate";
-/// It is a little above today's size, so that growth is noticed.
+/// The limit is a little above the image's current size, so that growth is noticed.
 const MAX_PACKED_BYTES: u64 = 42_000_000;
 
 /// Images and containers in a directory of their own. The containers end with the test.

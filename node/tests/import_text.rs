@@ -47,7 +47,7 @@ fn text_is_taken_whole_or_refused_aloud() {
     let path = place.to_str().unwrap();
     let import = ["import", "--openmetrics", path];
 
-    // As Windows saves it.
+    // The text as Windows saves it.
     let room = "room{city=\"Zürich\",path=\"C:\\Apps\\x\"} 21.5\r\n";
     for (form, at) in [
         room.as_bytes().to_vec(),
@@ -87,7 +87,7 @@ fn text_is_taken_whole_or_refused_aloud() {
     let other = succeeds(&cluster, &import, b"");
     assert_contains!(other, "has changed since the interrupted import");
     assert_eq!(count(&cluster, "today"), 101_000);
-    // The same file, whole by now: only what was missing is sent.
+    // The first file is complete by now, and only its missing part is sent.
     std::fs::write(&place, text("yesterday", "")).unwrap();
     fails(&cluster, &import, b"");
     std::fs::write(&place, text("yesterday", "# EOF\n")).unwrap();
@@ -112,9 +112,8 @@ fn text_is_taken_whole_or_refused_aloud() {
     cluster.stop();
 }
 
-/// What is stored of metrics, by name.
-/// An inactive series takes its old samples by id, and asks for its labels at the first recent one. The old samples were
-/// then sent again, and reported as duplicates.
+/// An inactive series takes its old samples by id, and asks for its labels at the first recent one. The old samples
+/// must not be sent again then, and be reported as duplicates.
 #[test]
 fn samples_that_reactivate_a_series_are_counted_once() {
     let cluster = Cluster::temporary(1, &[]);
@@ -166,7 +165,7 @@ fn an_export_is_what_prometheus_reads_and_comes_back_whole() {
         let output = run(cluster, &["export", "--openmetrics", "-"], b"");
         String::from_utf8(output.stdout).unwrap()
     };
-    // Series of a metric come as shards answer.
+    // The series of a metric come in the order in which the shards respond.
     let sorted = |text: &str| {
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
         lines.sort();

@@ -106,7 +106,8 @@ fn a_token_admits_one_node_however_often_it_is_killed() {
 
     let second = Machine::new(root.join("second"), &first.grpc);
 
-    // The token is used up and the node is killed before it has a response: the authority can't record its signature.
+    // This keeps the authority from recording its signature, so the token is used up and the node is killed before it
+    // has a response.
     let obstacle = root.join("certificates/authority/signed.new");
     fs::create_dir(&obstacle).unwrap();
     let killed = second.start(token);
@@ -116,7 +117,7 @@ fn a_token_admits_one_node_however_often_it_is_killed() {
     let third = Machine::new(root.join("third"), &first.grpc);
     assert!(third.refusal(token).contains("node 2 has used the token already"));
 
-    // It stops between storing its certificate and its identity.
+    // The node stops between storing its certificate and its identity.
     let obstacle = second.dir.join("data/IDENTITY.new");
     fs::create_dir(&obstacle).unwrap();
     assert_contains!(second.refusal(token), "write IDENTITY");
@@ -166,7 +167,7 @@ fn a_development_cluster_keeps_its_data_when_its_only_node_is_replaced() {
     assert!(dev(&["remove", "1"]).contains("node 1 is removed"));
     cluster.stop();
 
-    // The removed node comes back, as if it had been down: its peer tells it, and it ends.
+    // The removed node comes back, as if it had been down. Its peer tells it of the removal, and it exits.
     fs::rename(dir.join("node-1.removed"), dir.join("node-1")).unwrap();
     let _unstored = fs::remove_file(dir.join("node-1/data/MEMBERS"));
     let cluster = Cluster::start(&dir, 2);
@@ -239,7 +240,7 @@ fn a_certificate_of_a_join_is_renewed_while_the_node_runs() {
             .ok()
     };
 
-    // Certificates are valid from an hour ago, so this one is due.
+    // Certificates are valid from an hour ago, so this one is due for renewal.
     let (folder, authority) = (
         second.dir.join("certificates"),
         root.join("certificates/authority"),

@@ -129,7 +129,7 @@ async fn listens_at_once_and_stops_in_order() {
     }
     assert_eq!(order, ["stop_taking", "hand_over", "flush", "close"]);
 
-    // A query may outlive all that, and finds no runtime any more. The process ends in order all the same.
+    // A query may outlive the shutdown, and then finds no runtime. The process must still end in an orderly way.
     let late = std::thread::spawn(|| panic!("there is no reactor running"));
     assert!(late.join().is_err());
 }

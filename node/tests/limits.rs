@@ -20,7 +20,7 @@ fn set(cluster: &Cluster, arguments: &str) -> Output {
     output
 }
 
-/// Writes a series for each number. All of one target are on one shard.
+/// Writes a series for each number. All series of one target are on one shard.
 fn write(
     cluster: &Cluster,
     node: usize,
@@ -66,7 +66,7 @@ fn what_a_deletion_frees_is_used_at_once_on_any_shard() {
     delete(cluster, "mistake");
     let (status, text) = write(cluster, 1, "load", 0..900, 90, at_ms);
     assert_eq!(status, 204, "{text}");
-    // The rest is wanted on all shards, through all nodes at once.
+    // All shards compete for the rest of the quota, through all nodes at once.
     std::thread::scope(|scope| {
         for (node, first) in [(0, 0), (1, 1_000), (2, 2_000)] {
             scope.spawn(move || {
@@ -118,7 +118,7 @@ fn a_tenant_gets_all_of_its_limit_and_its_refusals_cost_no_further_entries() {
     for number in 0..50 {
         assert_eq!(write(cluster, 0, "late", number..number + 1, 50, at_ms).0, 400);
     }
-    // One for each write; the group of rules has some of its own.
+    // Each write adds one entry, and the rules group adds some of its own.
     assert!(entries() - before < 75.0, "{before} entries, then {}", entries());
 }
 

@@ -27,7 +27,7 @@ fn a_node_outlives_the_reader_of_its_log() {
         .spawn();
     let mut node = KillOnDrop(child.unwrap());
     let mut line = String::new();
-    // Gone after it.
+    // The reader is closed after the first line.
     BufReader::new(reader).read_line(&mut line).unwrap();
     assert!(!line.is_empty());
     wait_for("the node", || {

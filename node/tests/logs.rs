@@ -9,10 +9,11 @@ use serde_json::{Value, json};
 use crate::support::nodes::Nodes;
 use crate::support::{JSON, assert_contains, data, now_ms, post, wait_for};
 
-/// Without spaces, at which command lines are split.
+/// A selector for all lines. It has no spaces, because command lines are split at spaces.
 pub(crate) const ALL: &str = r#"{service_name=~".+"}"#;
 
-/// Lines with these numbers. Every third is of `cart`, and every ten have the same time.
+/// Returns a request with the lines of these numbers. Every third line belongs to `cart`, and each ten lines share a
+/// time.
 pub(crate) fn body(start_ms: i64, numbers: Range<i64>) -> String {
     let stream = |number: i64| {
         let service = if number % 3 == 0 { "cart" } else { "shop" };
@@ -47,7 +48,8 @@ fn sorted(output: &str) -> Vec<String> {
     lines
 }
 
-/// The texts of all lines, from pages that each node serves in turn and that end among equal times.
+/// Returns the texts of all lines, read in pages. The nodes take turns to serve them, and pages end between lines of
+/// equal time.
 fn paged(nodes: &Nodes, start_ms: i64) -> Vec<String> {
     let [start, end] = [start_ms, start_ms + 60_000].map(|ms| format!("{ms}000000"));
     let (mut texts, mut cursor) = (String::new(), None::<String>);

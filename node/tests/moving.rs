@@ -1,4 +1,4 @@
-//! History moves in from a Prometheus that goes on writing, and out to another: `import`, backfills and `export`.
+//! History moves in from a Prometheus that keeps writing, and out to another: `import`, backfills and `export`.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -160,7 +160,7 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
          metric_relabel_configs: [{{action: drop}}]}}\n\
          remote_write:\n- {{url: 'http://{ours}/api/v1/write', queue_config: {{batch_send_deadline: 100ms}}}}\n"
     );
-    // It would merge the blocks while they are read.
+    // Prometheus must not merge the blocks while they are read.
     let old = Prometheus::start(
         &old,
         &config,
@@ -220,8 +220,8 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
     }
 }
 
-/// A proxy that passes each request on, and then reports the status that is due to it. It responds with the status that
-/// it gets back, and hangs up if it gets none.
+/// Starts a proxy that passes each request on, and reports the server's status to the test. It responds with the status
+/// that the test sends back, and hangs up if it gets none.
 fn start_proxy(to: &str) -> (MockServer, Receiver<(u16, Sender<u16>)>) {
     let (to, (report, reports)) = (to.to_owned(), channel());
     let proxy = MockServer::start(move |request| {
@@ -267,7 +267,8 @@ fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
             };
             requests += 1;
             refused += usize::from(status == 400);
-            // The first request is the metadata, an hour takes three, and two probes follow each that is refused.
+            // The first request has the metadata, each hour takes three requests, and each refused request is followed
+            // by two probes.
             if [8, 13].contains(&requests) {
                 return export.kill().ok();
             }
@@ -292,7 +293,7 @@ fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
     );
     assert_eq!(exemplars[0]["exemplars"][0]["labels"]["trace_id"], "4be1");
 
-    // It is complete, so the next one begins anew, with what Prometheus doesn't take any more.
+    // The export is complete, so the next one starts over, with samples that Prometheus no longer accepts.
     let direct = format!("export --remote-write http://{}/api/v1/write", prometheus.address);
     assert_contains!(desk.ends_with(1, &direct), "out_of_order_time_window");
 }
@@ -356,7 +357,7 @@ fn a_file_that_was_cut_off_is_completed() {
 
     let line = "export --openmetrics cut.om";
     let cut_off = || {
-        // In blocks of 512 bytes.
+        // `ulimit -f` counts blocks of 512 bytes.
         let script = format!("ulimit -f {} && exec \"$0\" \"$@\"", whole.len() * 2 / 3 / 512);
         let mut shell = Command::new("sh");
         shell.args(["-c", &script]).arg(crate::support::binary());
@@ -367,7 +368,7 @@ fn a_file_that_was_cut_off_is_completed() {
     assert_eq!(read("cut.om").unwrap(), whole);
     assert!(read("cut.om.quorate-export").is_err());
 
-    // Another file is in its place by now.
+    // This time, another file has replaced the one that was cut off.
     cut_off();
     desk.put("cut.om", &"x".repeat(whole.len()));
     assert_eq!(desk.ends_with(0, line), "3000 samples of 300 series\n");

@@ -16,7 +16,8 @@ fn names() -> Vec<String> {
     quoted.map(str::to_owned).collect()
 }
 
-/// Which of `names` occur in `program`. A loop in this unoptimised test would take twenty seconds.
+/// Returns which of `names` occur in `program`. It uses `grep`, because a loop in this unoptimised test would take
+/// twenty seconds.
 fn occurring(program: &str, names: &[String]) -> BTreeSet<String> {
     let mut grep = Command::new("grep");
     grep.env("LC_ALL", "C");

@@ -1,5 +1,5 @@
-//! A node whose process may open few files, and thousands of clients that hold connections and say nothing:
-//! writes, flushes and queries go on.
+//! Writes, flushes and queries keep working on a node whose process may open few files, while thousands of clients hold
+//! idle connections.
 
 use std::io::Write as _;
 use std::net::TcpStream;
@@ -34,7 +34,7 @@ fn store_through_idle_connections(nodes: usize, files: u64) {
     let (http, grpc) = (cluster.http(0), cluster.grpc(0));
     let write = |value: usize| {
         let sample = [(now_ms(), value as f64)];
-        // Of many series, so that every shard has something to flush.
+        // Write many series, so that every shard has something to flush.
         let name = |number: usize| float_series(&[("__name__", "load"), ("n", &number.to_string())], sample);
         remote_write(http, (0..100).map(name).collect())
     };

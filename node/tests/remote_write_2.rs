@@ -25,7 +25,7 @@ pub(crate) struct Series {
     pub(crate) labels_refs: Vec<u32>,
     #[prost(message, repeated, tag = "2")]
     pub(crate) samples: Vec<Sample>,
-    // With the field numbers of our own message.
+    // This has the same field numbers as our own message.
     #[prost(message, repeated, tag = "3")]
     pub(crate) histograms: Vec<Histogram>,
     #[prost(message, repeated, tag = "4")]
@@ -100,7 +100,8 @@ const SUMMARY: i32 = 5;
 /// Series that hold start timestamps.
 const COMPANIONS: &str = "{__start_timestamp__=\"ms\"}";
 
-/// Of one series a sample and an exemplar, of another a native histogram; labels are not in order.
+/// Returns a request in which one series has a sample and an exemplar, and another a native histogram. The labels are
+/// not sorted.
 fn request(at_ms: i64) -> Request {
     let took = Series {
         labels_refs: vec![1, 2, 3, 4],
@@ -145,7 +146,7 @@ fn all_of_a_request_is_read_from_every_node() {
     let cluster = Cluster::temporary(4, &[]);
     let sent = request(at_ms);
     assert_eq!(send(cluster.http(0), &sent), (204, String::new(), [1, 1, 1]));
-    // What is stored already is written, too.
+    // Data that is already stored counts as written too.
     assert_eq!(send(cluster.http(1), &sent), (204, String::new(), [1, 1, 1]));
     let time = (at_ms as f64 / 1e3).to_string();
     for node in 0..4 {
@@ -171,10 +172,10 @@ fn all_of_a_request_is_read_from_every_node() {
         let took = json!([{"type": "summary", "help": "How long it took.", "unit": "seconds"}]);
         assert_eq!(metadata, json!({"took_seconds": took}));
     }
-    // Start timestamps are not stored unless one wants them.
+    // Start timestamps are not stored unless they are enabled.
     let companions = data(cluster.http(0), "/api/v1/series", &[("match[]", COMPANIONS)]);
     assert_eq!(companions, json!([]));
-    // By remote write 1.0 it is the same series.
+    // The same labels over remote write 1.0 name the same series.
     let by_1 = float_series(
         &[("job", "api"), ("__name__", "took_seconds_count")],
         [(at_ms, 8.0)],

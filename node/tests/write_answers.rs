@@ -30,7 +30,7 @@ struct Sent {
     start: String,
     headers: String,
     body: Vec<u8>,
-    /// What `content-length` says; as long as the body if nothing.
+    /// The value of `content-length`. `None` means the length of the body.
     declared: Option<String>,
     /// The sender's half of the connection is closed after the body.
     breaks_off: bool,
@@ -81,7 +81,7 @@ fn samples(name: &str, count: i64) -> TimeSeries {
     float_series(&[("__name__", name)], (0..count).map(|at| (first_ms + at, 1.0)))
 }
 
-/// What no node could ever store: the sender has to drop it, or its queue would stand still.
+/// Returns the writes that no node could ever store. The sender has to drop them, or its queue would stall.
 fn hopeless() -> Vec<(u16, &'static str, Sent)> {
     let good = || Sent::new(remote_write_body(vec![samples("good", 1)]));
     let nameless = || series(&[("job", "x")], samples("x", 1).samples, vec![]);
@@ -126,7 +126,7 @@ fn hopeless() -> Vec<(u16, &'static str, Sent)> {
     ]
 }
 
-/// What was refused before, and is stored when it is sent again.
+/// Returns the writes that are refused at first, and stored when they are sent again.
 fn passing() -> Vec<(&'static str, Sent)> {
     let whole = remote_write_body(vec![samples("late", 1)]);
     let length = Some(whole.len().to_string());
@@ -164,7 +164,7 @@ fn only_what_can_never_be_stored_is_4xx() {
     wait_for("the memory for writes to be used up", || {
         let head =
             format!("POST /api/v1/write HTTP/1.1\r\nhost: x\r\n{PROTOBUF}content-length: 1048576\r\n\r\n");
-        // As many as fit, before the first gives up.
+        // Open as many requests as fit, before the first one gives up.
         for _ in 0..4 {
             let mut other = TcpStream::connect(http).unwrap();
             other.write_all(head.as_bytes()).unwrap();
@@ -290,7 +290,7 @@ async fn a_stream_of_writes_hears_that_its_node_stops() {
     stopped.await.unwrap();
 }
 
-/// The entry that brought a shard its retention first moved the cut by the default of 15 days.
+/// The entry that first gives a shard its retention must not move the cut by the default of 15 days.
 #[test]
 fn a_new_cluster_takes_samples_as_old_as_its_retention() {
     let cluster = Cluster::temporary(1, &[("QUORATE_LIMITS_RETENTION", "45d")]);

@@ -19,7 +19,7 @@ use crate::tenant::Tenant;
 
 /// Noise doesn't reach this threshold, so the results can be counted.
 const WATCHING: &str = "anomaly_score(watched) > 5";
-/// The same series, and as few results.
+/// A plain query for comparison. It reads the same series as `WATCHING`, and has as few results.
 const PLAIN: &str = "watched > 5000";
 /// The bars apply to this many series, and grow in proportion for more.
 const BAR_SERIES: u32 = 10_000;

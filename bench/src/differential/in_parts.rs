@@ -1,4 +1,5 @@
-//! The same random queries, evaluated in one place and in parts where the series are.
+//! Checks that random queries give the same results when they are evaluated in one place, and in parts where the series
+//! are.
 
 use std::sync::Arc;
 

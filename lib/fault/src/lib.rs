@@ -51,7 +51,7 @@ macro_rules! crash_point {
     }};
 }
 
-/// This machine's time, for planted bugs that use it instead of the log's.
+/// Returns this machine's time, for planted bugs that use it instead of the log's.
 pub fn local_now_ms() -> i64 {
     let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     since_epoch.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))

@@ -64,7 +64,7 @@ impl Deadline {
         }
     }
 
-    /// This deadline, or `timeout` from now if that is earlier.
+    /// Returns this deadline, or `timeout` from now if that is earlier.
     pub(crate) fn within(self, timeout: Duration) -> Deadline {
         std::cmp::min_by_key(self, Deadline::after(timeout), |deadline| deadline.at)
     }

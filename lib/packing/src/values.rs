@@ -20,8 +20,8 @@ const GOOD_EXPONENT: u8 = 9;
 /// Up to this exponent, which suits microseconds, decimals with distances are used without trying other codecs. Beyond
 /// it, the digits may be noise.
 const GOOD_NEAR_EXPONENT: u8 = 6;
-/// This value plus the exponent is the codec byte of a column of decimals that is followed by a column of distances
-/// from them.
+/// The base of the codec byte for a column of decimals that is followed by a column of distances from them. The
+/// exponent is added to it.
 const CODEC_NEAR: u8 = 32;
 /// A value may be this many units in the last place away from its decimal.
 const NEAR_UNITS: i64 = 1 << 12;

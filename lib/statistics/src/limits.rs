@@ -8,8 +8,8 @@ use crate::quantile::{greater, lesser, median, nth, present, quantile};
 
 /// A deviation counts if it lasted this many points, as it must for an alert with `for: 15m`.
 const LASTING: usize = 3;
-/// This many last points of the history don't count, so that an incident doesn't become usual before it has become the
-/// level.
+/// The number of points at the end of the history that don't count, so that an incident doesn't become usual before it
+/// has become the level.
 const UNSETTLED: usize = 12 * HOUR;
 /// How far a limit is beyond the usual deviations. Without a margin, what happens every week would exceed it every
 /// other week.

@@ -9,7 +9,7 @@ use crate::support::commands::{output, with_input};
 use crate::support::secured::{Node, certificates};
 use crate::support::{TIMEOUT, commands, now_ms, quorate, wait_for, wait_until};
 
-/// Whether it succeeded, and all that it printed.
+/// Runs a command with this input. Returns whether it succeeded, and all that it printed.
 fn said(command: &mut Command, input: &str) -> (bool, String) {
     let done = with_input(command, input);
     (done.status.success(), commands::said(&done))

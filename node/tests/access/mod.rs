@@ -21,7 +21,7 @@ use base64::engine::general_purpose::STANDARD;
 use quorate_test_support::Server;
 use serde_json::Value;
 
-/// Of the password `secret`.
+/// The bcrypt hash of the password `secret`.
 const HASH: &str = "$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
 
 #[test]
@@ -98,7 +98,7 @@ fn a_user_logs_in_with_a_password_until_removed() {
         let request = request.header("authorization", format!("Basic {}", base64(login)));
         request.call().ok().map(|answer| answer.status().as_u16())
     };
-    // Nodes hear of a change within moments.
+    // Nodes learn of a change within moments.
     let comes_to = |login: &str, status: u16| wait_until(login, || ask(login) == Some(status));
     comes_to("ann:any", 200);
     let command = |arguments: &[&str]| {
@@ -236,7 +236,7 @@ fn a_command_goes_through_the_proxy_of_the_environment() {
     );
 }
 
-/// With the keys that Prometheus's users know.
+/// The export's login is configured with the keys that Prometheus's users know.
 #[test]
 fn an_export_logs_in_where_it_sends() {
     let tmp = tempfile::tempdir().unwrap();
@@ -263,7 +263,8 @@ fn an_export_logs_in_where_it_sends() {
     assert_contains!(refusal(&mut node.admin(dir, &export)), "tls_config.ca_file");
 }
 
-/// Node by node, while samples are written: first certificates, then nothing without them.
+/// The nodes change one at a time while samples are written. First they get certificates, and then they accept nothing
+/// without one.
 #[test]
 #[ignore = "long: make test-long"]
 fn an_open_cluster_becomes_a_safe_one_without_losing_a_sample() {
@@ -355,7 +356,7 @@ fn an_open_cluster_becomes_a_safe_one_without_losing_a_sample() {
     );
 }
 
-/// The same file gives the same answers, except to probes, which can't log in here.
+/// Quorate and Prometheus respond alike with the same file, except to probes, which can't log in here.
 #[test]
 fn a_web_configuration_file_means_what_it_means_to_prometheus() {
     const TEST: &str = "a_web_configuration_file_means_what_it_means_to_prometheus";
@@ -390,7 +391,7 @@ fn a_web_configuration_file_means_what_it_means_to_prometheus() {
         "/metrics",
         "/nothing-here",
     ];
-    // Nobody, a wrong password, a user that there isn't, the right one.
+    // No login, a wrong password, an unknown user, and the right login.
     let logins = [None, Some("ann:other"), Some("bob:secret"), Some("ann:secret")];
     for path in paths {
         for login in logins {

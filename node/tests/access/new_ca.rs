@@ -91,7 +91,8 @@ fn data_tokens_and_backups_outlast_a_lost_ca_and_a_leaked_one() {
     a_pod_advises_a_ca_for_its_volume(dir, &replace);
 }
 
-/// The test of the chart starts pods with such a CA. They need ports of their own.
+/// Checks the advice that a pod gives. Only the chart's test starts pods with such a CA, because they need their own
+/// ports.
 fn a_pod_advises_a_ca_for_its_volume(dir: &Path, for_machines: &str) {
     fs::create_dir(dir.join("volume")).unwrap();
     fs::rename(dir.join("data-1"), dir.join("volume/node-1")).unwrap();

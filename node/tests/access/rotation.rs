@@ -18,9 +18,9 @@ use crate::support::commands::output;
 use crate::support::secured::{Node, certificates, times};
 use crate::support::{Prometheus, TIMEOUT, data, is_missing, now_ms, say, wait_for, wait_until};
 
-/// Of the target, which is scraped twice a second.
+/// The number of series of the target, which is scraped twice a second.
 const SERIES: usize = 250;
-/// Each is the name of a way to log in, of the queue that uses it, and of the tenant that it writes to.
+/// Each name is used for a way to log in, for the queue that uses it, and for the tenant that the queue writes to.
 const LOGINS: [&str; 4] = ["tls_config", "basic_auth", "authorization", "oauth2"];
 
 /// A real Prometheus that sends all it scrapes to a node, once by each login.
@@ -69,7 +69,8 @@ impl<'a> Agent<'a> {
         serde_json::from_str::<Value>(&found).unwrap()["data"].take()
     }
 
-    /// Waits until each login has brought a sample that was scraped after this call began. Returns when it began.
+    /// Waits until each login has delivered a sample that was scraped after this call began. Returns the time at which
+    /// the call began.
     fn arrives(&self) -> i64 {
         let now_ms = now_ms();
         for login in LOGINS {
@@ -82,7 +83,7 @@ impl<'a> Agent<'a> {
         now_ms
     }
 
-    /// Waits until a queue complains of this.
+    /// Waits until the queue of `login` logs a line that contains `of`.
     fn complains(&self, login: &str, of: &str) {
         wait_until(&format!("{login}: {of}"), || {
             let log = std::fs::read_to_string(self.dir.join("prometheus/log")).unwrap();
@@ -91,7 +92,7 @@ impl<'a> Agent<'a> {
         });
     }
 
-    /// Waits until each login has brought all that was scraped so far. Returns how many samples that are.
+    /// Waits until each login has delivered all samples that were scraped so far, and returns their number.
     fn has_lost_nothing(&self) -> usize {
         let query = format!("sum(count_over_time(load[1d] @ {}))", self.arrives() as f64 / 1e3);
         let count = |data: Value| data["result"][0]["value"][1].as_str().unwrap().parse().unwrap();
@@ -236,7 +237,7 @@ struct State {
     key: EcdsaKeyPair,
     /// The client's secret, and the id of the key.
     secret: &'static str,
-    /// When its tokens expire.
+    /// When the provider's tokens expire.
     ends_s: i64,
 }
 

@@ -1,4 +1,4 @@
-//! In each place that takes a secret there is a canary to look for.
+//! Puts a canary into each setting that takes a secret, and checks that no output shows it.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use crate::support::commands::{output, said, succeeded};
 use crate::support::secured::{Node, certificates};
 use crate::support::{assert_contains, get, get_with, post, quorate, wait_for, wait_until};
 
-/// Answers everybody that it doesn't know them. Returns its address.
+/// Starts a server that responds to every request with 401, and returns its address.
 fn stranger() -> String {
     MockServer::start(|_| Response::new(401, "")).address()
 }
@@ -83,7 +83,7 @@ fn no_secret_is_shown_anywhere() {
         assert!(status == 401 || status == 503, "{authorization}: {status}");
         shown.push(text);
     }
-    // The token in the place of its id.
+    // The token is passed where its id is expected.
     shown.push(printed(
         &mut node.admin(dir, &["access", "token", "revoke", token.trim()]),
     ));
@@ -194,7 +194,7 @@ fn verbose_node(dir: &Path) -> Node {
     Node::start(dir, &settings.map(String::from))
 }
 
-/// Looks through these texts and the node's log.
+/// Asserts that no canary is in these texts or in the node's log.
 fn assert_no_canary(dir: &Path, mut shown: Vec<String>) {
     shown.push(std::fs::read_to_string(dir.join("log")).unwrap());
     let login = base64("ann:canary");
@@ -347,7 +347,7 @@ fn a_mistake_in_a_file_shows_no_secret() {
     }
 }
 
-/// Else a tenant could have a node send its key.
+/// Otherwise a tenant could make a node send out its private key.
 #[test]
 fn only_an_administrator_names_files_of_the_nodes() {
     let tmp = tempfile::tempdir().unwrap();

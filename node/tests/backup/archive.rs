@@ -70,7 +70,7 @@ fn archived_samples_are_read_deleted_copied_and_restored() {
         "are intact"
     );
 
-    // Another place gets the archived objects too, and the restored cluster has a third as its store.
+    // A backup to a second store includes the archived objects. The restored cluster uses a third store as its own.
     let (copy, own) = (Store::directory(), Store::directory());
     nodes.run(&format!("backup create --to {}", copy.url));
     drop((nodes, store));

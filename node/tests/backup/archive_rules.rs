@@ -8,7 +8,7 @@ use super::{KEY, SERIES, Store};
 use crate::support::nodes::Nodes;
 use crate::support::{assert_contains, data, wait_until};
 
-/// The samples of `old` in a backup, for each series.
+/// Returns how many samples of `old` a backup has, per series.
 fn exported(store: &Store, backup: &str) -> u64 {
     let file = store.path(&format!("export-{backup}"));
     let line = format!(
@@ -39,7 +39,7 @@ fn a_survivor_that_missed_the_start_of_archiving_keeps_the_archive() {
     );
     nodes.stop(4);
     nodes.run("cluster limits set local_retention=2d");
-    // The second one lists what the first has archived.
+    // The second backup lists what the first has archived.
     nodes.run("backup create");
     nodes.run("backup create");
     (1..=3).for_each(|node| nodes.kill(node));
@@ -177,7 +177,7 @@ fn a_lost_day_is_written_back_from_the_backup_that_is_named_and_held() {
     let archiving = store.newest(&nodes);
     nodes.run("backup create");
     let verify = format!("backup verify --at {archiving} {}", store.flag());
-    // The first object without which that backup lacks only archived data.
+    // Remove the first object without which the backup lacks archived data and nothing else.
     for object in BTreeSet::from_iter(store.objects()) {
         let bytes = fs::read(&object).unwrap();
         fs::remove_file(&object).unwrap();

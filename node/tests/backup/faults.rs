@@ -122,7 +122,7 @@ fn a_deletion_that_lacks_nodes_says_what_has_changed_and_what_to_do() {
         "nothing was changed",
         "Retry when `quorate cluster status` shows a leader"
     );
-    // It would fail without a backup too.
+    // The request would fail without a backup too, so the error must not advise `no_backup`.
     assert!(!text.contains("no_backup"), "{text}");
 }
 

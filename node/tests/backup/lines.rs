@@ -16,7 +16,7 @@ fn lines_are_restored_once_and_equal_ones_as_often_as_they_were_stored() {
     let restore = |flags: &str| nodes.run(&format!("backup restore {} --kind lines{flags}", store.flag()));
     let delete = |text: &str| nodes.run(&format!(r#"logs delete {ALL}|="{text}" --yes --no-backup"#));
     let start_ms = now_ms() - 60_000;
-    // They need several requests of a restore, and several pages of an export.
+    // This many lines need several requests of a restore, and several pages of an export.
     for first in (0..20_000).step_by(5_000) {
         push(&nodes, 1, &body(start_ms, first..first + 5_000));
     }
@@ -78,7 +78,7 @@ fn restores_that_overlap_and_are_cut_off_by_kills_add_each_line_once() {
         killed.iter().for_each(|node| nodes.kill(*node));
         killed.iter().for_each(|node| nodes.start_again(*node));
         nodes.await_all_ready();
-        // One that has succeeded promises all lines. The manual says to repeat one that has failed.
+        // A restore that has succeeded guarantees all lines. The manual says to repeat one that has failed.
         if !restores
             .map(|mut restore| restore.wait().unwrap().success())
             .contains(&true)

@@ -37,7 +37,7 @@ struct Store {
 }
 
 impl Store {
-    /// A directory. Backups are made only on request.
+    /// Creates a store in a directory. Backups are made only on request.
     fn directory() -> Store {
         let dir = tempfile::tempdir().unwrap();
         let url = dir.path().join("store").display().to_string();
@@ -45,7 +45,7 @@ impl Store {
         Store::with(dir, url, json!({}))
     }
 
-    /// `keys` are further ones of the section `store`.
+    /// Creates a store at `url`. `keys` are further keys of the section `store`.
     fn with(dir: TempDir, url: String, mut keys: Value) -> Store {
         let store = Store { dir, url };
         std::fs::write(store.path("key"), KEY).unwrap();
@@ -87,8 +87,8 @@ impl Store {
         newest["backup"].as_str().unwrap().to_owned()
     }
 
-    /// Moves a directory to `away`. The thinning after a backup would create it again, so this first waits for a backup
-    /// to another store, which comes after that thinning and has none.
+    /// Moves the store's directory to `away`. The thinning after a backup would create it again, so this first waits
+    /// for a backup to another store. That backup runs after the thinning, and has no thinning of its own.
     fn take_away(&self, nodes: &Nodes) {
         let other = Store::directory();
         nodes.run(&format!("backup create --to {}", other.url));
@@ -120,7 +120,7 @@ pub(crate) fn write(nodes: &Nodes, node: u64, job: &str, samples: i64) {
             ("instance", &instance.to_string()),
         ];
         let one = float_series(&labels, samples);
-        // A sender repeats a write that meets a change of leaders.
+        // A sender retries a write that fails during a change of leaders.
         wait_until("a write", || {
             remote_write(nodes.http(node), vec![one.clone()]).0 == 204
         });

@@ -10,7 +10,7 @@ use crate::support::load::Load;
 use crate::support::nodes::Nodes;
 use crate::support::{assert_contains, data, wait_for, wait_until};
 
-/// With it, a few megabytes take seconds to upload.
+/// With this flag, a few megabytes take seconds to upload.
 const SLOW: &str = "--store-bytes-per-second=1MiB";
 const SAMPLES: i64 = 30_000;
 
@@ -138,7 +138,8 @@ fn a_backup_in_a_directory_outlasts_a_kill_and_a_move() {
     outlasts_trouble_and_is_restored_into_one_node_and_five(&Store::directory());
 }
 
-/// Checks BAK-1. A limit stands for what a consumer notes in another group after its samples are acknowledged.
+/// Checks BAK-1. The test uses a limit in place of the progress that a consumer stores in another group after its
+/// samples are acknowledged.
 #[test]
 #[ignore = "long: make test-long"]
 fn no_group_of_a_backup_is_ahead_of_its_samples() {

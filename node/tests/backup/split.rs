@@ -11,7 +11,7 @@ use crate::support::{assert_contains, data, now_ms, post, wait_until};
 const PAGE: &str = include_str!("../../../docs/operate/more-shards.md");
 const FAMILIES: usize = 40;
 
-/// Families with metadata. Their series have no target, so all their labels place them.
+/// Writes metric families with metadata. Their series have no target, so they are placed by all their labels.
 fn write_families(nodes: &Nodes) {
     let family =
         |at| format!("# HELP plain_{at} Help {at}.\n# TYPE plain_{at} gauge\nplain_{at}{{a=\"b\"}} {at}\n");
@@ -21,7 +21,7 @@ fn write_families(nodes: &Nodes) {
     });
 }
 
-/// The last two kinds of request go only to the shard that the ring names.
+/// Returns the responses to several kinds of request. The last two kinds go only to the shard that the ring names.
 fn answers(nodes: &Nodes, time: &str) -> Vec<Value> {
     let get = |path, parameter| {
         data(
@@ -133,7 +133,7 @@ fn split_shards_share_their_archive_and_are_recovered_from_the_backup_with_fewer
     assert_eq!(answers(&new, &time), before);
     assert_eq!(shards_and_series(&new, 1), (8, series));
 
-    // Its own backup can be split again.
+    // The new cluster's own backup can be split again.
     new.run("cluster resume");
     new.run("backup create --take-over");
     drop(new);

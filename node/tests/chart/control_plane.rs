@@ -103,7 +103,7 @@ impl Api {
         }
     }
 
-    /// `None` if the object doesn't exist. A relative path is below the test's namespace.
+    /// Sends a request, and returns `None` if the object doesn't exist. A relative path is below the test's namespace.
     pub(super) fn send(&self, method: &str, path: &str, body: &Value) -> Option<Value> {
         let path = if path.starts_with('/') {
             path.to_owned()

@@ -1,4 +1,5 @@
-//! Argo CD syncs only if an object that is no hook differs. So each value that changes a hook must change such an object too.
+//! Argo CD syncs only if an object other than a hook differs. So each value that changes a hook must change such an
+//! object too.
 
 use std::fs;
 
@@ -12,7 +13,7 @@ const ALL_VALUES: &str = include_str!("all_values.yaml");
 /// A release with the values that conflict with those of `all_values.yaml`.
 const MORE_VALUES: &str =
     "kubeStateMetrics: {existing: {namespace: kube-system, selector: {app: a}, port: 9090}}";
-/// Second settings of the values that need each other, and so can't go back to their defaults alone.
+/// Alternative settings for the values that depend on each other, and so can't go back to their defaults one at a time.
 const SECOND_SETTINGS: &str = "
 backups: {url: 's3://other', keySecret: other}
 gateway: {host: other.example.com, parentRefs: [{name: other}]}
@@ -26,7 +27,7 @@ struct Render {
     compared: Vec<String>,
 }
 
-/// `None` if the chart refuses the values.
+/// Renders the chart. Returns `None` if it refuses the values.
 fn render(values: &Value) -> Option<Render> {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, values.to_string()).unwrap();

@@ -48,7 +48,7 @@ impl Kubelet {
         self.fewest_ready.swap(usize::MAX, Ordering::Relaxed)
     }
 
-    /// As `kubectl exec POD -- /usr/bin/quorate WORDS`.
+    /// Runs a command as `kubectl exec POD -- /usr/bin/quorate WORDS` would.
     pub(super) fn exec(&self, pod: &str, words: &str) -> String {
         let (sandbox, container) = self.pods.lock()[pod].clone();
         let args: Vec<Value> = words
@@ -192,7 +192,7 @@ struct Probe<'a> {
     port: &'a Value,
     due: Instant,
     failures: u64,
-    /// `None` until it has succeeded, or has failed often enough.
+    /// The probe's result. `None` until it has succeeded, or has failed often enough.
     result: Option<bool>,
 }
 

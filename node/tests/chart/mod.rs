@@ -151,8 +151,8 @@ impl Release {
         assert_eq!(ca(), before);
     }
 
-    /// An upgrade without the Secret advises a command. With its CA, an installation over the kept claims continues the
-    /// cluster. This kubelet doesn't update the files of running pods.
+    /// Checks that an upgrade without the Secret advises a command. With the CA from that command, an installation over
+    /// the kept claims continues the cluster. The test's kubelet doesn't update the files of running pods.
     fn replace_lost_ca(&self) {
         let cluster = self.recorded_cluster();
         run("kubectl delete secret/quorate-authority");
@@ -179,7 +179,8 @@ impl Release {
         assert_eq!(self.recorded_cluster(), cluster);
     }
 
-    /// Empty pods don't pass for the cluster that had the data, until the value allows them to bootstrap.
+    /// Checks that empty pods aren't mistaken for the cluster that had the data, until the value allows them to
+    /// bootstrap.
     fn lose_all_volumes(&self) {
         let restart = || {
             run("kubectl scale statefulset/quorate --replicas 0");
@@ -194,7 +195,7 @@ impl Release {
             "helm upgrade --reuse-values --force-conflicts --no-hooks --set allowBootstrap=true quorate",
         );
         output(upgrade.arg(CHART));
-        // This kubelet gives only new pods the changed ConfigMap.
+        // The test's kubelet gives the changed ConfigMap only to new pods.
         restart();
         await_rollout();
     }

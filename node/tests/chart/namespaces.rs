@@ -3,7 +3,7 @@
 use super::programs::{command, run};
 use crate::support::{not_run, say};
 
-/// Runs the ignored test of this name there, in a new working directory.
+/// Runs the ignored test of this name in new namespaces and a new working directory.
 pub(super) fn run_in_own(test: &str) {
     if !run("id -u").starts_with('0') {
         return not_run(test, "it needs root to create namespaces");

@@ -18,7 +18,7 @@ use crate::support::{binary, wait_for};
 
 const DEPLOY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
 
-/// The names of the pods, in the file `hosts`, and the last byte of the last address.
+/// The pods' entries in the file `hosts`, and the last byte of the last address that was assigned.
 static HOSTS: Mutex<(BTreeMap<String, String>, u8)> = Mutex::new((BTreeMap::new(), 1));
 
 pub(super) fn text(value: &Value) -> &str {
@@ -58,7 +58,7 @@ pub(super) struct Sandbox {
 }
 
 impl Sandbox {
-    /// Each pod gets a new address, as in a real cluster.
+    /// Creates the sandbox of a pod. Each pod gets a new address, as in a real cluster.
     pub(super) fn new(api: &Api, pod: Value) -> Sandbox {
         let mut hosts = HOSTS.lock();
         hosts.1 += 1;
@@ -198,7 +198,7 @@ impl Sandbox {
         self.dir.join(text(&container["name"]))
     }
 
-    /// The root belongs to root, so the container can't write to it.
+    /// Builds a container's root file system. The user root owns it, so the container can't write to it.
     fn make_root(&self, container: &Value, volumes: &BTreeMap<&str, PathBuf>) {
         let inside = |path: &str| self.root(container).join(path.trim_start_matches('/'));
         bind(&binary(), &inside("/usr/bin/quorate"), "ro");

@@ -88,7 +88,7 @@ pub(super) fn validate() {
     guard_installed_release();
 }
 
-/// A later `--namespace` in `flags` overrides the first.
+/// Returns a Helm command for the chart. A `--namespace` in `flags` overrides the default one.
 fn helm(verb: &str, flags: &str) -> Command {
     let mut helm = command(&format!("helm {verb} --namespace {PRIVILEGED} {flags} quorate"));
     helm.arg(CHART);
@@ -223,7 +223,7 @@ fn check_all_values() {
         for immutable in ["selector", "volumeClaimTemplates"] {
             assert!(!object["spec"][immutable].to_string().contains(label), "{name}");
         }
-        // A quota may demand both of every container.
+        // A quota may demand both a CPU request and a memory limit of every container.
         for container in containers(object) {
             let resources = &container["resources"];
             assert!(resources["requests"]["cpu"].is_string(), "{name}");
@@ -318,7 +318,8 @@ fn check_shards() {
     }
 }
 
-/// Beside the stack, the guide's values collect nothing that the stack does. Without the second file, they do.
+/// Checks that, alongside the stack, the guide's values collect nothing that the stack collects. Without the second
+/// file, they do.
 fn check_guide() {
     let mut blocks = GUIDE.split("```yaml\n").skip(1);
     for file in ["guide.yaml", "beside-stack.yaml"] {

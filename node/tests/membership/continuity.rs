@@ -1,4 +1,4 @@
-//! Scrapes, deltas, notifications and the query cache go on without a gap or a repeat while their groups move.
+//! Scrapes, deltas, notifications and the query cache continue without a gap or a repeat while their groups move.
 
 use std::time::{Duration, Instant};
 
@@ -14,17 +14,18 @@ use crate::support::{
 const NODES: u64 = 4;
 /// Enough instances for every shard to get some.
 const INSTANCES: usize = 16;
-/// A slot stays empty without a leader. A move changes the leader twice, which takes seconds on a busy machine.
+/// The interval is long because a scrape is missed while there is no leader. A move changes the leader twice, which
+/// takes seconds on a busy machine.
 const SCRAPE_INTERVAL_S: u64 = 6;
 const STEP_MS: i64 = 15_000;
-/// Leaves the processor to the nodes.
+/// A pause that leaves the processor to the nodes.
 const PAUSE: Duration = Duration::from_millis(200);
 const MOVES_LIMIT: Duration = Duration::from_secs(240);
 
 /// Work in rounds, each through other nodes than the one before.
 struct Work<'a> {
     nodes: &'a Nodes,
-    /// A whole step.
+    /// The start time, which is a multiple of the step.
     start_ms: i64,
     rounds: u64,
 }

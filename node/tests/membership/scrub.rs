@@ -12,7 +12,7 @@ const SERIES: u64 = 40;
 const SAMPLES: i64 = 2_000;
 /// A property of the files that shards write. The log's files lack it.
 const INGESTED: &[u8] = b"external_sst_file";
-/// Among those, only files of samples are this large.
+/// Among the files that shards write, only those with samples are this large.
 const MIN_FILE_BYTES: usize = 40_000;
 /// More entries than a flush leaves in the log, so that a new replica needs a snapshot.
 const ENTRIES: i64 = 600;
@@ -28,7 +28,7 @@ fn fill(nodes: &Nodes, end_ms: i64) {
             )
         });
         let all: Vec<_> = all.collect();
-        // A sender repeats a write that meets a change of leaders.
+        // A sender retries a write that fails during a change of leaders.
         wait_until("a write", || remote_write(nodes.http(1), all.clone()).0 == 204);
     };
     write(0..SAMPLES - ENTRIES);
@@ -42,7 +42,8 @@ fn read(nodes: &Nodes, id: u64, end_ms: i64) -> (u16, String) {
     get(nodes.http(id), "/api/v1/query", &query)
 }
 
-/// Stops a node, flips a bit at some tenths of each file of samples, and starts the node. Returns those files.
+/// Stops a node, flips a bit at `tenths` tenths of the length of each file of samples, and starts the node. Returns
+/// those files.
 fn rot(nodes: &mut Nodes, id: u64, tenths: usize) -> Vec<PathBuf> {
     nodes.stop(id);
     let mut rotten = Vec::new();
@@ -113,7 +114,7 @@ fn rotten_leaders_and_followers_are_repaired_from_the_intact_replica() {
     assert_eq!(found, [4.0, 4.0, 0.0]);
     assert_contains!(nodes.run("audit --json"), "start a scrub");
 
-    // No command is needed if a node meets the damage on its own. Searches for rows of other replicas read a file's
+    // No command is needed if a node finds the damage on its own. Searches for rows of other replicas read a file's
     // first block too.
     let rotten = rot(&mut nodes, 3, 0);
     wait_until("a reader that meets the damage", || {

@@ -12,7 +12,7 @@ use crate::support::{
     wait_until,
 };
 
-/// Of the topic `influx`, each with another compression.
+/// The partitions of the topic `influx`, each with a different compression.
 const PARTITIONS: usize = 5;
 const ALL_TOPICS: (&str, &str) = (
     "QUORATE_KAFKA_TOPICS",
@@ -36,7 +36,8 @@ fn limit_rate(cluster: &Cluster, node: usize, samples: u32) {
     });
 }
 
-/// A sample of value 1, or a delta of 1, in every partition at each of these times. Influx's lines have none of their own.
+/// Sends a sample of value 1, or a delta of 1, to every partition at each of these times. Influx's lines have no time
+/// of their own.
 fn send(brokers: &mut Script, times_ms: Range<i64>) {
     let mut send = |topic, partition, message: &dyn Fn(i64) -> Vec<u8>| {
         let mut messages: Vec<_> = times_ms.clone().map(|ms| (ms, message(ms))).collect();
@@ -84,7 +85,7 @@ fn spans_are_stored_and_an_invalid_message_is_skipped() {
     });
 }
 
-/// KFK-1.
+/// Checks KFK-1.
 #[test]
 fn every_message_is_stored_once_when_its_reader_is_killed() {
     const ROUND: i64 = 200;
@@ -94,7 +95,7 @@ fn every_message_is_stored_once_when_its_reader_is_killed() {
     let settings = [
         ("QUORATE_KAFKA_BROKERS", &*addresses),
         ALL_TOPICS,
-        // So the next reader repeats all that was stored.
+        // With this commit interval, the next reader repeats all that was stored.
         ("QUORATE_KAFKA_COMMIT_INTERVAL", "1h"),
     ];
     let cluster = Cluster::temporary(3, &settings);
@@ -146,7 +147,7 @@ fn every_message_is_stored_once_when_its_reader_is_killed() {
     );
 }
 
-/// KFK-1.
+/// Checks KFK-1.
 #[test]
 #[ignore = "long: make test-long"]
 fn every_message_is_stored_once_while_all_shards_move() {

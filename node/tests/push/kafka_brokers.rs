@@ -22,18 +22,18 @@ const OFFSET_FOR_LEADER_EPOCH: i16 = 23;
 pub(super) enum Protocol {
     /// Neither metadata nor batches have epochs.
     NoEpochs,
-    /// Consumers can't ask where an epoch ends, as in Kafka 2.1.
+    /// Metadata and batches have epochs, but consumers can't ask where an epoch ends, as in Kafka 2.1.
     Epochs,
-    /// They can, and topics have ids, as since Kafka 2.8.
+    /// Consumers can ask where an epoch ends, and topics have ids, as in Kafka 2.8 and later.
     TopicIds,
 }
 
 #[derive(Default)]
 pub(super) struct Broker {
-    /// The position of the leader, as this broker knows it.
+    /// The index of the leader, as this broker knows it.
     pub leader: usize,
     pub epoch: i32,
-    /// The epoch in its metadata, if that is behind.
+    /// The epoch in the broker's metadata, if that is behind.
     pub reported_epoch: Option<i32>,
     pub topic_id: u8,
     /// The epoch, time and value of each message.
@@ -43,7 +43,7 @@ pub(super) struct Broker {
     pub is_down: bool,
     /// Whether clients may describe the topic, but not read it.
     pub denies_reads: bool,
-    /// Whether they may do neither.
+    /// Whether clients may neither describe nor read the topic.
     pub denies_all: bool,
 }
 
@@ -70,7 +70,7 @@ pub(super) struct Brokers {
 }
 
 impl Brokers {
-    /// The first broker leads.
+    /// Starts `count` brokers, of which the first leads.
     pub(super) fn start(count: usize, protocol: Protocol) -> Arc<Brokers> {
         let listeners = Vec::from_iter((0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()));
         let all = listeners
@@ -262,7 +262,7 @@ fn put_topic(out: &mut Vec<u8>) {
     out.put_i32(1);
 }
 
-/// The value must be so short that each varint has one byte.
+/// Writes a batch with one record. The value must be so short that each varint has one byte.
 fn put_batch(out: &mut Vec<u8>, offset: usize, epoch: i32, time_ms: i64, value: &str) {
     let (mut body, length) = (vec![0; 6], value.len() as u8);
     (0..2).for_each(|_| body.put_i64(time_ms));

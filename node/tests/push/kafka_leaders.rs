@@ -44,7 +44,7 @@ fn counters(cluster: &Cluster) -> [f64; 3] {
         .map(|name| own_metric(cluster.http(0), &format!("quorate_kafka_{name}_total")))
 }
 
-/// KFK-2.
+/// Checks KFK-2.
 #[test]
 fn a_reader_leaves_a_former_leader_that_still_responds() {
     let dir = tempfile::tempdir().unwrap();
@@ -62,7 +62,7 @@ fn a_reader_leaves_a_former_leader_that_still_responds() {
     assert_eq!(brokers.get(1).last_fetch, Some((1, 35)));
 }
 
-/// KFK-2.
+/// Checks KFK-2.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_log_that_lost_its_tail_is_not_read_again() {
@@ -79,7 +79,7 @@ fn a_log_that_lost_its_tail_is_not_read_again() {
     }
 }
 
-/// KFK-2.
+/// Checks KFK-2.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_tail_that_was_replaced_during_a_restart_is_read() {
@@ -151,7 +151,7 @@ fn a_recreated_topic_is_read_from_its_beginning() {
     }
 }
 
-/// KFK-3.
+/// Checks KFK-3.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_node_that_cannot_reach_kafka_gives_its_partition_up() {
@@ -206,7 +206,7 @@ fn a_topic_that_may_not_be_described_counts_as_a_failing_source() {
     await_failing_source(&cluster, false);
 }
 
-/// KFK-3.
+/// Checks KFK-3.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_topic_that_may_be_described_but_not_read_counts_as_a_failing_source() {

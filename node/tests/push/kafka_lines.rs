@@ -6,7 +6,7 @@ use super::script::Script;
 use crate::support::nodes::Nodes;
 use crate::support::{now_ms, own_series, wait_for};
 
-/// KFK-4.
+/// Checks KFK-4.
 #[test]
 #[ignore = "long: make test-long"]
 fn every_line_is_stored_once_when_its_reader_is_killed() {
@@ -17,7 +17,7 @@ fn every_line_is_stored_once_when_its_reader_is_killed() {
     let settings = [
         format!("--kafka-brokers={addresses}"),
         "--kafka-topics=remote=json_logs[message=msg&labels=host,app&extra_label=env=prod]".to_owned(),
-        // So the next reader repeats all that was stored, in other batches.
+        // With this commit interval, the next reader repeats all that was stored, in other batches.
         "--kafka-commit-interval=1h".to_owned(),
     ];
     let mut nodes = Nodes::new(&settings).bootstrapped(3, 3);

@@ -14,8 +14,9 @@ const REQUEST_BYTES: usize = 32 << 20;
 /// Lines take turns among this many series, so each series is in every part.
 const SERIES: usize = 16;
 
-/// Path, what comes before the lines, a line, what stands between two, and what comes after them. In a line, `NAME` is
-/// the metric, `PAD` a label's value, and `SECONDS` the time. With long values, there are few samples to wait for.
+/// The text protocols. Each has a path, the text before the lines, a line, the separator between two lines, and the
+/// text after them. In a line, `NAME` is the metric, `PAD` a label's value, and `SECONDS` the time. With long values,
+/// there are few samples to wait for.
 const TEXTS: [[&str; 5]; 14] = [
     [
         "/api/v1/import/csv?format=1:label:job,2:label:pad,3:metric:NAME,4:time:unix_s",
@@ -181,7 +182,7 @@ fn start(dir: &tempfile::TempDir) -> Cluster {
     Cluster::start_with(dir.path(), 3, &settings)
 }
 
-/// Gives the header by which remote write 2.0 counts samples.
+/// Posts a body. Returns the number in the response header by which remote write 2.0 counts samples.
 fn post(address: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Option<usize> {
     let mut request = agent().post(format!("http://{address}{path}"));
     for (name, value) in headers {

@@ -40,7 +40,7 @@ fn start(dir: &Path, nodes: usize) -> Cluster {
     let mut settings = vec![
         ("QUORATE_SOCKETS_STATSD_FLUSH_INTERVAL", "1s"),
         ("QUORATE_SOCKETS_ZABBIX_INTERVAL", "1s"),
-        // So long is a request of collectd held. On a busy machine, elections take their time.
+        // A request of collectd is held for this long. On a busy machine, elections are slow.
         ("QUORATE_WRITE_REQUEST_TIMEOUT", "25s"),
     ];
     settings.extend(keys.iter().map(|key| (key.as_str(), "127.0.0.1:0")));
@@ -97,7 +97,7 @@ fn assert_nothing_refused(address: &str) {
     assert_eq!(refused, None);
 }
 
-/// ACK-2, ACK-4 and STO-21 for the other protocols.
+/// Checks ACK-2, ACK-4 and STO-21 for the other protocols.
 #[test]
 fn nothing_is_lost_or_counted_twice_when_a_node_is_killed() {
     let (Some(python), Some(javascript)) = (
@@ -134,7 +134,7 @@ fn nothing_is_lost_or_counted_twice_when_a_node_is_killed() {
     let mut said = BufReader::new(senders.stdout.take().unwrap()).lines();
     said.next();
     cluster.kill(0);
-    // This closes its input.
+    // `wait` closes the senders' input.
     assert!(senders.wait().unwrap().success());
     let rounds: BTreeMap<String, f64> = serde_json::from_str(&said.next().unwrap().unwrap()).unwrap();
     for node in [1, 2] {

@@ -21,7 +21,7 @@ fn post(address: &str, path: &str, body: &str) -> u16 {
     crate::support::post(address, &format!("/metrics/job/{path}"), &[], body).0
 }
 
-/// PGW-1.
+/// Checks PGW-1.
 #[test]
 fn groups_outlive_a_node_and_end_when_they_should() {
     const METRICS: usize = 24;
@@ -99,7 +99,7 @@ fn a_group_beyond_a_lowered_limit_stops_no_other_and_can_end() {
     let dir = tempfile::tempdir().unwrap();
     let mut settings = vec![("QUORATE_WRITE_REQUEST_TIMEOUT", "60s")];
     let cluster = Cluster::start_with(dir.path(), 1, &settings);
-    // So the stale markers don't fit into one write either.
+    // With the padding, the stale markers don't fit into one write either.
     pad_series(&cluster, dir.path());
     let large = Vec::from_iter((0..100).map(|at| format!("large{{at=\"{at:01000}\"}} 1\n"))).concat();
     assert_eq!(post(cluster.http(0), "deleted?ttl=1h", &large), 200);

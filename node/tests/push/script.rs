@@ -1,4 +1,4 @@
-//! A Python program that does what a test commands, and the cluster that it meets.
+//! A Python program that does what a test commands, and the cluster that it talks to.
 
 use std::io::{BufRead as _, BufReader, Lines, Write as _};
 use std::path::Path;
@@ -10,14 +10,14 @@ use super::file;
 use crate::support::commands::succeeded;
 use crate::support::{Cluster, packages, wait_for};
 
-/// It ends with the test, or with its input if the test is killed.
+/// A running Python program. It ends with the test, or when its input closes if the test is killed.
 pub(crate) struct Script {
     child: KillOnDrop,
     said: Lines<BufReader<ChildStdout>>,
 }
 
 impl Script {
-    /// Also returns its first line.
+    /// Starts the program, and also returns the first line that it prints.
     pub(crate) fn start(name: &str, arguments: &[&str]) -> Option<(Script, String)> {
         let mut child = Command::new("python3")
             .arg(file("tests/push").join(name))
@@ -34,7 +34,7 @@ impl Script {
         Some((Script { child, said }, first))
     }
 
-    /// Returns when the command is done.
+    /// Sends a command, and waits until it is done.
     pub(crate) fn ask(&mut self, command: &serde_json::Value) {
         self.child
             .0
@@ -53,7 +53,7 @@ pub(crate) const SMALL_REQUESTS: [(&str, &str); 2] = [
     ("QUORATE_WRITE_MAX_DECOMPRESSED_BYTES", "64KiB"),
 ];
 
-/// Returns when the first node adds a label of 4,000 bytes to every series.
+/// Makes the first node add a label of 4,000 bytes to every series, and waits until it does.
 pub(crate) fn pad_series(cluster: &Cluster, dir: &Path) {
     let (path, pad) = (dir.join("cleaning.yml"), "x".repeat(4_000));
     let yaml = format!("relabel_configs:\n- target_label: pad\n  replacement: {pad}\n");

@@ -64,7 +64,7 @@ fn play<S: Site>(count: u64, threads: usize, site: fn(&Sequence) -> S) -> Counts
     counts
 }
 
-/// A sequence in which nothing could happen proves nothing.
+/// Asserts that every event has happened. A sequence in which nothing could happen proves nothing.
 fn assert_all_happened(counts: &Counts) {
     let is_partial = std::env::var_os("QUORATE_TEST_SEED").is_some();
     let missing = operator::EVENTS

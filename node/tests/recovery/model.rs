@@ -29,7 +29,7 @@ const GROUPS: [Series; 3] = [0, Series::MAX / 3, Series::MAX / 3 * 2];
 
 #[derive(Default)]
 struct Directory {
-    /// Its cluster, and its replica of the meta group.
+    /// The directory's cluster, and its replica of the meta group.
     identity: Option<(usize, ReplicaId)>,
     is_replaced: bool,
     has_yielded: bool,
@@ -40,7 +40,7 @@ struct Process {
     disk: Disk,
     keys: Keys,
     nonce: u64,
-    /// Whether it has followed the member that looks for it.
+    /// Whether the node has followed the member that looks for it.
     accepted: Option<u64>,
 }
 
@@ -404,7 +404,7 @@ impl Model {
     /// Lets each group with a quorum fill its replicas, change its voters, and erase the replicas that have left.
     fn replicate(&mut self, cluster: usize, written: Series) {
         let mut members = self.members(cluster);
-        // A directory follows the placement only while that has its meta replica.
+        // A directory follows the placement only while the placement includes its meta replica.
         members.retain(|node| {
             let own = self
                 .directory(*node)
@@ -495,7 +495,7 @@ impl Site for Model {
         }
     }
 
-    /// The node may have been admitted just before, and never have got its votes.
+    /// Stops a node. It may have been admitted just before, and never have got its votes.
     fn stop(&mut self, node: u64) {
         if self.processes.contains_key(&node) && self.nonce().is_multiple_of(2) {
             self.admit();

@@ -30,7 +30,7 @@ struct Machine {
     /// The directory below the volume's mount point, once the node has started without its volume.
     below: Option<Disk>,
     mounted: Disk,
-    /// A recovery has removed it, so its service is disabled.
+    /// Whether a recovery has removed the node, so that its service is disabled.
     is_lost: bool,
 }
 
@@ -45,7 +45,7 @@ pub(super) struct Operator<'a, S> {
     /// The cluster that the operator has last made on purpose.
     current: ClusterInstance,
     has_lost_disk: bool,
-    /// Whether a second cluster may pass for the earlier one, because it began while the clock was behind.
+    /// Whether a second cluster may be mistaken for the earlier one, because it began while the clock was behind.
     has_backdated_accident: bool,
     /// The clusters that nodes have bootstrapped by accident, each with the hour until which it has to yield.
     accidents: BTreeMap<ClusterInstance, i64>,
@@ -131,7 +131,7 @@ impl<'a, S: Site> Operator<'a, S> {
         self.machines.get_mut(&node).unwrap()
     }
 
-    /// All are stopped first, as by a power cut.
+    /// Restarts these nodes. All are stopped first, as by a power cut.
     fn restart(&mut self, nodes: &[u64]) {
         nodes.iter().for_each(|node| self.site.stop(*node));
         for node in nodes.iter().filter(|node| !self.machines[*node].is_lost) {
@@ -309,7 +309,7 @@ impl<'a, S: Site> Operator<'a, S> {
         }
     }
 
-    /// A sample with a wrong time may expire rightly, so nothing is written then.
+    /// Writes some series, unless the clock is wrong. A sample with a wrong time may rightly expire.
     fn write(&mut self) {
         let running = self.running();
         if running.is_empty() || self.clock_error_years != 0 {
@@ -341,7 +341,7 @@ impl<'a, S: Site> Operator<'a, S> {
         }
     }
 
-    /// No cluster shows less than it had, and an empty one doesn't pass for the one with the data.
+    /// Checks that no cluster shows less than it had, and that an empty one isn't mistaken for the one with the data.
     fn check(&mut self) {
         self.site.settle();
         self.note_accidents();
@@ -388,7 +388,7 @@ impl<'a, S: Site> Operator<'a, S> {
         });
     }
 
-    /// With the directories that it has used last, the cluster is whole. Volumes can then come back one at a time.
+    /// Brings the cluster back whole, on the directories that it used last. Volumes can then come back one at a time.
     fn bring_all_back(&mut self) {
         let members = self.members();
         for &node in &members {

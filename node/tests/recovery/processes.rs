@@ -13,7 +13,7 @@ use super::steps::Sequence;
 use crate::support::nodes::{Nodes, Outcome};
 use crate::support::{wait_for, wait_until};
 
-/// A node that isn't ready by then is taken for one that waits. It is enough to rejoin and be filled.
+/// A node that isn't ready after this time is assumed to be waiting. The time is enough to rejoin and be filled.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Refusals of `quorate cluster recover` that end by themselves.
 const NOT_YET: [&str; 3] = ["still answers", "has not opened", "is starting"];
@@ -177,7 +177,7 @@ impl Site for Processes {
     }
 
     fn identity(&self, disk: Disk) -> Option<(ClusterInstance, u64)> {
-        // A running node may be between the two files.
+        // A running node may have written only one of the two files so far.
         let identity = wait_for("a readable identity", || Identity::read(&self.disk(disk), 0).ok())?;
         Some((identity.member_of(), identity.meta_replica?))
     }
@@ -237,7 +237,7 @@ impl Site for Processes {
             .collect()
     }
 
-    /// The schedule makes and thins backups all the time.
+    /// Does nothing, because the schedule makes and thins backups all the time.
     fn pass_hours(&mut self, _: i64) {}
 
     fn renew_ca(&mut self, cluster_id: Option<&str>) {
@@ -260,7 +260,7 @@ impl Site for Processes {
 
     fn export_backup(&mut self, backup: &str) -> Series {
         let (file, config) = (self.path(backup), self.config());
-        // It fails if the backup has no such series.
+        // The command fails if the backup has no such series.
         (self.nodes).try_run(&format!(
             "backup export {config} --at={backup} --match=kept --openmetrics={}",
             file.display()
@@ -271,7 +271,7 @@ impl Site for Processes {
     fn export_disk(&mut self, node: u64, disk: Disk) -> Series {
         self.mount(node, disk);
         self.nodes.certificates = None;
-        // It fails if the directory has never been refused.
+        // The command fails if the directory has never been refused.
         self.nodes
             .try_run(&format!("accept-rollback {}", self.disk(disk).display()));
         self.nodes.start(

@@ -33,13 +33,13 @@ pub(super) trait Site {
     fn identity(&self, disk: Disk) -> Option<(ClusterInstance, u64)>;
     /// Deletes the file `YIELDED`, if a disk has it.
     fn keep_cluster(&mut self, disk: Disk);
-    /// Whether the write was acknowledged.
+    /// Writes series through a node, and returns whether the write was acknowledged.
     fn write(&mut self, node: u64, series: Series) -> bool;
-    /// `None` if the query fails.
+    /// Returns the series that a node shows, or `None` if the query fails.
     fn query(&mut self, node: u64) -> Option<Series>;
     /// Runs `quorate cluster recover`, and returns whether that has changed anything.
     fn recover(&mut self, node: u64, lost: &[u64]) -> bool;
-    /// Whether a backup was made.
+    /// Tries to make a backup, and returns whether it was made.
     fn back_up(&mut self, node: u64, takes_over: bool) -> bool;
     /// The backups that aren't thinned, the oldest first.
     fn backups(&mut self) -> Vec<String>;

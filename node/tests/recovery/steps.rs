@@ -21,7 +21,8 @@ pub(super) enum Step {
     LoseDisk(u64),
     /// Gives up all nodes but these.
     Recover(Vec<u64>),
-    /// Restores the backup with this many later ones into empty directories. One node may lack the flag at first.
+    /// Restores a backup into empty directories. `age` is the number of later backups. The node `forgotten` lacks the
+    /// flag at first.
     Restore {
         age: usize,
         forgotten: Option<u64>,

@@ -33,7 +33,7 @@ fn full_name(command: &Command) -> &str {
     command.get_bin_name().unwrap()
 }
 
-/// The arguments and flags to list. Those of the server are in the reference of the configuration.
+/// Returns the arguments and flags to list. The server's are in the reference of the configuration instead.
 fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     let is_server = full_name(command) == "quorate server";
     command

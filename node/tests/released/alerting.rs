@@ -13,7 +13,8 @@ use crate::support::{Cluster, agent, get_with, wait_for, wait_until};
 const ARCHIVE: &str = "alerting.tar.gz";
 const ANSWERS: &str = "alerting.json";
 const TENANT: &str = "on-call";
-/// The file is missing while the release runs, so its notification stays open.
+/// The receiver's configuration. The file that it names is missing while the release runs, so its notification stays
+/// open.
 const CONFIG: &str = "
 route: {receiver: hook, group_wait: 0s}
 receivers: [{name: hook, webhook_configs: [{url_file: hook-url}]}]
@@ -42,7 +43,7 @@ fn get(cluster: &Cluster, path: &str) -> String {
     })
 }
 
-/// These fields of each item of a list.
+/// Returns the given fields of each item of a list.
 fn listed(cluster: &Cluster, path: &str, list: &str, fields: &[&str]) -> Value {
     let answer: Value = serde_json::from_str(&get(cluster, path)).unwrap();
     let items = answer.pointer(list).unwrap().as_array().unwrap().iter();
@@ -95,7 +96,7 @@ pub(crate) fn record(program: Command, release: &Path) {
     archive::pack(dir.path(), &release.join(ARCHIVE));
 }
 
-/// The first release had no alerts.
+/// Whether the release's folder has these files. The first release had no alerts.
 pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(ARCHIVE).exists()
 }

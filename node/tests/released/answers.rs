@@ -18,16 +18,17 @@ use crate::support::{Cluster, agent, alike};
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Answers {
     http: Vec<Asked>,
-    /// Of each tenant, every sample, bit for bit.
+    /// Every sample of each tenant, bit for bit.
     stored: BTreeMap<String, Stored>,
-    /// Of each tenant, and of all under no name, the limits in force.
+    /// The limits in force for each tenant. Those for all tenants are under the empty name.
     limits: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
-/// By labels: times with the bits of values, and encoded native histograms.
+/// The samples of each series by its labels: the times with the bits of their values, and the encoded native
+/// histograms.
 type Stored = BTreeMap<String, (Vec<(i64, String)>, Vec<String>)>;
 
-/// Every series, and those that hold since when others count, which only their own label finds.
+/// Selectors for every series, including those that hold start timestamps, which only their own label selects.
 const EVERYTHING: [&str; 2] = ["{__name__!=\"\"}", "{__start_timestamp__=\"ms\"}"];
 
 /// A question to the HTTP API.
@@ -36,7 +37,7 @@ pub(crate) struct Asked {
     pub(crate) tenant: String,
     pub(crate) path: String,
     pub(crate) parameters: Vec<(String, String)>,
-    /// Null as long as nobody has answered.
+    /// The answer, which is null until the question has been asked.
     #[serde(default)]
     pub(crate) data: Value,
 }
@@ -46,7 +47,7 @@ impl Answers {
         serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
     }
 
-    /// With a line for each question and each series, so that people can read it.
+    /// Writes the file, with a line for each question and each series, so that people can read it.
     pub(crate) fn write(&self, path: &Path) {
         let lines = |all: Vec<String>| all.join(",\n");
         let named = |(name, value): (&String, Value)| format!("{}: {value}", json!(name));
@@ -98,7 +99,7 @@ impl Answers {
         answers
     }
 
-    /// Fails where others answer differently. They may know more limits.
+    /// Fails if `found` has different answers. It may know more limits.
     pub(crate) fn compare(&self, found: &Answers, place: &str) {
         for (tenant, stored) in &self.stored {
             let names = |stored: &Stored| stored.keys().cloned().collect::<Vec<_>>();
@@ -146,7 +147,7 @@ fn data(address: &str, asked: &Asked) -> Value {
     in_order(answer["data"].take())
 }
 
-/// Series in the order of their texts: an answer for one time has none.
+/// Sorts the series by their texts, because the answer to an instant query has no defined order.
 fn in_order(mut data: Value) -> Value {
     let series = match &mut data {
         Value::Object(answer) => answer.get_mut("result").and_then(Value::as_array_mut),
@@ -202,7 +203,7 @@ async fn stored(cluster: &Cluster, node: usize, tenant: &str) -> Stored {
     stored
 }
 
-/// A long series comes in several pieces.
+/// Adds a series to `stored`. A long series comes in several pieces.
 fn keep(series: &MatrixSeries, stored: &mut Stored) {
     let labels = series.labels.iter();
     let labels = labels.map(|label| format!("{}={:?}", label.name, label.value));

@@ -5,7 +5,8 @@ use std::process::Command;
 
 use quorate_test_support::command;
 
-/// RocksDB writes the machine's name into every file of a table. Here it gets another one, for this process alone.
+/// Returns a command that runs `program` under a neutral host name, because RocksDB writes the machine's name into
+/// every table file.
 pub(crate) fn without_host_name(program: &str) -> Command {
     let mut command = Command::new("unshare");
     command.args(["--map-root-user", "--uts", "sh", "-c"]);
@@ -13,8 +14,8 @@ pub(crate) fn without_host_name(program: &str) -> Command {
     command
 }
 
-/// Packs the nodes' data, without what RocksDB tells people about itself: it holds paths, and is written anew at every
-/// start. Returns the size.
+/// Packs the nodes' data, and returns the size. RocksDB's informational files are left out, because they hold paths and
+/// are rewritten at every start.
 pub(crate) fn pack(dir: &Path, to: &Path) -> u64 {
     let mut nodes: Vec<PathBuf> = std::fs::read_dir(dir)
         .unwrap()

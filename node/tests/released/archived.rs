@@ -16,7 +16,7 @@ const BUCKET: &str = "archived-store.tar.gz";
 const ANSWERS: &str = "archived.json";
 const HOUR_S: i64 = 3_600;
 const HOURS: i64 = 120;
-/// Nothing expires before the test is forgotten.
+/// The settings of the node. The retentions are so long that nothing expires while this test exists.
 const SETTINGS: [(&str, &str); 5] = [
     ("QUORATE_LIMITS_RETENTION", "36500d"),
     ("QUORATE_LIMITS_SPAN_RETENTION", "36500d"),
@@ -112,7 +112,7 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     archive::pack(store.directory(), &release.join(BUCKET));
 }
 
-/// The releases before format level 7 had none of this.
+/// Whether the release's folder has these files. The releases before format level 7 had none of these features.
 pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(NODE).exists()
 }

@@ -58,7 +58,7 @@ pub(crate) fn with_old_spellings(lines: &BTreeSet<String>) -> BTreeSet<String> {
         .collect()
 }
 
-/// Where in a help text a line stands.
+/// The parser's position within a help text.
 #[derive(Default)]
 struct Help {
     heading: String,
@@ -140,7 +140,7 @@ impl Help {
     }
 }
 
-/// What stands behind `[what: `.
+/// Returns the text in the brackets that begin with `[what: `.
 fn bracketed<'a>(words: &'a str, what: &str) -> Option<&'a str> {
     let (_, rest) = words.split_once(&format!("[{what}: "))?;
     let end = rest.find("] [").or_else(|| rest.rfind(']'))?;

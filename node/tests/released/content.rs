@@ -21,13 +21,13 @@ use crate::remote_write_2 as v2;
 use crate::support::{Cluster, SNAPPY, agent, get, now_ms, post, series, wait_for, wait_until};
 
 const HOUR_MS: i64 = 60 * MINUTE_MS;
-/// Nothing expires before the test is forgotten.
+/// The settings of the cluster. The retention is so long that nothing expires while this test exists.
 const LASTING: [(&str, &str); 3] = [
     ("QUORATE_ENABLE_ADMIN_API", "true"),
     ("QUORATE_LIMITS_RETENTION", "36500d"),
     ("QUORATE_WRITE_START_TIMESTAMPS", "true"),
 ];
-/// `prometheus.WriteRequest`: what it holds has the field numbers of our own messages.
+/// A `prometheus.WriteRequest`. Its contents have the same field numbers as our own messages.
 #[derive(Clone, PartialEq, Message)]
 struct RemoteWrite {
     #[prost(message, repeated, tag = "1")]
@@ -68,7 +68,7 @@ pub(crate) async fn record(program: &dyn Fn() -> Command, dir: &Path) -> Answers
     let hour = |hour: i64| first_ms + hour * HOUR_MS;
     delete(&cluster, "requests_total{job=\"b\"}", hour(5), hour(30));
     delete(&cluster, "{job=\"gone\"}", 0, now_ms());
-    // All that this tenant has is older.
+    // All samples of this tenant are older than its new retention.
     set_limits(&cluster, Some("brief"), &[("retention", HOUR_MS as u64 * 2)]).await;
     cluster.stop();
 
@@ -167,7 +167,8 @@ async fn write(cluster: &Cluster, tenant: &str, timeseries: Vec<TimeSeries>) -> 
     sent
 }
 
-/// By remote write 2.0, which alone says since when a counter counts. That is a sample as well.
+/// Writes a counter with a start timestamp by remote write 2.0, the only protocol that has them. The start timestamp is
+/// stored as a sample too.
 fn start_timestamp(cluster: &Cluster, at_ms: i64) -> u64 {
     let symbols = ["", "__name__", "started_total", "job", "a"]
         .map(str::to_owned)
@@ -236,7 +237,7 @@ fn seconds(ms: i64) -> String {
     format!("{}.{:03}", ms / 1_000, ms % 1_000)
 }
 
-/// The values of a metric at a node, of shards without that of the meta group.
+/// Returns the values of a metric at a node, without that of the meta group.
 fn figures(cluster: &Cluster, node: usize, name: &str) -> Vec<f64> {
     let (_, text) = get(cluster.http(node), "/metrics", &[]);
     let lines = text.lines().filter_map(|line| line.strip_prefix(name));
@@ -314,7 +315,7 @@ fn questions(first_ms: i64, recent_ms: i64) -> Vec<Asked> {
         ask("default", "metadata", &[], &[]),
         ask("default", "label/job/values", &[], &window),
     ];
-    // Nothing is left of it, and nobody says when its series are forgotten.
+    // This tenant has no samples left, and it is not defined when its series are forgotten.
     all.push(ask("brief", "query", &[("query", "requests_total")], &now));
     for tenant in ["default", "blue", "green"] {
         all.push(ask(tenant, "query", &[("query", "requests_total")], &now));

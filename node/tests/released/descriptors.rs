@@ -95,8 +95,8 @@ const KINDS: [&str; 18] = [
 ];
 const REPEATED: i32 = 3;
 
-/// Every method, field and value of an enumeration, with its number and type, a line each. What nodes say to each other
-/// is among it: while a cluster is upgraded, old and new ones have to understand each other.
+/// Returns a line for every method, field and enumeration value, with its number and type. This includes the messages
+/// between nodes, because old and new nodes have to understand each other during an upgrade.
 pub(crate) async fn services(address: &str) -> BTreeSet<String> {
     let channel = Endpoint::from_shared(format!("http://{address}")).unwrap();
     let mut client = ServerReflectionClient::new(channel.connect().await.unwrap());

@@ -15,7 +15,7 @@ use crate::{dashboards, traces};
 const ARCHIVE: &str = "features.tar.gz";
 const BACKUP: &str = "backup.tar.gz";
 const ANSWERS: &str = "features.json";
-/// Nothing expires before the test is forgotten.
+/// The settings of the node. The retentions are so long that nothing expires while this test exists.
 const LASTING: [(&str, &str); 4] = [
     ("QUORATE_ENABLE_ADMIN_API", "true"),
     ("QUORATE_LIMITS_RETENTION", "36500d"),
@@ -89,7 +89,7 @@ fn answers(address: &str, time: &str) -> Value {
     })
 }
 
-/// A later version may show more panels of the same file.
+/// Removes a dashboard's report, because a later version may show more panels of the same file.
 fn without_report(mut dashboard: Value) -> Value {
     dashboard["report"].take();
     dashboard
@@ -135,7 +135,7 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     archive::pack(store.directory(), &release.join(BACKUP));
 }
 
-/// The releases before format level 6 had none of these features.
+/// Whether the release's folder has these files. The releases before format level 6 had none of these features.
 pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(ARCHIVE).exists()
 }

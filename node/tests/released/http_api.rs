@@ -71,7 +71,7 @@ const PATHS: &[&str] = &[
 ];
 const METHODS: [&str; 6] = ["DELETE", "GET", "HEAD", "OPTIONS", "POST", "PUT"];
 
-/// `METHOD /path`, wherever there is an answer, be it that parameters are missing.
+/// Returns `METHOD /path` for each route that responds, even if only to say that parameters are missing.
 pub(crate) fn routes(address: &str) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for path in PATHS {

@@ -6,7 +6,7 @@ use quorate_proto::v1::Sample;
 
 use crate::support::{Cluster, get, get_with, now_ms, remote_write, series, store};
 
-/// `name{label,label} type`, a line each: what queries and alerts are written with.
+/// Returns a line `name{label,label} type` for each metric. Queries and alerts depend on these parts.
 pub(crate) async fn metrics(cluster: &Cluster) -> BTreeSet<String> {
     use_all(cluster).await;
     let mut found = BTreeSet::new();
@@ -20,7 +20,7 @@ pub(crate) async fn metrics(cluster: &Cluster) -> BTreeSet<String> {
     found
 }
 
-/// Some figures have a line only once there was something to count.
+/// Uses the cluster's features, because some metrics appear only once there was something to count.
 async fn use_all(cluster: &Cluster) {
     let at_ms = now_ms();
     let sample = |timestamp: i64, value: f64| vec![Sample { value, timestamp }];
@@ -70,7 +70,7 @@ fn read(text: &str, found: &mut BTreeSet<String>) {
     }
 }
 
-/// Of `a="b",c="d"} 1`. No value here has a quote in it.
+/// Returns the label names in a text such as `a="b",c="d"} 1`. No value here contains a quote.
 fn label_names(labels: &str) -> Vec<&str> {
     let parts = labels.split('"').step_by(2);
     let names = parts.filter_map(|part| part.strip_suffix('='));

@@ -33,7 +33,7 @@ use answers::Answers;
 
 const NODES: usize = 3;
 
-/// What is promised no more, because it was wrong: the line, and why.
+/// The lines that are no longer promised because they were wrong, each with the reason.
 const CORRECTED: &[(&str, &str)] = &[
     (
         "quorate cluster limits get --tenant $QUORATE_TENANT",
@@ -55,7 +55,7 @@ const EXCEEDED_SMALL_NODES: &str = "the default was more than a small node has; 
 const ALWAYS_FAILED: &str =
     "the command had two flags of this name and always failed; without it, limits are those of all";
 
-/// Deletions are among what is offered.
+/// The admin API is enabled, because deletions are part of what a release offers.
 const SETTINGS: &[(&str, &str)] = &[("QUORATE_ENABLE_ADMIN_API", "true")];
 
 fn folder() -> PathBuf {
@@ -128,8 +128,8 @@ async fn what_a_release_stored_is_answered_alike() {
             let data = dir.path().join(format!("node-{node}/data"));
             output(quorate().args(["raft-log", "verify"]).arg(data));
         }
-        // From the second time on, what this version has written is read as well: the stop flushes the old log. In the
-        // end it is written in this version's formats.
+        // From the second start on, the nodes also read what this version has written, because the stop flushes the old
+        // log. In the end, the data is in this version's formats.
         for (when, finalize) in [
             ("as released", false),
             ("after a stop by this version", true),

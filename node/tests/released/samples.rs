@@ -19,7 +19,7 @@ const ODD_BITS: [u64; 8] = [
     0x4340_0000_0000_0001,
 ];
 
-/// Samples of all series.
+/// Returns the number of samples in all series.
 pub(crate) fn count(all: &[TimeSeries]) -> u64 {
     all.iter()
         .map(|series| (series.samples.len() + series.histograms.len()) as u64)
@@ -116,7 +116,7 @@ pub(crate) fn histograms(times: &[i64]) -> Vec<TimeSeries> {
     ]
 }
 
-/// What three metrics are.
+/// Returns the metadata of three metrics.
 pub(crate) fn families() -> Vec<MetricMetadata> {
     let family = |(name, kind): (&str, i32)| MetricMetadata {
         r#type: kind,

@@ -11,7 +11,7 @@ use crate::support::wait_until;
 fn what_a_killed_agent_has_buffered_arrives() {
     let server = serve(|path, _| match path {
         "/metrics" => (200, "text/plain", "page 1".into()),
-        // As a proxy does that wants HTTPS. It is no refusal of the samples.
+        // Respond like a proxy that wants HTTPS. That is not a refusal of the samples.
         _ => (
             400,
             "text/plain",
@@ -33,7 +33,8 @@ fn what_a_killed_agent_has_buffered_arrives() {
     };
     let files = || std::fs::read_dir(node.dir.path().join("buffer")).map_or(0, Iterator::count);
     let agent = start(format!("--url http://{server} --scrape jobs.yml"));
-    // The lock, the host, one that may be unfinished, and two scrapes even if each lies in two files.
+    // Seven files are enough for the lock, the host, one file that may be unfinished, and two scrapes even if each
+    // spans two files.
     wait_until("a filled buffer", || files() >= 7);
     drop(agent);
 

@@ -101,7 +101,8 @@ impl Posted {
         self.time_ms("endsAt") - self.time_ms("startsAt")
     }
 
-    /// Times are equal in their form only, and links lead to different servers.
+    /// Returns the alert in a form that can be compared. Times match only in their format, and links lead to different
+    /// servers.
     fn comparable(&self) -> Value {
         let mut alert = self.alert.clone();
         for key in ["startsAt", "endsAt"] {

@@ -35,7 +35,8 @@ pub(super) fn start(source: &str, settings: &[(&str, &str)]) -> Node {
     node
 }
 
-/// Debian builds Prometheus without these two. `catalogs.txt` is what Prometheus 2.34 has found in the same answers.
+/// Debian builds Prometheus without these two kinds of discovery. `catalogs.txt` is what Prometheus 2.34 found in the
+/// same responses.
 #[test]
 fn kubernetes_and_consul_give_the_labels_that_prometheus_gives() {
     const ADDED_SINCE: [&str; 4] = [

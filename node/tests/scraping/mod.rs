@@ -53,13 +53,13 @@ impl Node {
         self.cluster.http(0)
     }
 
-    /// No reader sees half of it.
+    /// Writes a file atomically, so that no reader sees half of it.
     fn write(&self, name: &str, text: &str) {
         std::fs::write(self.dir.path().join("new"), text).unwrap();
         std::fs::rename(self.dir.path().join("new"), self.dir.path().join(name)).unwrap();
     }
 
-    /// What a command prints, if it succeeds or not.
+    /// Runs a command, and returns what it prints: as `Ok` if it succeeds, and as `Err` otherwise.
     fn run(&self, words: &str) -> Result<String, String> {
         let output = self
             .cluster

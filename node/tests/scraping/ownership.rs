@@ -9,7 +9,7 @@ use crate::support::{own_metric, wait_until};
 
 const TARGETS: usize = 24;
 
-/// SCR-3. Discovery fails for all nodes, but only the restarted one has no targets.
+/// Checks SCR-3. Discovery fails for all nodes, but only the restarted one has no targets.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_node_that_restarts_while_discovery_is_down_owns_no_targets() {
@@ -58,7 +58,7 @@ fn a_node_that_restarts_while_discovery_is_down_owns_no_targets() {
     });
 }
 
-/// SCR-2. Another node may be able to read the new source, and then takes the targets over.
+/// Checks SCR-2. Another node may be able to read the new source, and then takes the targets over.
 #[test]
 #[ignore = "long: make test-long"]
 fn targets_stay_for_a_while_if_their_new_source_fails() {

@@ -23,7 +23,7 @@ fn listen(mock: fn(&str) -> (u16, String)) -> String {
     quorate_mocks::listen(move |incoming| respond(incoming, mock)).to_string()
 }
 
-/// Relabelling drops every target, so none is called.
+/// Returns a job for this source. Its relabelling drops every target, so none is called.
 fn job(source: &str) -> String {
     format!("scrape_configs: [{{job_name: j, relabel_configs: [{{action: drop}}], {source}}}]")
 }
@@ -152,8 +152,8 @@ const LAST_PAGE: &str = "<DescribeInstancesResponse><reservationSet><item><insta
 const ZONES: &str = "<DescribeAvailabilityZonesResponse><availabilityZoneInfo><item><zoneName>r-1a</zoneName>\
                      <zoneId>r1-az2</zoneId></item></availabilityZoneInfo></DescribeAvailabilityZonesResponse>";
 
-/// EC2, STS and the metadata service. Instances show in `owner_id` whose key has asked, and a role's key says who has
-/// assumed it.
+/// Mocks EC2, STS and the metadata service. An instance's `owner_id` shows whose key made the request, and a role's key
+/// shows who assumed it.
 fn aws(request: &str) -> (u16, String) {
     let has = |words: &str| request.contains(words);
     let key = request

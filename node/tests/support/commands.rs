@@ -36,7 +36,7 @@ pub(crate) fn refusal(command: &mut Command) -> String {
 pub(crate) fn with_input(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
     let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut child = piped.stderr(Stdio::piped()).spawn().unwrap();
-    // A command that reads nothing closes it.
+    // A command that reads nothing closes its input, so the write may fail.
     let _taken = child.stdin.take().unwrap().write_all(input.as_ref());
     child.wait_with_output().unwrap()
 }

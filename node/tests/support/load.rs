@@ -11,7 +11,7 @@ use super::{now_ms, say};
 
 /// Enough targets for every shard to get some.
 pub(crate) const TARGETS: u64 = 32;
-/// Leaves the processor to the nodes.
+/// A pause that leaves the processor to the nodes.
 const PAUSE: Duration = Duration::from_millis(50);
 /// How long the client retries a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);

@@ -26,7 +26,7 @@ pub(crate) const JSON: (&str, &str) = ("content-type", "application/json");
 pub(crate) const PROTOBUF: (&str, &str) = ("content-type", "application/x-protobuf");
 pub(crate) const SNAPPY: (&str, &str) = ("content-encoding", "snappy");
 
-/// `prometheus.WriteRequest`: field numbers of series and what they hold are those of our own messages.
+/// A `prometheus.WriteRequest`. Its series and their contents have the same field numbers as our own messages.
 #[derive(Clone, PartialEq, prost::Message)]
 struct RemoteWrite {
     #[prost(message, repeated, tag = "1")]
@@ -120,12 +120,12 @@ pub(crate) fn own_series(address: &str, name: &str) -> Vec<f64> {
         .collect()
 }
 
-/// Their sum, which is 0 if there is none.
+/// Returns the sum of `own_series`, which is 0 if there is no series.
 pub(crate) fn own_metric(address: &str, name: &str) -> f64 {
     own_series(address, name).iter().sum()
 }
 
-/// The same for a metric that must have a series.
+/// Like `own_metric`, for a metric that must have a series.
 #[track_caller]
 pub(crate) fn exposed_metric(address: &str, name: &str) -> f64 {
     let values = own_series(address, name);
@@ -133,7 +133,7 @@ pub(crate) fn exposed_metric(address: &str, name: &str) -> f64 {
     values.iter().sum()
 }
 
-/// An HTTP client that takes every status for a response.
+/// Returns an HTTP client that treats no status as an error.
 pub(crate) fn agent() -> ureq::Agent {
     ureq::Agent::config_builder()
         .http_status_as_error(false)
@@ -142,7 +142,7 @@ pub(crate) fn agent() -> ureq::Agent {
         .into()
 }
 
-/// The same for a server whose certificate the test doesn't have.
+/// Like `agent`, for a server whose certificate the test doesn't have.
 pub(crate) fn unverifying_agent() -> ureq::Agent {
     let tls = ureq::tls::TlsConfig::builder()
         .unversioned_rustls_crypto_provider(rustls::crypto::aws_lc_rs::default_provider().into())
@@ -165,7 +165,7 @@ pub(crate) fn get(address: &str, path: &str, parameters: &[(&str, &str)]) -> (u1
     status_and_text(request.query_pairs(parameters.iter().copied()).call())
 }
 
-/// The same for a request with one header.
+/// Like `get`, for a request with one header.
 pub(crate) fn get_with(address: &str, path: &str, (name, value): (&str, &str)) -> (u16, String) {
     let request = agent().get(format!("http://{address}{path}"));
     status_and_text(request.header(name, value).call())
@@ -267,27 +267,27 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Returns once every shard has a leader.
+    /// Starts a cluster, and returns once every shard has a leader.
     pub(crate) fn start(dir: &Path, nodes: usize) -> Cluster {
         Cluster::start_with(dir, nodes, &[])
     }
 
-    /// With settings as environment variables.
+    /// Like `start`, with settings as environment variables.
     pub(crate) fn start_with(dir: &Path, nodes: usize, settings: &[(&str, &str)]) -> Cluster {
         Cluster::start_by(quorate(), dir, nodes, settings)
     }
 
-    /// In a directory of its own, for a test that neither reads its files nor starts it again.
+    /// Starts a cluster in a temporary directory, for a test that neither reads its files nor starts it again.
     pub(crate) fn temporary(nodes: usize, settings: &[(&str, &str)]) -> Cluster {
         let dir = tempfile::tempdir().unwrap();
         let Cluster { dev, .. } = Cluster::start_with(dir.path(), nodes, settings);
         Cluster { dev, _dir: Some(dir) }
     }
 
-    /// With settings, by a command that ends in [`quorate`].
+    /// Like `start_with`, but runs `program`, a command that ends in [`quorate`].
     pub(crate) fn start_by(program: Command, dir: &Path, nodes: usize, settings: &[(&str, &str)]) -> Cluster {
         let dev = DevCluster::start(program, dir, nodes, |command| {
-            // Tests count what they store.
+            // Tests count what they store, so the cluster must not add samples of its own.
             command
                 .arg("--no-collector")
                 .env("QUORATE_OWN_METRICS_INTERVAL", "0");
@@ -365,7 +365,8 @@ impl Cluster {
     }
 }
 
-/// What `quorate storage verify` says of a stopped node, from 1 on, of a cluster in `dir`.
+/// Returns the output of `quorate storage verify` for a stopped node of the cluster in `dir`. Nodes are numbered from
+/// 1.
 pub(crate) fn verify(dir: &Path, node: u64) -> String {
     let data = dir.join(format!("node-{node}")).join("data");
     commands::output(quorate().args(["storage", "verify"]).arg(data))
@@ -379,7 +380,7 @@ pub(crate) struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts it on a free port, and returns when it is ready.
+    /// Starts Prometheus on a free port, and returns when it is ready.
     pub(crate) fn start(dir: &Path, config: &str, flags: &[&str]) -> Prometheus {
         std::fs::create_dir_all(dir).unwrap();
         let file = dir.join("prometheus.yml");

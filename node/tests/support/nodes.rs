@@ -16,20 +16,20 @@ use super::{TIMEOUT, quorate, say, unverifying_agent, wait_for};
 const MAX_NODES: u64 = 5;
 const SHARDS: u32 = 4;
 
-/// The nodes end with the test.
+/// A cluster whose nodes end with the test.
 pub(crate) struct Nodes {
-    /// Also the nodes that have yet to join.
+    /// All nodes, including those that have yet to join.
     servers: BTreeMap<u64, Server>,
     running: BTreeMap<u64, Process>,
-    /// It is removed after the nodes have ended.
+    /// The nodes' directory, which is removed after they have ended.
     dir: TempDir,
     /// The flags of all nodes.
     settings: Vec<String>,
     /// The flags with which each node was last started.
     flags: BTreeMap<u64, Vec<String>>,
-    /// What commands log in with.
+    /// The token that commands log in with.
     pub(crate) token: Option<String>,
-    /// The same for nodes with certificates.
+    /// The certificates that commands log in with, if the nodes have certificates.
     pub(crate) certificates: Option<PathBuf>,
     /// The environment of the nodes that start from now on.
     environment: Vec<(&'static str, String)>,
@@ -48,7 +48,7 @@ impl Nodes {
         Nodes::new(&[]).bootstrapped(count, count)
     }
 
-    /// No node runs yet. Each will get these flags.
+    /// Creates a cluster in which no node runs yet. Each node will get these flags.
     pub(crate) fn new(settings: &[String]) -> Nodes {
         let dir = tempfile::tempdir().unwrap();
         Nodes {
@@ -167,7 +167,7 @@ impl Nodes {
         ))
     }
 
-    /// Forgets a node that has ended on its own.
+    /// Whether a node is running. One that has ended on its own is forgotten.
     pub(crate) fn is_running(&mut self, id: u64) -> bool {
         self.running
             .retain(|other, node| *other != id || node.try_wait().unwrap().is_none());
@@ -335,7 +335,7 @@ impl Nodes {
         status["membership"].take()
     }
 
-    /// A node's entry in it; null if it is no member.
+    /// Returns a node's entry in the membership, or null if it is not a member.
     pub(crate) fn member(&self, id: u64) -> Value {
         let membership = self.membership();
         let mut members = membership["members"].as_array().unwrap().iter();

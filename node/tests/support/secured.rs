@@ -32,7 +32,7 @@ impl Node {
         node
     }
 
-    /// Doesn't wait for it. All starts of all nodes append to the file `log` in `dir`.
+    /// Starts a node without waiting for it. All starts of all nodes append to the file `log` in `dir`.
     pub(crate) fn start_as(dir: &Path, server: Server, settings: &[String]) -> Node {
         let (mut command, log) = (server.command(quorate()), dir.join("log"));
         command
@@ -46,12 +46,12 @@ impl Node {
         }
     }
 
-    /// What everybody on this machine can see of it.
+    /// Returns the node's command line, which every user of this machine can see.
     pub(crate) fn command_line(&self) -> String {
         std::fs::read_to_string(format!("/proc/{}/cmdline", self.process.pid())).unwrap()
     }
 
-    /// Stops it gracefully, and starts it with other settings.
+    /// Stops the node gracefully, and starts it with other settings.
     pub(crate) fn restart(&mut self, dir: &Path, server: Server, settings: &[String]) {
         self.process.terminate(TIMEOUT).unwrap();
         *self = Node::start_as(dir, server, settings);

@@ -66,7 +66,7 @@ const ODD_LOGFMT: [&str; 8] = [
     "only some words",
 ];
 
-/// The same lines for any server.
+/// The generated lines, which are the same for every server.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Data(Vec<Line>);
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use quorate_ingest::Batch;
 
-/// The number of batches that are kept for reuse. The next constant limits the memory of a kept batch.
+/// The number of batches that are kept for reuse. Each may hold at most `KEPT_BYTES` of memory.
 const KEPT: usize = 16;
 const KEPT_BYTES: usize = 8 << 20;
 

@@ -520,7 +520,7 @@ impl Config {
             .unwrap_or_else(|| self.grpc_listen.into())
     }
 
-    /// This node's entry in `peers`.
+    /// Returns this node's entry in `peers`.
     pub fn own_peer(&self) -> Option<&Peer> {
         self.peers.0.iter().find(|peer| peer.id == self.node_id)
     }
@@ -545,7 +545,7 @@ impl Config {
         nodes
     }
 
-    /// This node's zone: the key `zone`, or else that of its entry in `peers`.
+    /// Returns this node's zone: the key `zone`, or else the zone of its entry in `peers`.
     pub fn zone(&self) -> String {
         if !self.zone.is_empty() {
             return self.zone.clone();
@@ -555,7 +555,7 @@ impl Config {
             .unwrap_or_default()
     }
 
-    /// This node's weight: that of its entry in `peers`, or else the key `weight`.
+    /// Returns this node's weight: that of its entry in `peers`, or else the key `weight`.
     pub fn weight(&self) -> f64 {
         self.own_peer()
             .and_then(|peer| peer.weight)

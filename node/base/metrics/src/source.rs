@@ -37,7 +37,7 @@ pub struct CoreMetrics {
 /// The connections that this node opens to another.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct LinkMetrics {
-    /// This node's id.
+    /// The id of this node.
     pub from: u64,
     /// The other node's id.
     pub to: u64,

@@ -26,9 +26,9 @@ const GRACE: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum State {
     Running,
-    /// Its pods run, but its kubelet doesn't.
+    /// The Node's pods run, but its kubelet doesn't.
     WithoutKubelet,
-    /// It runs pods, and has no metrics of its own.
+    /// The Node runs pods, and has no metrics of its own.
     Virtual,
     Off,
 }
@@ -36,7 +36,7 @@ pub(super) enum State {
 #[derive(Default)]
 struct Machine {
     state: Option<State>,
-    /// The response of its kubelet.
+    /// The response of the Node's kubelet.
     metrics: String,
     pods: u8,
 }
@@ -91,8 +91,8 @@ impl Machines {
         self.all.lock().entry(node).or_default().state = Some(state);
     }
 
-    /// The kubelets send no heartbeats, because a busy machine would delay them. So this writes the condition that the node
-    /// controller would.
+    /// Turns a Node off. The kubelets send no heartbeats, because a busy machine would delay them, so this writes the
+    /// condition that the node controller would.
     pub(super) fn turn_off(&self, node: u8) {
         self.set(node, State::Off);
         let machines = self.clone();

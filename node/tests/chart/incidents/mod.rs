@@ -22,7 +22,7 @@ const CONTROLLERS: &str = "serviceaccount,garbagecollector,deployment,replicaset
 const NODES: u8 = 50;
 const DEAD: u8 = 1;
 const DRAINED: u8 = 2;
-/// An autoscaler turns these two off. It deletes only the second in time.
+/// The two Nodes that an autoscaler turns off. It deletes only the second in time.
 const REMOVED: [u8; 2] = [3, 4];
 const WITH_FULL_CLAIM: u8 = 5;
 const RESTARTED: std::ops::Range<u8> = 10..30;
@@ -72,7 +72,7 @@ fn child_plays_the_incidents() {
     ];
     assert_eq!(site.release.notifications(), expected);
 
-    // The rules have been silent in spite of these, and not for lack of data.
+    // The rules have stayed silent although these conditions hold, so their silence is not for lack of data.
     assert_eq!(
         site.count("up{job='kubelet'} == 0"),
         9,

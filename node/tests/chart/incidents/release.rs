@@ -16,7 +16,7 @@ use crate::support::commands::output;
 
 /// The rules run this many times as fast as they do in a real cluster.
 const SPEED: u64 = 10;
-/// These would judge the test's machine, or fire at all times.
+/// The rule files that are left out, because they would judge the test's machine or fire at all times.
 const LEFT_OUT: [&str; 2] = ["quorate.yml", "watchdog.yml"];
 /// An application's monitor, for the pods with a port of this name.
 const APPLICATIONS: &str = "
@@ -83,7 +83,7 @@ impl Release {
     }
 }
 
-/// The nodes get a token of the chart's service account.
+/// Writes a kubeconfig that gives the nodes a token of the chart's service account.
 fn write_kubeconfig() {
     fs::write("rbac.yaml", render("rbac.yaml")).unwrap();
     run("kubectl apply --filename rbac.yaml");

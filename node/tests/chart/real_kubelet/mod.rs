@@ -64,8 +64,8 @@ fn build_image(program: &Path, archive: &Path) -> String {
     name.to_owned()
 }
 
-/// Runs another test in a new cluster. It gets the tag of the image to upgrade from in RELEASED_TAG: that of the program in
-/// QUORATE_RELEASED_BIN, or else of the present one.
+/// Runs another test in a new cluster. `RELEASED_TAG` gives that test the tag of the image to upgrade from, which has
+/// the program in `QUORATE_RELEASED_BIN`, or else the current one.
 fn in_cluster(flags: &[&str], child: &str) {
     let (dir, mut script) = (
         tempfile::tempdir().unwrap(),
@@ -149,7 +149,8 @@ fn exec(words: &str) -> String {
     run(&format!("kubectl exec quorate-1 -- /usr/bin/quorate {words}"))
 }
 
-/// The body of a successful `GET`. The host's name is completed as in a pod, and the certificate must have it as it is.
+/// Returns the body of a successful `GET`. The host name is completed as it would be in a pod, and the certificate must
+/// have the name as it is given.
 fn request(url: &str, token: &str, parameters: &[(&str, &str)]) -> anyhow::Result<String> {
     let mut curl = command("curl --silent --show-error --fail-with-body --max-time 20 --cacert ca.crt --get");
     let host = format!("quorate.{NAMESPACE}.svc");

@@ -15,7 +15,7 @@ use crate::support::say;
 const POLL: Duration = Duration::from_secs(2);
 /// How soon after a crash all of it must be seen.
 const WITHIN: Duration = Duration::from_secs(300);
-/// It fails at each start once /state/broken exists.
+/// A script that fails at each start once `/state/broken` exists.
 const WORKER: &str =
     "while [ ! -e /state/broken ]; do echo working; sleep 1; done; echo 'fatal: broken' >&2; exit 1";
 

@@ -38,7 +38,7 @@ impl fmt::Display for Bound {
 /// What a queue keeps for tenants that run nothing, so that they needn't wait at all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reserve {
-    /// This many of the `max_running` permits. The number must be less than `max_running`.
+    /// A number of the `max_running` permits. It must be less than `max_running`.
     Permits(usize),
     /// One permit for each tenant, in addition to `max_running`.
     OnePerTenant,
