@@ -17,7 +17,7 @@ jobs:
     timeout-minutes: 240
     # A newer Debian would make the binary need a newer glibc. Buildah needs the privileges.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4

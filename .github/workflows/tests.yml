@@ -27,7 +27,7 @@ jobs:
     # scripts/setup.sh installs Debian's packages. The fault tests create network namespaces and loop devices, and
     # kill processes whose children an init has to reap.
     container:
-      image: rust:1.95-trixie
+      image: rust:1.100-trixie
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v4
@@ -43,8 +43,8 @@ jobs:
             /var/cache/quorate/target/debug/build
             /var/cache/quorate/target/debug/deps/*
             !/var/cache/quorate/target/debug/deps/*quorate*
-          key: rust-1.95-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.cargo/config.toml') }}
-          restore-keys: rust-1.95-
+          key: rust-1.100-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.cargo/config.toml') }}
+          restore-keys: rust-1.100-
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-nextest,cargo-deny

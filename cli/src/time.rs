@@ -50,7 +50,7 @@ pub(super) fn show_time(timestamp_ms: i64, with_date: bool) -> String {
     } else {
         TimeZone::system()
     };
-    time.to_zoned(zone).strftime(format).to_string()
+    time.to_zoned_datetime(zone).strftime(format).to_string()
 }
 
 /// A range of formatted times in words, if it has a bound.

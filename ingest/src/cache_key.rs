@@ -24,7 +24,7 @@ impl CacheHasher {
     pub fn new(seed: u128) -> Self {
         let (low, high) = (seed as u64, (seed >> 64) as u64);
         let mut secret = [0; SECRET_BYTES];
-        for (index, word) in secret.chunks_exact_mut(8).enumerate() {
+        for (index, word) in secret.as_chunks_mut::<8>().0.iter_mut().enumerate() {
             // The hashes are nested, because a single XXH3 of (high, index) under `low` would give related secrets for
             // close seeds.
             let inner = xxh3_64_with_seed(&(index as u64).to_le_bytes(), low);

@@ -141,7 +141,7 @@ type Checked<'r> = (&'r [u8], &'r [u8]);
 fn write_canonical(raw: &[u8], limits: &DecodeLimits, out: &mut Vec<u8>) -> Result<(), Violation> {
     // If all bytes are ASCII, then so are names and values; one scan is cheaper than one per text.
     let ascii = raw.is_ascii();
-    let mut labels: SmallVec<[Checked<'_>; INLINE_LABELS]> = SmallVec::new();
+    let mut labels: SmallVec<Checked<'_>, INLINE_LABELS> = SmallVec::new();
     let mut sorted = true;
     for_each_label(raw, |span| {
         if labels.len() >= limits.max_labels_per_series {

@@ -92,7 +92,7 @@ impl<R: AsyncRuntime> TokenBucket<R> {
 #[cfg(test)]
 mod tests {
     use futures_util::future::join;
-    use openraft_rt_sim::SimRuntime;
+    use quorate_virtual_time::SimRuntime;
 
     use super::*;
 

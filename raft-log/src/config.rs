@@ -249,8 +249,8 @@ impl GroupConfig {
         Ok(())
     }
 
-    /// Returns openraft's configuration. `elect` is false while a restarted replica must not vote yet.
-    pub(crate) fn openraft(&self, name: String, elect: bool) -> Result<openraft::Config, ConfigError> {
+    /// Returns openraft's configuration.
+    pub(crate) fn openraft(&self, name: String) -> Result<openraft::Config, ConfigError> {
         self.validate()?;
         let config = openraft::Config {
             cluster_name: name,
@@ -266,14 +266,16 @@ impl GroupConfig {
             api_channel_size: Some(1024),
             notification_channel_size: Some(4096),
             state_machine_channel_size: Some(64),
-            enable_elect: elect,
+            // The node's timers send the heartbeats of all groups, and turn elections on (`group/quiescence.rs`).
+            enable_tick: false,
+            enable_elect: false,
             // An AppendEntries with entries serves as a heartbeat.
             heartbeat_min_interval: Some(self.heartbeat_suppression_ms()),
             // Followers write an entry while the leader syncs it.
             broadcast_submitted_on_append: Some(true),
             // A replica that was cut off must not unseat a working leader when it returns.
             enable_pre_vote: Some(true),
-            // A restarted leader must not resume without an election: its lease is gone.
+            // A restarted leader must not campaign at once: it gives no vote for a lease, not even to itself.
             enable_leader_restore: Some(false),
             // A replica whose disk lost synced entries receives them again. If it were refused, it would lag for as
             // long as this leader leads, and nobody would notice the missing copy.
@@ -372,7 +374,7 @@ mod tests {
 
     #[test]
     fn the_defaults_are_valid_for_us_and_for_openraft() {
-        GroupConfig::default().openraft("g1".into(), true).unwrap();
+        GroupConfig::default().openraft("g1".into()).unwrap();
     }
 
     #[test]

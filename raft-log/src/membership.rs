@@ -132,7 +132,7 @@ pub fn describe(bytes: &[u8]) -> Result<(Vec<Vec<ReplicaId>>, Vec<ReplicaId>), M
         .iter()
         .map(|c| c.iter().copied().collect())
         .collect();
-    Ok((voters, membership.learner_ids().collect()))
+    Ok((voters, membership.non_write_voter_ids().collect()))
 }
 
 struct Reader<'a>(&'a [u8]);

@@ -32,10 +32,10 @@ pub(crate) type LeaderId = openraft::vote::leader_id_std::LeaderId<u64, ReplicaI
 pub(crate) type Vote = openraft::impls::Vote<LeaderId>;
 pub(crate) type CommittedLeaderId = <LeaderId as RaftLeaderId>::Committed;
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId>;
-pub(crate) type EntryPayload = openraft::EntryPayload<Command, ReplicaId, ()>;
+pub(crate) type EntryPayload = openraft::EntryPayload<Command, Membership>;
 pub(crate) type Entry = openraft::Entry<CommittedLeaderId, EntryPayload>;
 pub(crate) type Membership = openraft::Membership<ReplicaId, ()>;
-pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, ReplicaId, ()>;
+pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, Membership>;
 
 pub(crate) fn log_id(position: LogPosition) -> LogId {
     LogId::new_term_index(position.term, position.index)
@@ -53,6 +53,8 @@ impl<R: AsyncRuntime> RaftTypeConfig for TypeConfig<R> {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<ReplicaId, ()>;
     type Payload = EntryPayload;
     type Entry = Entry;
     type AsyncRuntime = R;

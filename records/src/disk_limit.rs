@@ -142,7 +142,7 @@ impl<'a> Sizes<'a> {
             watermarks.insert(*tenant, share.last_index);
         }
         let command = |(tenant, through_index): (&str, u64)| Command::Watermark {
-            tenant: Some(tenant.to_owned()).filter(|_| !mutant!("disk_limit_cuts_all_tenants")),
+            tenant: (!mutant!("disk_limit_cuts_all_tenants")).then(|| tenant.to_owned()),
             through_index,
         };
         watermarks.into_iter().map(command).collect()

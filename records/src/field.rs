@@ -104,7 +104,7 @@ pub type VisitField<'a> = dyn FnMut(FieldRef<'_>, ValueRef<'_>) + 'a;
 /// Calls `with` with the digits of an id of at most 16 bytes.
 pub fn with_digits<T>(id: &[u8], with: impl FnOnce(ValueRef<'_>) -> T) -> T {
     let mut digits = [0; 32];
-    for (pair, byte) in digits.chunks_exact_mut(2).zip(id) {
+    for (pair, byte) in digits.as_chunks_mut::<2>().0.iter_mut().zip(id) {
         pair.copy_from_slice(&[byte >> 4, byte & 15].map(|half| b"0123456789abcdef"[usize::from(half)]));
     }
     with(ValueRef::Text(

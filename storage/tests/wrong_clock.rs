@@ -274,7 +274,7 @@ proptest! {
             let now_ms = true_ms + error_ms;
             let outcome = write(&mut replica, now_ms, now_ms);
             prop_assert_eq!((outcome.stored, outcome.rejections), (4, vec![]));
-            expected.extend(Some(now_ms).filter(|_| error_ms != -YEARS));
+            expected.extend((error_ms != -YEARS).then_some(now_ms));
             match action {
                 1 => settle(&replica),
                 2 => replica.crash(),

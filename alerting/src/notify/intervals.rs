@@ -1,7 +1,7 @@
 //! Time intervals, during which a route is muted or active.
 
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use quorate_go_template::go::local_zone;
 use quorate_series::DAY_MS;
 use quorate_yaml::{Diagnostics, Fields, Node};
@@ -51,7 +51,7 @@ impl Interval {
         let Ok(moment) = Timestamp::from_millisecond(time_ms) else {
             return false;
         };
-        let time = moment.to_zoned(self.location.clone().unwrap_or(TimeZone::UTC));
+        let time = moment.to_zoned_datetime(self.location.clone().unwrap_or(TimeZone::UTC));
         let within = |ranges: &[(i64, i64)], value: i64| {
             ranges.is_empty() || ranges.iter().any(|(from, to)| (*from..=*to).contains(&value))
         };
@@ -102,7 +102,7 @@ impl Interval {
         clock_change_ms.min(time_ms + next_ms - of_day_ms)
     }
 
-    fn has_day(&self, time: &Zoned) -> bool {
+    fn has_day(&self, time: &ZonedDateTime) -> bool {
         let last = i64::from(time.days_in_month());
         let from_start = |day: i64| if day < 0 { last + day + 1 } else { day };
         let has =

@@ -112,7 +112,7 @@ fn infix_of(matcher: &Matcher) -> Option<&str> {
         return None;
     }
     let (mut longest, mut begin, mut is_in_class) = ("", 0, false);
-    let mut bytes = pattern.bytes().chain([b'$']).enumerate();
+    let mut bytes = pattern.bytes().chain(*b"$").enumerate();
     while let Some((at, byte)) = bytes.next() {
         if !is_in_class && (byte.is_ascii_alphanumeric() || b"-_:/".contains(&byte)) {
             continue;

@@ -223,7 +223,7 @@ fn number_function(name: &str, number: f64) -> Result<Value, FunctionError> {
         }
         let moment = Timestamp::from_millisecond(nanoseconds as i64 / 1_000_000)
             .map_err(|_| FunctionError::TimestampOutOfRange(number))?;
-        Ok(moment.to_zoned(jiff::tz::TimeZone::UTC))
+        Ok(moment.to_zoned_datetime(jiff::tz::TimeZone::UTC))
     };
     Ok(Value::from(match name {
         "humanize" => humanize(number),

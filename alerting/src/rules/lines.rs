@@ -57,7 +57,7 @@ impl AlertLine {
             .collect();
         let labels = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let fields = [
-            Value::Time(time.to_zoned(TimeZone::UTC).into()),
+            Value::Time(time.to_zoned_datetime(TimeZone::UTC).into()),
             Value::from(inert(&self.text)),
             Value::from(self.text.as_str()),
             Value::texts(MapKind::Texts, labels),

@@ -103,7 +103,7 @@ mod tests {
             (count.found, count.false_alerts, count.firing_outside_s),
             (2, 1, 600)
         );
-        count += Count::of(&[], &[0..=1], 300, 3 * WEEK_S);
+        count += Count::of(&[], std::slice::from_ref(&(0..=1)), 300, 3 * WEEK_S);
         assert_eq!((count.found_share(), count.false_rate()), (0.5, 0.25));
     }
 }

@@ -189,7 +189,10 @@ mod tests {
         let shift_s = 2 * WEEK_S;
         let expected = [(shift_s, 1.0), (shift_s + 3_600, 2.0), (shift_s + 7_200, 3.0)];
         assert_eq!(series.samples, Points::from(expected));
-        assert_eq!(series.windows, [shift_s + 1_800..=shift_s + 5_400]);
+        assert_eq!(
+            series.windows,
+            std::slice::from_ref(&(shift_s + 1_800..=shift_s + 5_400))
+        );
         assert_eq!(
             series.expression(),
             r#"last_over_time(nab{series="a/b.csv"}[7200s])"#

@@ -61,7 +61,7 @@ pub(super) fn show(time_ms: i64, schedule: Option<&OnCallSchedule>) -> String {
     let Ok(time) = Timestamp::from_millisecond(time_ms) else {
         return show_second(time_ms);
     };
-    let zoned = time.to_zoned(zone.unwrap_or(TimeZone::UTC));
+    let zoned = time.to_zoned_datetime(zone.unwrap_or(TimeZone::UTC));
     zoned.strftime("%Y-%m-%d %H:%M:%S %Z").to_string()
 }
 

@@ -41,7 +41,7 @@ impl Tree {
                 Some(parent) => children[parent].push(at),
                 None => roots.push(at),
             }
-            let mut next = Some(at).filter(|_| spans[at].status == Status::Error);
+            let mut next = (spans[at].status == Status::Error).then_some(at);
             while let Some(above) = next.filter(|above| !has_error[*above]) {
                 has_error[above] = true;
                 next = parents[above];

@@ -6,7 +6,6 @@
 //! an AppendEntries may arrive a second time, much later.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -557,7 +556,7 @@ impl Network for Link {
                 while let Some(frame) = frames.next().await {
                     let bytes = frame.len();
                     if !out.send(Some(frame), bytes).await {
-                        return std::future::pending::<Infallible>().await;
+                        return std::future::pending().await;
                     }
                 }
                 // This marks a proper end, as opposed to a broken stream.

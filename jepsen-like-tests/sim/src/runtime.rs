@@ -1,11 +1,8 @@
 //! The simulated runtime, with an owner for every task: a [`Life`], which is one run of one node's process.
 //!
-//! [`NodeRuntime`] is openraft-rt-sim's runtime with two changes. A task belongs to the life that was being
-//! polled when it was spawned, so that a process can be killed between any two polls of any of its tasks:
-//! its futures are dropped together and nothing of it runs again. And tasks woken during one poll become
-//! runnable in an order drawn from the seed, not in the order of the wake calls: tokio's `watch` and
-//! `notify_waiters` wake in an order that differs from run to run, and an order that nobody promised should
-//! be explored.
+//! [`NodeRuntime`] wraps [`SimRuntime`]. A task belongs to the life that was being polled when it was spawned, so that a
+//! process can be killed between any two polls of any of its tasks: its futures are dropped together and nothing of it
+//! runs again.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -14,14 +11,14 @@ use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
-use std::task::{Context, Poll, Wake, Waker};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use openraft_rt_sim::{Elapsed, SimInstant, SimJoinError, SimJoinHandle, SimRuntime, SimSleep, SimTimeout};
 use parking_lot::Mutex;
 use quorate_raft_log::AsyncRuntime;
-
-use crate::random::Random;
+use quorate_virtual_time::{
+    Elapsed, SimInstant, SimJoinError, SimJoinHandle, SimRuntime, SimSleep, SimTimeout,
+};
 
 /// Why a process has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -191,34 +188,20 @@ impl Life {
 }
 
 thread_local! {
-    static SCHEDULE: RefCell<Schedule> = RefCell::new(Schedule::new(0));
+    static SCHEDULE: RefCell<Schedule> = RefCell::default();
 }
 
 /// What this thread's simulation is doing.
+#[derive(Default)]
 struct Schedule {
     /// The lives being polled or dropped, innermost last.
     lives: Vec<Arc<Life>>,
-    woken: BTreeMap<u64, Arc<TaskWaker>>,
     next_task: u64,
-    order: Random,
     /// Every life of the run, so that none outlives it.
     all: Vec<Weak<Life>>,
 }
 
-impl Schedule {
-    fn new(seed: u64) -> Self {
-        Self {
-            lives: Vec::new(),
-            woken: BTreeMap::new(),
-            next_task: 0,
-            order: Random::new(seed).fork("order of wakes", 0),
-            all: Vec::new(),
-        }
-    }
-}
-
-/// A guard that marks a life as the running one. When the outermost guard is dropped, it wakes the tasks whose wakes
-/// were deferred.
+/// A guard that marks a life as the running one.
 struct Enter;
 
 impl Enter {
@@ -230,64 +213,21 @@ impl Enter {
 
 impl Drop for Enter {
     fn drop(&mut self) {
-        let woken = SCHEDULE.with_borrow_mut(|schedule| {
-            let life = schedule.lives.pop();
-            let mut woken = Vec::new();
-            if schedule.lives.is_empty() {
-                woken.extend(std::mem::take(&mut schedule.woken).into_values());
-                schedule.order.shuffle(&mut woken);
-            }
-            (woken, life)
-        });
-        for waker in woken.0 {
-            waker.wake_now();
-        }
-    }
-}
-
-/// Wakes a task at the end of the current poll.
-struct TaskWaker {
-    id: u64,
-    inner: Mutex<Option<Waker>>,
-}
-
-impl TaskWaker {
-    fn wake_now(&self) {
-        let inner = self.inner.lock().clone();
-        if let Some(inner) = inner {
-            inner.wake();
-        }
-    }
-}
-
-impl Wake for TaskWaker {
-    fn wake(self: Arc<Self>) {
-        self.wake_by_ref();
-    }
-
-    fn wake_by_ref(self: &Arc<Self>) {
-        let deferred = SCHEDULE.try_with(|schedule| {
-            let mut schedule = schedule.borrow_mut();
-            if schedule.lives.is_empty() {
-                return false;
-            }
-            schedule.woken.insert(self.id, self.clone());
-            true
-        });
-        // A wake outside a poll comes from a timer, and timers already fire in a fixed order.
-        if deferred == Ok(false) {
-            self.wake_now();
-        }
+        // The life is dropped after the borrow has ended, because its destructor may use the schedule.
+        let life = SCHEDULE.with_borrow_mut(|schedule| schedule.lives.pop());
+        drop(life);
     }
 }
 
 type BoxedFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 struct Cell<T> {
+    id: u64,
     life: Arc<Life>,
     /// The task's future. `None` while it is being polled, and once it is done or dropped.
     future: Mutex<Option<BoxedFuture<T>>>,
-    waker: Arc<TaskWaker>,
+    /// The waker of the last poll.
+    waker: Mutex<Option<Waker>>,
 }
 
 impl<T: Send> Discard for Cell<T> {
@@ -296,7 +236,9 @@ impl<T: Send> Discard for Cell<T> {
         let _entered = Enter::new(self.life.clone());
         // A destructor that panics must not keep the others from being dropped.
         let _ = catch_unwind(AssertUnwindSafe(|| drop(future)));
-        self.waker.wake_by_ref();
+        if let Some(waker) = self.waker.lock().take() {
+            waker.wake();
+        }
     }
 }
 
@@ -308,7 +250,7 @@ impl<T: Send> Future for Task<T> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<T>> {
         let cell = self.0.clone();
-        *cell.waker.inner.lock() = Some(context.waker().clone());
+        *cell.waker.lock() = Some(context.waker().clone());
         if cell.life.hold(context.waker()) {
             return Poll::Pending;
         }
@@ -318,11 +260,8 @@ impl<T: Send> Future for Task<T> {
         let Some(mut future) = cell.future.lock().take() else {
             return Poll::Ready(None);
         };
-        let waker = Waker::from(cell.waker.clone());
         let _entered = Enter::new(cell.life.clone());
-        let polled = catch_unwind(AssertUnwindSafe(|| {
-            future.as_mut().poll(&mut Context::from_waker(&waker))
-        }));
+        let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context)));
         match polled {
             Ok(Poll::Pending) if !cell.life.is_dead() => {
                 *cell.future.lock() = Some(future);
@@ -330,7 +269,7 @@ impl<T: Send> Future for Task<T> {
             }
             Ok(Poll::Pending) => Poll::Ready(None),
             Ok(Poll::Ready(output)) => {
-                cell.life.state.lock().tasks.remove(&cell.waker.id);
+                cell.life.state.lock().tasks.remove(&cell.id);
                 Poll::Ready(Some(output))
             }
             Err(payload) => {
@@ -378,7 +317,7 @@ impl NodeRuntime {
         record: bool,
         world: impl Future<Output = T> + Send + 'static,
     ) -> (Result<T, Death>, Vec<String>) {
-        SCHEDULE.set(Schedule::new(seed));
+        SCHEDULE.set(Schedule::default());
         let death: Arc<Mutex<Option<Death>>> = Arc::default();
         let noted = death.clone();
         let life = Life::new(move |death| {
@@ -430,14 +369,11 @@ impl AsyncRuntime for NodeRuntime {
             (schedule.lives.last().cloned(), schedule.next_task)
         });
         let life = life.unwrap_or_else(|| panic!("a task was spawned outside every life"));
-        let waker = Arc::new(TaskWaker {
-            id,
-            inner: Mutex::new(None),
-        });
         let cell = Arc::new(Cell {
+            id,
             life: life.clone(),
             future: Mutex::new(None),
-            waker,
+            waker: Mutex::new(None),
         });
         let mut state = life.state.lock();
         if state.dead {

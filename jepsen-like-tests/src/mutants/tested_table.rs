@@ -312,11 +312,6 @@ pub const TESTED: &[Tested] = &[
         "a_new_leader_sends_no_entries_that_its_followers_have",
     ),
     (
-        "foreign_tail_matches",
-        "raft-log/tests/it/matching.rs",
-        "a_follower_whose_last_entries_are_not_the_leaders_loses_them",
-    ),
-    (
         "gives_up_before_relay",
         "node/cluster/src/peers/tests.rs",
         "requests_wait_for_a_relay_only_while_a_majority_responds",

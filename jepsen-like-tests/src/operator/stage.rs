@@ -312,7 +312,8 @@ impl Stage {
             let (client, recorder) = (client_of_all(&nodes).connect()?, self.recorder.clone());
             fillers.spawn(async move {
                 let first_ms = now_ms();
-                for number in 0.. {
+                let mut number = 0;
+                loop {
                     let timestamp_ms = first_ms + number as i64;
                     let batch = Batch {
                         writer,
@@ -321,6 +322,7 @@ impl Stage {
                         timestamp_ms,
                     };
                     clients::write(&client, batch, &recorder).await;
+                    number += 1;
                 }
             });
         }

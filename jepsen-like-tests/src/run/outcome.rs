@@ -71,7 +71,9 @@ impl RunResult {
             mix: options.mix.name.to_owned(),
             fired: injected.fired.clone(),
             redrawn: injected.redrawn.clone(),
-            began: jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S").to_string(),
+            began: jiff::ZonedDateTime::now()
+                .strftime("%Y-%m-%d %H:%M:%S")
+                .to_string(),
             archived: options.mix.archive.then(Archived::default),
             troubles: injected.troubles.clone(),
             ..RunResult::default()

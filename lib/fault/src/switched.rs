@@ -74,7 +74,6 @@ pub const MUTANTS: &[&str] = &[
     "first_come_first_served",
     "first_delta_without_zero",
     "flush_claims_no_space",
-    "foreign_tail_matches",
     "former_kafka_leader_kept",
     "founds_over_data",
     "fragment_forgotten",

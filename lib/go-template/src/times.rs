@@ -2,7 +2,7 @@
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 
 use crate::budget::Budget;
 use crate::error::{ExecError, check_no_arguments};
@@ -39,7 +39,7 @@ pub(crate) fn call(
     }
 }
 
-fn time_property(time: &Zoned, name: &str) -> Option<Value> {
+fn time_property(time: &ZonedDateTime, name: &str) -> Option<Value> {
     let since_1970 = |unit_ns: i128| Value::Int(saturated(nanoseconds_of(time).div_euclid(unit_ns)));
     Some(match name {
         "UTC" => time.with_time_zone(TimeZone::UTC).into(),
@@ -71,7 +71,7 @@ fn time_property(time: &Zoned, name: &str) -> Option<Value> {
 }
 
 fn time_method(
-    time: &Zoned,
+    time: &ZonedDateTime,
     name: &str,
     arguments: &[Value],
     budget: &mut Budget,
@@ -107,7 +107,7 @@ fn time_method(
 }
 
 /// `time.Time.Format`.
-pub(crate) fn format(time: &Zoned, layout: &str, budget: &mut Budget) -> Result<Value, ExecError> {
+pub(crate) fn format(time: &ZonedDateTime, layout: &str, budget: &mut Budget) -> Result<Value, ExecError> {
     // Each byte of a layout is compared with all pieces, and no piece turns one byte into more than three.
     budget.items(layout.len())?;
     budget.room_for(3 * layout.len())?;
@@ -154,11 +154,11 @@ fn saturated(number: i128) -> i64 {
     i64::try_from(number).unwrap_or(if number < 0 { i64::MIN } else { i64::MAX })
 }
 
-fn nanoseconds_of(time: &Zoned) -> i128 {
+fn nanoseconds_of(time: &ZonedDateTime) -> i128 {
     time.timestamp().as_nanosecond()
 }
 
-fn since_year_1(time: &Zoned) -> i128 {
+fn since_year_1(time: &ZonedDateTime) -> i128 {
     nanoseconds_of(time) - i128::from(ZERO_TIME_S) * i128::from(SECOND_NS)
 }
 
@@ -169,18 +169,18 @@ fn to_multiple(number: i128, unit: i64, nearest: bool) -> i128 {
     number - rest + if nearest && 2 * rest >= unit { unit } else { 0 }
 }
 
-fn moved(time: &Zoned, by_ns: i128) -> Result<Value, ExecError> {
+fn moved(time: &ZonedDateTime, by_ns: i128) -> Result<Value, ExecError> {
     let by = SignedDuration::from_nanos(saturated(by_ns));
     let moment: Timestamp = time
         .timestamp()
         .checked_add(by)
         .map_err(|_| ExecError::TimeOutOfRange)?;
-    Ok(moment.to_zoned(time.time_zone().clone()).into())
+    Ok(moment.to_zoned_datetime(time.time_zone().clone()).into())
 }
 
 /// Adds years, months and days. Days beyond the end of a month carry into the next one: a month after 31 October is 1
 /// December.
-fn add_date(time: &Zoned, years: i64, months: i64, days: i64) -> Option<Zoned> {
+fn add_date(time: &ZonedDateTime, years: i64, months: i64, days: i64) -> Option<ZonedDateTime> {
     let month = (i128::from(time.year()) + i128::from(years)) * 12
         + i128::from(time.month() - 1)
         + i128::from(months);
@@ -190,7 +190,7 @@ fn add_date(time: &Zoned, years: i64, months: i64, days: i64) -> Option<Zoned> {
         .try_days(days.checked_add((time.day() - 1).into())?)
         .ok()?;
     let civil = first.checked_add(days).ok()?.to_datetime(time.time());
-    civil.to_zoned(time.time_zone().clone()).ok()
+    civil.to_zoned_datetime(time.time_zone().clone()).ok()
 }
 
 /// `time.LoadLocation`.

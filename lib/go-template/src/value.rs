@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use quorate_series::number::format_number;
 
 use crate::go::{format_duration_ns, month_name, show_time, weekday_name, zone_name};
@@ -31,7 +31,7 @@ pub enum Value {
     /// A text that is trusted as a URL in HTML, whatever its scheme.
     Url(Arc<str>),
     /// A moment, with the zone it is shown in.
-    Time(Arc<Zoned>),
+    Time(Arc<ZonedDateTime>),
     /// A length of time, nanoseconds.
     Duration(i64),
     /// A month, from 1. It compares as a number and shows its name.
@@ -160,7 +160,7 @@ impl Value {
             Timestamp::MAX
         };
         let moment = Timestamp::from_millisecond(timestamp_ms).unwrap_or(nearest);
-        moment.to_zoned(TimeZone::UTC).into()
+        moment.to_zoned_datetime(TimeZone::UTC).into()
     }
 
     /// Whether `if` takes the value as true.
@@ -252,8 +252,8 @@ impl From<String> for Value {
     }
 }
 
-impl From<Zoned> for Value {
-    fn from(time: Zoned) -> Value {
+impl From<ZonedDateTime> for Value {
+    fn from(time: ZonedDateTime) -> Value {
         Value::Time(Arc::new(time))
     }
 }

@@ -65,7 +65,7 @@ impl Proxies {
             .https(encrypted.unwrap_or_default())
             .no(hosts.join(","));
         Ok(Proxies {
-            matcher: Some(matcher.build()),
+            matcher: Some(matcher.build_lossy()),
             places,
             spares_loopback,
             connect_header: connect_header(keys.connect_header)?,
@@ -102,7 +102,7 @@ fn check(proxy: &str) -> Result<(), Error> {
     if !is_known
         || Matcher::builder()
             .all(proxy)
-            .build()
+            .build_lossy()
             .intercept(&anywhere)
             .is_none()
     {
@@ -116,7 +116,7 @@ fn check(proxy: &str) -> Result<(), Error> {
 
 /// Returns a matcher that bypasses the proxy for this host alone.
 fn only(host: &str) -> Matcher {
-    Matcher::builder().all("http://proxy").no(host).build()
+    Matcher::builder().all("http://proxy").no(host).build_lossy()
 }
 
 fn host_and_port(entry: &str) -> Option<(&str, u16)> {

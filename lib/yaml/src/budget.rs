@@ -72,6 +72,9 @@ fn options_within(text: &str, aliased_bytes: usize) -> Options {
     let mut options = serde_saphyr::options! {
         with_snippet: false,
         emit_comments: false,
+        // Documents that were stored with quoted numbers or tagged keys have to stay readable.
+        coerce_quoted_scalars: true,
+        reject_tagged_field_names: false,
         budget: serde_saphyr::budget! {
             max_nodes: values,
             max_aliases: values,

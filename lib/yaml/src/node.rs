@@ -181,13 +181,16 @@ fn as_written(mut options: serde_saphyr::Options) -> serde_saphyr::Options {
     options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::PassThrough;
     options.non_finite_float_policy = serde_saphyr::NonFiniteFloatPolicy::AsString;
     options.leading_zero_numbers_as_strings = true;
-    options.underscored_numbers_as_strings = true;
+    options.allow_numeric_underscores = false;
     options
 }
 
-/// The line at which the parser stops with its default limits and without repairs, as it does in earlier releases.
+/// Returns the line at which earlier releases stop reading. They have the limits below, and make no repairs.
 pub fn line_beyond_defaults(text: &str) -> Option<u64> {
-    let options = as_written(serde_saphyr::options! { with_snippet: false });
+    let options = as_written(serde_saphyr::options! {
+        with_snippet: false,
+        budget: serde_saphyr::budget! { max_nodes: 250_000, max_buffered_comment_events: 32 },
+    });
     let error = serde_saphyr::from_str_with_options::<Option<Spanned<Value>>>(text, options).err()?;
     Some(SyntaxError::of(&error, String::new()).line)
 }

@@ -64,12 +64,18 @@ fn brackets(text: &str) -> Result<Vec<Range<usize>>, ScanError> {
         let (event, span) = event?;
         let at = span.start.byte_offset().unwrap_or_default();
         match event {
-            Event::SequenceStart(..) | Event::MappingStart(..) if depth > 0 => depth += 1,
-            Event::SequenceStart(StructureStyle::Flow, ..)
-            | Event::MappingStart(StructureStyle::Flow, ..) => {
+            Event::SequenceStart { .. } | Event::MappingStart { .. } if depth > 0 => depth += 1,
+            Event::SequenceStart {
+                style: StructureStyle::Flow,
+                ..
+            }
+            | Event::MappingStart {
+                style: StructureStyle::Flow,
+                ..
+            } => {
                 (start, depth) = (at, 1);
             }
-            Event::SequenceEnd | Event::MappingEnd if depth > 0 => {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } if depth > 0 => {
                 depth -= 1;
                 found.extend((depth == 0).then_some(start..at));
             }

@@ -39,7 +39,7 @@ impl<'a> Pairs<'a> {
     #[inline]
     fn word(&mut self) -> &'a str {
         let start = self.at;
-        self.at += quoted::run(&self.line.as_bytes()[start..], [b'=', b'"'], b' ' + 1);
+        self.at += quoted::run(&self.line.as_bytes()[start..], *br#"=""#, b' ' + 1);
         &self.line[start..self.at]
     }
 

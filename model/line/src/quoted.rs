@@ -71,7 +71,7 @@ fn copy_if_escaped<'a>(
     buffer: &mut Vec<u8>,
     read: impl Fn(&'a [u8], &mut Vec<u8>) -> Option<&'a [u8]>,
 ) -> Option<bool> {
-    let mut at = run(content, [b'\\'], 0);
+    let mut at = run(content, *br"\", 0);
     if at == content.len() {
         return Some(false);
     }
@@ -79,7 +79,7 @@ fn copy_if_escaped<'a>(
     while let Some(after) = content.get(at + 1..) {
         buffer.extend_from_slice(&content[..at]);
         content = read(after, buffer)?;
-        at = run(content, [b'\\'], 0);
+        at = run(content, *br"\", 0);
     }
     buffer.extend_from_slice(content);
     Some(true)

@@ -90,9 +90,9 @@ impl Labels {
 
     /// Joins the canonical bytes of labels that are in order.
     pub fn from_pieces<'p>(pieces: impl Iterator<Item = &'p [u8]>) -> Self {
-        let mut bytes: SmallVec<[u8; 512]> = SmallVec::new();
+        let mut bytes: SmallVec<u8, 512> = SmallVec::new();
         for piece in pieces {
-            bytes.extend_from_slice(piece);
+            bytes.extend_from_slice_copy(piece);
         }
         Self(Arc::from(&bytes[..]))
     }

@@ -63,11 +63,15 @@ macro_rules! id {
 
 id!(
     /// The id of a trace. Stored spans never have 0.
-    TraceId(u128), "trace", 32
+    TraceId(u128),
+    "trace",
+    32
 );
 id!(
     /// The id of a span within its trace. Stored spans never have 0.
-    SpanId(u64), "span", 16
+    SpanId(u64),
+    "span",
+    16
 );
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 
 /// Encodes `value` as `magic[4] version[1] crc32c(body)[4 LE] body(postcard)`.
 pub fn encode<T: Serialize>(magic: &[u8; 4], version: u8, value: &T) -> Result<Vec<u8>, String> {
-    let body = postcard::to_allocvec(value).map_err(|e| e.to_string())?;
+    let body = postcard::to_vec(value).map_err(|e| e.to_string())?;
     let mut out = Vec::with_capacity(body.len() + 9);
     out.extend_from_slice(magic);
     out.push(version);

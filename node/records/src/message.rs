@@ -94,14 +94,16 @@ impl<R, D, Q> Call<R, D, Q> {
 
 impl<R: Message, D: Message, Q: Message> GroupRequest for Call<R, D, Q> {
     type Response = R;
-    type Error = postcard::Error;
+    type Error = String;
 
-    fn encode(&self) -> Result<Bytes, postcard::Error> {
-        postcard::to_allocvec(&self.0).map(Bytes::from)
+    fn encode(&self) -> Result<Bytes, String> {
+        postcard::to_vec(&self.0)
+            .map(Bytes::from)
+            .map_err(|error| error.to_string())
     }
 
-    fn decode_response(&self, response: Bytes) -> Result<R, postcard::Error> {
-        postcard::from_bytes(&response)
+    fn decode_response(&self, response: Bytes) -> Result<R, String> {
+        postcard::from_bytes(&response).map_err(|error| error.to_string())
     }
 }
 
@@ -126,6 +128,6 @@ mod tests {
             timeout_ms: 5,
         };
         assert_eq!(*encoded(Request::Read(read)), *b"\x01\x01t\x09\x01\x05");
-        assert_eq!(postcard::to_allocvec(&Changed::Committed).unwrap(), [0]);
+        assert_eq!(postcard::to_vec(&Changed::Committed).unwrap(), [0]);
     }
 }

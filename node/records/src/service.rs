@@ -167,31 +167,29 @@ impl<S: GroupSignal> RecordGroups<S> {
     }
 
     async fn serve(&self, group: GroupId, request: &[u8]) -> Result<Bytes, CallError> {
-        let internal = |error| {
+        let internal = |error: &dyn std::error::Error| {
             let what = format!("a message about {} is malformed: {error}", self.node.records());
             ApiError::new(ErrorCode::Internal, what)
         };
         let leading = || self.node.services.leaders.require_leader(group);
-        let response = match postcard::from_bytes(request).map_err(internal)? {
-            Request::Change(change) => {
-                postcard::to_allocvec(&self.writer.commit::<S>(&leading()?, change).await?)
-            }
-            Request::Restore(restore) => postcard::to_allocvec(
+        let response = match postcard::from_bytes(request).map_err(|error| internal(&error))? {
+            Request::Change(change) => postcard::to_vec(&self.writer.commit::<S>(&leading()?, change).await?),
+            Request::Restore(restore) => postcard::to_vec(
                 &self
                     .restorer
                     .commit::<S>(&self.writer, leading()?, restore)
                     .await?,
             ),
             Request::PendingErasures(tenant) => {
-                postcard::to_allocvec(&erasure::pending_here(&self.node, group, &tenant).await?)
+                postcard::to_vec(&erasure::pending_here(&self.node, group, &tenant).await?)
             }
             Request::HasQuorum => {
                 growth::has_quorum(leading()?).await?;
                 Ok(Vec::new())
             }
-            Request::Read(read) => postcard::to_allocvec(&self.reads.here::<S>(group, read).await?),
+            Request::Read(read) => postcard::to_vec(&self.reads.here::<S>(group, read).await?),
         };
-        Ok(response.map_err(internal)?.into())
+        Ok(response.map_err(|error| internal(&error))?.into())
     }
 }
 

@@ -34,7 +34,7 @@ pub(super) async fn store_voters(
     Ok(())
 }
 
-/// Starts the group's first election after `delay`, unless another voter has. The election timer runs from then on.
+/// Starts the group's first election after `delay`, unless another voter has.
 pub(super) async fn first_election<R: AsyncRuntime>(raft: Raft<TypeConfig<R>, Machine<R>>, delay: Duration) {
     let wait = raft.wait(Some(delay));
     let begun = wait.metrics(|metrics| metrics.current_term > 0, "the first election");
@@ -45,5 +45,4 @@ pub(super) async fn first_election<R: AsyncRuntime>(raft: Raft<TypeConfig<R>, Ma
         // The call fails only if the replica has stopped, which its status reports.
         let _ = raft.trigger().elect(with_pre_vote).await;
     }
-    raft.runtime_config().elect(true);
 }

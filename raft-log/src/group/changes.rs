@@ -77,7 +77,7 @@ impl<R: AsyncRuntime> Group<R> {
             is_committed: entry.is_some() && metrics.committed_membership_config.log_id() == entry,
             is_joint: newest.get_joint_config().len() > 1,
             voters: newest.voter_ids().collect(),
-            learners: newest.learner_ids().collect(),
+            learners: newest.non_write_voter_ids().collect(),
         }
     }
 

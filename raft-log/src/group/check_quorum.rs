@@ -90,7 +90,8 @@ impl<R: AsyncRuntime> Group<R> {
         let request = VoteRequest {
             vote: frame::from_stored(vote),
             last_log_id: self.last_position().map(log_id),
-            leadership_transfer: true,
+            // This overrides the leader's own lease.
+            leadership_transfer_from: self.inner.view.vote().map(frame::from_stored),
         };
         // If this fails, the next probe finds the same term.
         let _ = self.inner.raft.vote(request).await;

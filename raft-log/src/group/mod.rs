@@ -180,7 +180,7 @@ impl<R: AsyncRuntime> Group<R> {
             let stored = bootstrap::store_voters(&parts.writer, log, &mut recovered, bootstrap).await;
             stored.map_err(|cause| OpenError::Io { log, cause })?;
         }
-        let raft_config = config.openraft(format!("group {}", log.group), !guard && bootstrap.is_none())?;
+        let raft_config = config.openraft(format!("group {}", log.group))?;
         let view = Arc::new(LogView::new(log, parts.device, parts.tail_bytes, recovered));
         let store = LogStore::<R>::new(view.clone(), parts.writer, config.lane, config.max_append_bytes);
         let contact = Arc::new(Contact::new());
@@ -217,11 +217,7 @@ impl<R: AsyncRuntime> Group<R> {
         })?;
 
         let votes_from = guard.then(|| opened_at + config.election_timeout_max());
-        if let Some(votes_from) = votes_from {
-            drop(R::spawn(allow_elections_from(raft.clone(), votes_from)));
-        } else if let Some(bootstrap) = bootstrap {
-            drop(R::spawn(bootstrap::first_election(raft.clone(), bootstrap.delay)));
-        }
+        let first_election_delay = bootstrap.map(|bootstrap| bootstrap.delay);
         let contradictions = Contradictions::new(view.clone(), state.applied(), parts.on_contradiction);
         let server = Server {
             contradictions: Arc::new(contradictions),
@@ -259,6 +255,7 @@ impl<R: AsyncRuntime> Group<R> {
             leadership,
             config,
         });
+        drop(R::spawn(start_elections(&inner, first_election_delay)));
         status::follow(&inner, parts.on_group_fatal, parts.beats);
         Ok(Self { inner })
     }
@@ -301,13 +298,25 @@ impl<R: AsyncRuntime> Group<R> {
     }
 }
 
-/// Starts the election timer of a restarted replica once it may vote. Its vote for itself would break a lease too.
-async fn allow_elections_from<R: AsyncRuntime>(
-    raft: Raft<TypeConfig<R>, Machine<R>>,
-    votes_from: R::Instant,
-) {
-    R::sleep_until(votes_from).await;
-    raft.runtime_config().elect(true);
+/// Returns a task that allows a replica to campaign, as soon as that is safe. The task doesn't keep the group alive.
+fn start_elections<R: AsyncRuntime>(
+    group: &Arc<GroupInner<R>>,
+    first_election_delay: Option<Duration>,
+) -> impl Future<Output = ()> + use<R> {
+    let raft = group.raft.clone();
+    let votes_from = group.server.votes_from;
+    let group = Arc::downgrade(group);
+    async move {
+        if let Some(votes_from) = votes_from {
+            // A restarted replica would break a lease by voting for itself, too.
+            R::sleep_until(votes_from).await;
+        } else if let Some(delay) = first_election_delay {
+            bootstrap::first_election(raft, delay).await;
+        }
+        if let Some(group) = group.upgrade() {
+            group.allow_elections();
+        }
+    }
 }
 
 /// Empties the log if its entry at `durable`, the state machine's position, has another term. This happens when a

@@ -8,7 +8,7 @@
 //! - **A follower** confirms a heartbeat only if it has the vote and the entries that the leader believes it to have.
 //!   Otherwise it gets one of openraft's, which repairs the difference. A newer commit index is passed to openraft.
 //! - **A leader without a quorum** is named in none, and sends none of its own (`check_quorum.rs`).
-//! - **Silence** turns a follower's ticks on, after the leader's lease and an election timeout. A leader that has
+//! - **Silence** turns openraft's election timer on in a follower, after the leader's lease and an election timeout. A leader that has
 //!   restarted leads nothing, so its node names none of its former groups.
 
 use std::sync::Arc;
@@ -89,7 +89,11 @@ struct Timers<I> {
     busy_at: Option<Option<u64>>,
     /// The last term in which this replica has offered its leadership to another.
     offered_in: Option<u64>,
-    is_ticking: bool,
+    /// Whether this replica may campaign at all. It may not at first after a restart, or while a new group leaves its
+    /// first election to another voter.
+    are_elections_allowed: bool,
+    /// Whether the leader has been silent for so long that openraft has to watch for the election timeout.
+    is_leader_overdue: bool,
     /// Replaces openraft's own random election timeout, which has long expired in a quiescent group.
     election_timeout: Duration,
     /// The time from which this replica may campaign. It is set while the replica hears from no leader.
@@ -112,7 +116,8 @@ impl<R: AsyncRuntime> Quiescence<R> {
             last_heartbeat: R::Instant::now(),
             busy_at: None,
             offered_in: None,
-            is_ticking: true,
+            are_elections_allowed: false,
+            is_leader_overdue: true,
             election_timeout: random_election_timeout::<R>(config),
             campaign_at: None,
         };
@@ -153,7 +158,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         }
         let due = if self.contact.leads() {
             timers.campaign_at = None;
-            self.set_ticks(timers, false);
+            self.set_leader_overdue(timers, false);
             if timers.next_heartbeat.is_none_or(|at| at <= now) {
                 (timers.last_heartbeat, timers.next_heartbeat) = (now, Some(beat));
                 if self.check_quorum() {
@@ -181,7 +186,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         (due.into_iter().chain(quorum_due).fold(beat, Ord::min), standing)
     }
 
-    /// Turns a follower's ticks on by the time that an election could be due. Returns the time until this has to be
+    /// Turns a follower's election timer on by the time that an election could be due. Returns the time until this has to be
     /// checked again.
     fn run_election_timer(&self, timers: &mut Timers<R::Instant>, now: R::Instant) -> Duration {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
@@ -199,7 +204,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         timers.campaign_at = left
             .is_none()
             .then(|| planned.unwrap_or_else(|| now + self.campaign_pause()));
-        self.set_ticks(timers, timers.campaign_at.is_some_and(|at| at <= now));
+        self.set_leader_overdue(timers, timers.campaign_at.is_some_and(|at| at <= now));
         left.unwrap_or(interval)
     }
 
@@ -219,12 +224,26 @@ impl<R: AsyncRuntime> GroupInner<R> {
         }
     }
 
-    fn set_ticks(&self, timers: &mut Timers<R::Instant>, on: bool) {
-        if std::mem::replace(&mut timers.is_ticking, on) != on {
-            self.raft.runtime_config().tick(on);
-            self.activity.note_change();
-            timers.election_timeout = random_election_timeout::<R>(&self.config);
+    /// Lets this replica campaign from now on, whenever its leader is overdue.
+    pub(super) fn allow_elections(&self) {
+        let timers = &mut *self.quiescence.timers.lock();
+        timers.are_elections_allowed = true;
+        self.switch_election_timer(timers);
+    }
+
+    fn set_leader_overdue(&self, timers: &mut Timers<R::Instant>, is_overdue: bool) {
+        if timers.is_leader_overdue == is_overdue {
+            return;
         }
+        timers.is_leader_overdue = is_overdue;
+        timers.election_timeout = random_election_timeout::<R>(&self.config);
+        self.switch_election_timer(timers);
+        self.activity.note_change();
+    }
+
+    fn switch_election_timer(&self, timers: &Timers<R::Instant>) {
+        let is_on = timers.are_elections_allowed && timers.is_leader_overdue;
+        self.raft.runtime_config().elect(is_on);
     }
 
     /// Adds a heartbeat for each other member. Returns `None` if the group has to send its own instead.
@@ -335,8 +354,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let timers = &mut *self.quiescence.timers.lock();
         let lacks_commit = self.view.committed() < heartbeat.commit.min(heartbeat.matched)
             && !mutant!("quiescent_follower_misses_commit");
-        // A replica whose ticks are on may be asking for pre-votes, until openraft hears from the leader too.
-        if !lacks_commit && !timers.is_ticking {
+        // A replica whose leader is overdue may be asking for pre-votes, until openraft hears from the leader too.
+        if !lacks_commit && !timers.is_leader_overdue {
             return Confirmation::InStep;
         }
         if let Ok(turn) = self.quiescence.receiving.clone().try_acquire_owned() {
@@ -347,7 +366,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
                 drop(turn);
             }));
         }
-        self.set_ticks(timers, false);
+        self.set_leader_overdue(timers, false);
         Confirmation::CatchingUp
     }
 

@@ -165,7 +165,7 @@ fn from_metrics<R: AsyncRuntime>(log: LogKey, metrics: &RaftMetrics<TypeConfig<R
             .iter()
             .map(|c| c.iter().copied().collect())
             .collect(),
-        learners: membership.learner_ids().collect(),
+        learners: membership.non_write_voter_ids().collect(),
         matched: match &metrics.replication {
             None => BTreeMap::new(),
             Some(all) => all

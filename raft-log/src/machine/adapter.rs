@@ -18,9 +18,10 @@ use tokio::sync::watch;
 use super::{Durable, Payload, SnapshotReader, SnapshotWriter, StateMachine};
 use crate::membership;
 use crate::offload;
-use crate::position::{LogPosition, ReplicaId};
+use crate::position::LogPosition;
 use crate::type_config::{
-    CommittedLeaderId, Entry, EntryPayload, LogId, Reply, StoredMembership, TypeConfig, log_id, position,
+    CommittedLeaderId, Entry, EntryPayload, LogId, Membership, Reply, StoredMembership, TypeConfig, log_id,
+    position,
 };
 
 /// The maximum number of entries that are applied in one batch.
@@ -30,8 +31,8 @@ const APPLY_OFFLOAD_BYTES: usize = 64 << 10;
 /// Like `APPLY_OFFLOAD_BYTES`, but for the low lane. Applying fewer bytes takes about as long as waking a thread.
 const LOW_APPLY_OFFLOAD_BYTES: usize = 4 << 10;
 
-type Meta = SnapshotMeta<CommittedLeaderId, ReplicaId, ()>;
-type Snap = Snapshot<CommittedLeaderId, ReplicaId, (), SnapshotBody>;
+type Meta = SnapshotMeta<CommittedLeaderId, Membership>;
+type Snap = Snapshot<CommittedLeaderId, Membership, SnapshotBody>;
 
 /// What openraft hands around as a snapshot.
 pub(crate) enum SnapshotBody {

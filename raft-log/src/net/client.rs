@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use openraft::async_runtime::Select2;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -15,7 +15,7 @@ use openraft::network::{
     Backoff, NetBackoff, NetSnapshot, NetStreamAppend, NetTransferLeader, NetVote, RPCOption,
 };
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AsyncRuntime, Instant, OptionalSend, RaftNetworkFactory, Snapshot};
@@ -25,9 +25,9 @@ use tokio::sync::Notify;
 
 use super::absent::Attempts;
 use super::commits::{COMMIT_WAIT, paced};
+use super::conflicts::with_hint;
 use super::frame::{self, Control, FrameError, TransferCall, TransferReply, VoteCall, VoteReply};
 use super::heartbeats::Heartbeats;
-use super::matching::Matching;
 use super::peers::{Peers, unreachable};
 use super::snapshot_frame::SnapshotHeader;
 use super::snapshot_sender::SnapshotSender;
@@ -35,11 +35,13 @@ use super::{NetworkError, Target};
 use crate::machine::SnapshotBody;
 use crate::membership;
 use crate::position::ReplicaId;
-use crate::type_config::{CommittedLeaderId, TypeConfig, Vote, log_id, position, random_fraction};
+use crate::type_config::{
+    CommittedLeaderId, Membership, TypeConfig, Vote, log_id, position, random_fraction,
+};
 
 type C<R> = TypeConfig<R>;
-type Snap = Snapshot<CommittedLeaderId, ReplicaId, (), SnapshotBody>;
-type Responses<'s, R> = BoxStream<'s, Result<StreamAppendResult<C<R>>, RPCError<C<R>>>>;
+type Snap = Snapshot<CommittedLeaderId, Membership, SnapshotBody>;
+type Responses<'s, R> = BoxStream<'s, Result<AppendResult<C<R>>, RPCError<C<R>>>>;
 
 /// The pauses after a peer was unreachable.
 const RECONNECT: quorate_backoff::Backoff =
@@ -65,7 +67,6 @@ impl<R: AsyncRuntime> PeerFactory<R> {
             peers: self.0.clone(),
             target,
             snapshots: SnapshotSender::new(network.clone(), target, config.clone(), transfers.clone()),
-            matching: Matching::default(),
             attempts: Attempts::default(),
             heartbeats: heartbeats.then(|| Heartbeats::new(self.0.clone(), target)),
         }
@@ -89,7 +90,6 @@ pub(crate) struct Peer<R: AsyncRuntime> {
     peers: Arc<Peers<R>>,
     target: Target,
     snapshots: SnapshotSender<R>,
-    matching: Matching,
     attempts: Attempts,
     /// Set on the client for heartbeats. It sends AppendEntries as control messages, so that they never wait behind
     /// bulk data.
@@ -126,7 +126,7 @@ impl<R: AsyncRuntime> Peer<R> {
         let call = VoteCall {
             vote: frame::to_stored(&rpc.vote),
             last: rpc.last_log_id.as_ref().map(position),
-            leadership_transfer: rpc.leadership_transfer,
+            leadership_transfer: rpc.leadership_transfer_from.is_some(),
         };
         let response: VoteReply = self.control(kind, &call, &option).await?;
         Ok(VoteResponse {
@@ -168,10 +168,9 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             return Box::pin(async move { Ok(Box::pin(responses) as Responses<'s, R>) });
         }
         Box::pin(async move {
-            // openraft waits out its backoff when it hands over a request, so a request must be taken before anything
-            // is tried. Otherwise a connection that fails first would never back off.
+            // No stream is opened until there is a request to send.
             let mut input = input;
-            let Some(mut first) = input.next().await else {
+            let Some(first) = input.next().await else {
                 return Ok(Box::pin(stream::empty()) as Responses<'s, R>);
             };
             if self.attempts.begin() {
@@ -179,14 +178,6 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             }
             if self.peers.is_paused() {
                 return Err(unreachable("this leader has no quorum, and sends no entries"));
-            }
-            if let Some(response) = self
-                .matching
-                .respond(&self.peers, self.target.replica, &mut first)
-                .await
-            {
-                self.attempts.reset();
-                return Ok(Box::pin(stream::iter([Ok(response)])) as Responses<'s, R>);
             }
             let wait = (self.peers.config.spare_lag_ms == 0).then_some(COMMIT_WAIT);
             let later = paced(input, wait, self.peers.spares.clone(), self.target.replica);
@@ -217,10 +208,13 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
                 Ok(opened) => opened.map_err(unreachable)?,
                 Err(_) => return Err(unreachable(NetworkError::Timeout(limit))),
             };
-            self.matching = Matching::Sent;
             let attempts = self.attempts.clone();
             let responses = responses.inspect_ok(move |_| attempts.reset());
-            Ok(with_deadline::<R>(responses.boxed(), sent, limit))
+            let peers = &*self.peers;
+            let member = self.target.replica;
+            let responses = with_deadline::<R>(responses.boxed(), sent, limit)
+                .and_then(move |response| with_hint(response, peers, member).map(Ok));
+            Ok(Box::pin(responses) as Responses<'s, R>)
         })
     }
 }
@@ -344,7 +338,6 @@ impl<R: AsyncRuntime> NetSnapshot<C<R>> for Peer<R> {
                 },
             );
         }
-        self.peers.flags.snapshots_sent.fetch_add(1, Relaxed);
         let at = position(last);
         let header = SnapshotHeader {
             vote: frame::to_stored(&vote),

@@ -6,7 +6,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use openraft::AsyncRuntime;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -193,8 +193,8 @@ pub(crate) fn from_stored(vote: StoredVote) -> Vote {
 
 /// Encodes a message as a version byte followed by postcard.
 pub(crate) fn encode<T: Serialize>(message: &T) -> Result<Bytes, FrameError> {
-    let out =
-        postcard::to_extend(message, vec![VERSION]).map_err(|e| FrameError::Malformed(e.to_string()))?;
+    let mut out = vec![VERSION];
+    postcard::to_extend(message, &mut out).map_err(|e| FrameError::Malformed(e.to_string()))?;
     Ok(out.into())
 }
 
@@ -229,7 +229,7 @@ pub(crate) fn encode_append<R: AsyncRuntime>(
         commit: request.leader_commit.as_ref().map(position),
         entries,
     };
-    let header = postcard::to_stdvec(&header).map_err(|e| FrameError::Malformed(e.to_string()))?;
+    let header = postcard::to_vec(&header).map_err(|e| FrameError::Malformed(e.to_string()))?;
     let header_len = u32::try_from(header.len()).map_err(|e| FrameError::Malformed(e.to_string()))?;
     let mut out = BytesMut::with_capacity(5 + header.len() + payload_bytes);
     out.put_u8(VERSION);
@@ -298,22 +298,25 @@ pub(crate) fn decode_append<R: AsyncRuntime>(
 }
 
 pub(crate) fn encode_append_reply<R: AsyncRuntime>(
-    response: StreamAppendResult<TypeConfig<R>>,
+    response: AppendResult<TypeConfig<R>>,
 ) -> Result<Bytes, FrameError> {
     encode(&match response {
         Ok(matched) => AppendReply::Matched(matched.as_ref().map(position)),
-        Err(StreamAppendError::Conflict(at)) => AppendReply::Conflict(position(&at)),
-        Err(StreamAppendError::HigherVote(vote)) => AppendReply::HigherVote(to_stored(&vote)),
+        Err(AppendError::Conflict { log_id, hint: _ }) => AppendReply::Conflict(position(&log_id)),
+        Err(AppendError::HigherVote(vote)) => AppendReply::HigherVote(to_stored(&vote)),
     })
 }
 
 pub(crate) fn decode_append_reply<R: AsyncRuntime>(
     bytes: &[u8],
-) -> Result<StreamAppendResult<TypeConfig<R>>, FrameError> {
+) -> Result<AppendResult<TypeConfig<R>>, FrameError> {
     Ok(match decode(bytes)? {
         AppendReply::Matched(matched) => Ok(matched.map(log_id)),
-        AppendReply::Conflict(at) => Err(StreamAppendError::Conflict(log_id(at))),
-        AppendReply::HigherVote(vote) => Err(StreamAppendError::HigherVote(from_stored(vote))),
+        AppendReply::Conflict(at) => Err(AppendError::Conflict {
+            log_id: log_id(at),
+            hint: None,
+        }),
+        AppendReply::HigherVote(vote) => Err(AppendError::HigherVote(from_stored(vote))),
     })
 }
 
@@ -400,8 +403,11 @@ mod tests {
         for response in [
             Ok(None),
             Ok(Some(at)),
-            Err(StreamAppendError::Conflict(at)),
-            Err(StreamAppendError::HigherVote(vote)),
+            Err(AppendError::Conflict {
+                log_id: at,
+                hint: None,
+            }),
+            Err(AppendError::HigherVote(vote)),
         ] {
             let bytes = encode_append_reply::<Rt>(response.clone()).unwrap();
             assert_eq!(decode_append_reply::<Rt>(&bytes).unwrap(), response);

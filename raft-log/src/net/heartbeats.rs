@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::alias::LogIdOf;
 use openraft::errors::RPCError;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use openraft::{AsyncRuntime, Instant};
 use parking_lot::Mutex;
 use quorate_fault::mutant;
@@ -22,10 +22,10 @@ use crate::confirmations::Source;
 use crate::type_config::{TypeConfig, position};
 
 type C<R> = TypeConfig<R>;
-type Response<R> = Result<StreamAppendResult<C<R>>, RPCError<C<R>>>;
+type Response<R> = Result<AppendResult<C<R>>, RPCError<C<R>>>;
 
 /// A rejection that openraft didn't wait for, and the entry that its heartbeat expected the member to have.
-type Rejection<R> = (StreamAppendError<C<R>>, Option<LogIdOf<C<R>>>);
+type Rejection<R> = (AppendError<C<R>>, Option<LogIdOf<C<R>>>);
 
 /// The heartbeats to one member.
 pub(super) struct Heartbeats<R: AsyncRuntime> {
@@ -52,7 +52,7 @@ impl<R: AsyncRuntime> Heartbeats<R> {
         let (peers, member) = (&self.peers, self.target.replica);
         let (term, expected) = (request.vote.leader_id.term, request.prev_log_id);
         if let Some((rejection, about)) = self.rejection.lock().take()
-            && (about == expected || matches!(rejection, StreamAppendError::HigherVote(_)))
+            && (about == expected || matches!(rejection, AppendError::HigherVote(_)))
         {
             return Ok(Err(rejection));
         }

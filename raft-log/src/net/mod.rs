@@ -3,11 +3,11 @@
 mod absent;
 mod client;
 mod commits;
+mod conflicts;
 mod contradiction;
 pub(crate) mod frame;
 mod heartbeats;
 mod hold;
-mod matching;
 mod peers;
 mod server;
 mod snapshot_frame;

@@ -1,7 +1,7 @@
 //! What all connections of a group share.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -51,8 +51,6 @@ pub(crate) struct LeaderFlags {
     pub(crate) has_missed: AtomicBool,
     /// No majority responds, so neither heartbeats nor entries are sent (`group/check_quorum.rs`).
     pub(crate) is_paused: AtomicBool,
-    /// How many snapshots were begun. openraft sends them over other connections than the entries.
-    pub(crate) snapshots_sent: AtomicU64,
     /// Whether this replica has asked for votes.
     pub(crate) has_campaigned: AtomicBool,
     /// Whether the target of the last offer of leadership should start an election with the log that it has, without

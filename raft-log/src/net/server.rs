@@ -133,10 +133,13 @@ impl<R: AsyncRuntime> Server<R> {
             let (granted, last) = (false, self.view.bounds().1);
             return frame::encode(&VoteReply { vote, granted, last }).map_err(refused);
         }
+        // The message doesn't name the leader that has asked for the election. Every lease is overridden, which is safe
+        // because no read relies on one.
+        let followed = self.view.vote().map(frame::from_stored);
         let rpc = VoteRequest {
             vote: frame::from_stored(call.vote),
             last_log_id: call.last.map(log_id),
-            leadership_transfer: call.leadership_transfer,
+            leadership_transfer_from: followed.filter(|_| call.leadership_transfer),
         };
         let response = match kind {
             Control::PreVote => self.raft.pre_vote(rpc).await,

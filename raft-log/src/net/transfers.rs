@@ -215,7 +215,7 @@ impl<R: AsyncRuntime> Drop for Admitted<'_, R> {
 
 #[cfg(test)]
 mod tests {
-    use openraft_rt_sim::SimRuntime;
+    use quorate_virtual_time::SimRuntime;
 
     use super::*;
 

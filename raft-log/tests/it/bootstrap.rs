@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use openraft::Instant as _;
-use openraft_rt_sim::SimRuntime;
 use quorate_raft_log::{AsyncRuntime, DeviceOp, LogDevice, LogKey, StoredVote, WriterMode};
+use quorate_virtual_time::SimRuntime;
 
 use crate::support::network::HEARTBEAT;
 use crate::support::{Cluster, GROUP};

@@ -24,9 +24,11 @@ async fn with_long_log() -> (Cluster<Rt>, Node) {
 async fn a_new_leader_sends_no_entries_that_its_followers_have() {
     let (cluster, leader) = with_long_log().await;
     let (successor, third) = (cluster.others(leader)[0], cluster.others(leader)[1]);
-    // Only one follower takes part, because a commit notification ends the shortcut for a follower that the majority
-    // didn't need.
-    cluster.hub.isolate(third);
+    // The third replica lacks the last entries, so it rejects the first request of the new leader.
+    cluster.hub.hold(&[(leader, third)]);
+    for _ in 0..10 {
+        cluster.commit_among(&[leader, successor], "missed").await;
+    }
     *cluster.hub.append_frames.lock() = Some(Vec::new());
     let transferred = cluster
         .group(leader)
@@ -34,6 +36,7 @@ async fn a_new_leader_sends_no_entries_that_its_followers_have() {
         .await;
     transferred.unwrap();
     cluster.commit_among(&[leader, successor], "after").await;
+    assert_eq!(cluster.converge(&cluster.ids()).await.last().unwrap(), "after");
     let frames = cluster.hub.append_frames.lock().take().unwrap();
     let is_sent = |text: &str| {
         frames
@@ -42,8 +45,7 @@ async fn a_new_leader_sends_no_entries_that_its_followers_have() {
     };
     assert!(is_sent("after"));
     assert!(!is_sent("before"));
-    cluster.hub.heal();
-    assert_eq!(cluster.converge(&cluster.ids()).await.last().unwrap(), "after");
+    cluster.hub.let_go();
     cluster.shutdown().await;
 }
 
@@ -65,8 +67,7 @@ async fn a_follower_whose_last_entries_are_not_the_leaders_loses_them() {
     for _ in 0..100 {
         cluster.commit_among(&others, "kept").await;
     }
-    // A leader asks for a follower's last entry only before it has sent anything. So the deposed leader's tail has to
-    // reach a new leader.
+    // The deposed leader's tail reaches a new leader, which knows nothing of that log yet.
     let interim = cluster.leader_among(&others).await;
     let successor = others.iter().find(|node| **node != interim).unwrap();
     cluster.hub.hold(&[(interim, leader)]);

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::Instant as _;
-use openraft_rt_sim::SimRuntime;
 use quorate_raft_log::{
     AsyncRuntime, DeviceOp, Group, LogDevice, LogKey, MembershipChange, Role, WriterMode,
 };
+use quorate_virtual_time::SimRuntime;
 
 use crate::support::cluster::LIMIT;
 use crate::support::machine::{MachineDisk, TestMachine};

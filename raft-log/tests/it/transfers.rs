@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use openraft::Instant as _;
-use openraft_rt_sim::SimRuntime;
 use quorate_raft_log::{AsyncRuntime, GroupStatus, WriterMode};
+use quorate_virtual_time::SimRuntime;
 
 use crate::support::Cluster;
 use crate::support::cluster::LIMIT;

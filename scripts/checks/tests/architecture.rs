@@ -10,9 +10,8 @@ use crate::repository::shown;
 
 /// Third-party crates, each with the crates of ours that may depend on it. A trailing `*` stands for any ending.
 const ONLY: &[(&str, &[&str])] = &[
-    ("openraft*", &["raft-log", "sim"]),
     ("openraft", &["raft-log"]),
-    ("openraft-rt", &["raft-log"]),
+    ("openraft-rt*", &["virtual-time"]),
     ("consistent_hash", &["ring"]),
     (
         "rocksdb",
@@ -24,6 +23,7 @@ const ONLY: &[(&str, &[&str])] = &[
         "tokio*",
         &[
             "raft-log",
+            "virtual-time",
             "analysis",
             "client",
             "outgoing",

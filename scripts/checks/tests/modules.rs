@@ -201,8 +201,9 @@ impl Module {
 }
 
 fn leading_path(tokens: &[&str]) -> Segments {
-    let further = tokens[1..]
-        .chunks_exact(2)
+    let (pairs, _) = tokens[1..].as_chunks::<2>();
+    let further = pairs
+        .iter()
         .take_while(|pair| pair[0] == "::" && is_name(pair[1]));
     let names = std::iter::once(tokens[0]).chain(further.map(|pair| pair[1]));
     names.map(str::to_owned).collect()

@@ -68,11 +68,11 @@ fn number_by_order(pairs: &Pairs, numbers: &mut [PairId]) {
 
 /// Reduces series' labels to those that a query needs. Series that are left with the same labels share them.
 pub struct Reduced {
-    names: SmallVec<[NameId; 4]>,
-    numbers: HashMap<SmallVec<[PairId; 4]>, usize>,
+    names: SmallVec<NameId, 4>,
+    numbers: HashMap<SmallVec<PairId, 4>, usize>,
     /// The distinct reduced label sets, by number. The one at `last` is tried first, because the next series usually
     /// belongs to the same target.
-    left: Vec<(SmallVec<[PairId; 4]>, Labels)>,
+    left: Vec<(SmallVec<PairId, 4>, Labels)>,
     last: usize,
 }
 
@@ -99,7 +99,7 @@ impl Reduced {
 
     fn find(&mut self, pairs: &Pairs, of: PairIter<'_>) {
         let named = of.filter(|pair| self.names.contains(&pairs.name_of(*pair)));
-        let kept: SmallVec<[PairId; 4]> = named.take(self.names.len()).collect();
+        let kept: SmallVec<PairId, 4> = named.take(self.names.len()).collect();
         if !self
             .left
             .get(self.last)

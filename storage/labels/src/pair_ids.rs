@@ -24,7 +24,7 @@ pub(crate) enum Postings {
     /// An id, or 0 for none: ids begin at 1.
     One(u32),
     /// A few ids, ascending.
-    List(Box<SmallVec<[u32; 6]>>),
+    List(Box<SmallVec<u32, 6>>),
     Many(Box<Many>),
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Many {
     set: RoaringBitmap,
     /// The newest ids, ascending and above those in `set`. They are buffered because adding them to the set one by one
     /// would be a third of the cost of a new series.
-    newest: SmallVec<[u32; LIST_MAX]>,
+    newest: SmallVec<u32, LIST_MAX>,
 }
 
 impl Postings {
@@ -50,10 +50,10 @@ impl Postings {
                 many.newest.push(id);
             }
             Self::One(0) => *self = Self::One(id),
-            Self::One(first) => *self = Self::List(Box::new(SmallVec::from_slice(&[*first, id]))),
+            Self::One(first) => *self = Self::List(Box::new(SmallVec::from([*first, id]))),
             Self::List(ids) if ids.len() < LIST_MAX => ids.push(id),
             Self::List(ids) => {
-                let (set, newest) = (ids.iter().collect(), SmallVec::from_slice(&[id]));
+                let (set, newest) = (ids.iter().collect(), SmallVec::from([id]));
                 *self = Self::Many(Box::new(Many { set, newest }));
             }
         }
@@ -123,7 +123,7 @@ impl Postings {
         let boxed = match self {
             Self::One(_) => 0,
             Self::List(ids) => {
-                size_of::<SmallVec<[u32; 6]>>() + if ids.spilled() { ids.capacity() * 4 } else { 0 }
+                size_of::<SmallVec<u32, 6>>() + if ids.spilled() { ids.capacity() * 4 } else { 0 }
             }
             Self::Many(many) => size_of::<Many>() + many.set.serialized_size() + 40,
         };

@@ -177,10 +177,10 @@ impl ShardMeta {
             index: reader.varint()?,
         };
         let has_membership = flag(reader)?;
-        let membership = Some(Bytes::copy_from_slice(reader.bytes()?)).filter(|_| has_membership);
+        let membership = has_membership.then_some(Bytes::copy_from_slice(reader.bytes()?));
         let (now_ms, watermark_ms) = (reader.varint_i64()?, reader.varint_i64()?);
         let has_limits = flag(reader)?;
-        let limits = Some(Limits::decode(reader)?).filter(|_| has_limits);
+        let limits = has_limits.then_some(Limits::decode(reader)?);
         let next_id = reader.varint()?;
         let epoch = reader.varint()?;
         let state_block = reader.varint()?;

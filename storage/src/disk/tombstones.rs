@@ -149,7 +149,7 @@ impl PartialEq for Tombstones {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mask {
     /// The hidden windows, ascending and disjoint.
-    windows: SmallVec<[Window; 1]>,
+    windows: SmallVec<Window, 1>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,7 +161,7 @@ struct Window {
 
 impl Mask {
     /// Builds a mask from windows that may overlap. Where they do, the highest bound wins.
-    fn of(mut windows: SmallVec<[Window; 1]>) -> Self {
+    fn of(mut windows: SmallVec<Window, 1>) -> Self {
         if windows.len() < 2 {
             return Self { windows };
         }

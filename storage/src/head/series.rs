@@ -28,7 +28,7 @@ const LOOK_AHEAD: usize = 4;
 pub(crate) type SeriesChunks = Vec<(u64, Vec<Chunk>)>;
 
 /// The id of each series of a part that has one.
-pub(crate) type SeriesIds = SmallVec<[Option<u64>; 1]>;
+pub(crate) type SeriesIds = SmallVec<Option<u64>, 1>;
 
 /// What apply needs of a series besides its samples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,7 +119,7 @@ impl SeriesTable {
     }
 
     /// The ended series in memory that have these labels.
-    pub(crate) fn find_ended(&self, tenant: u32, labels: &[u8]) -> SmallVec<[u32; 1]> {
+    pub(crate) fn find_ended(&self, tenant: u32, labels: &[u8]) -> SmallVec<u32, 1> {
         let (hash, mut found) = (hash(tenant, labels), SmallVec::new());
         self.by_hash.find(hash, |id| {
             if self.is_series(id, (tenant | ENDED, hash), labels) {
@@ -383,7 +383,7 @@ impl SeriesTable {
     ) -> Result<SeriesIds, LabelError> {
         // A new tenant gets the next number.
         let number = self.tenant(tenant).unwrap_or(self.tenants.len() as u32);
-        let hashes: SmallVec<[u32; 1]> = series.iter().map(|labels| hash(number, labels)).collect();
+        let hashes: SmallVec<u32, 1> = series.iter().map(|labels| hash(number, labels)).collect();
         let mut ids = SmallVec::with_capacity(series.len());
         for (at, (labels, hash)) in series.iter().zip(&hashes).enumerate() {
             if let Some(later) = hashes.get(at + LOOK_AHEAD) {

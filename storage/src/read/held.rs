@@ -185,7 +185,7 @@ impl Held {
             }
             Held::Joined(parts) => {
                 // Parts mostly follow each other in time, and then nothing is left to sort.
-                let mut parts: SmallVec<[&Held; 8]> = parts.iter().collect();
+                let mut parts: SmallVec<&Held, 8> = parts.iter().collect();
                 // If the selection reaches into the archive, parts may have equal timestamps, and the series that was
                 // registered first wins.
                 parts.sort_by_key(|part| (part.id_beside_archive(), part.oldest_ms()));
@@ -216,7 +216,7 @@ impl SeriesWindow {
     fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         let view = &self.view;
         let (start_ms, end_ms) = (view.start_ms, view.end_ms);
-        let mut ends = SmallVec::<[usize; 8]>::new();
+        let mut ends = SmallVec::<usize, 8>::new();
         if let Some((archived, series)) = self.in_archive() {
             view.with_reader(|reader| {
                 archived.each_day(series, |day, window| {

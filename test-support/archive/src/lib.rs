@@ -108,7 +108,7 @@ impl MemoryArchive {
         self.items
             .lock()
             .insert(item, Arc::new((Arc::new(directory), frames)));
-        Some(item).filter(|_| !bytes.is_empty())
+        (!bytes.is_empty()).then_some(item)
     }
 
     /// Loses an item.

@@ -247,7 +247,7 @@ impl Schedule {
     fn show_time(&self, time_ms: i64) -> String {
         match jiff::Timestamp::from_millisecond(time_ms) {
             Ok(time) => {
-                let local = time.to_zoned(self.location.clone());
+                let local = time.to_zoned_datetime(self.location.clone());
                 local.strftime("%a %Y-%m-%d %H:%M %Z").to_string()
             }
             Err(_) => show_time(time_ms),

@@ -81,7 +81,7 @@ fn typed(text: String) -> Json {
             with_snippet: false,
             non_finite_float_policy: serde_saphyr::NonFiniteFloatPolicy::AsString,
             leading_zero_numbers_as_strings: true,
-            underscored_numbers_as_strings: true,
+            allow_numeric_underscores: false,
         };
         (text.len() <= MAX_YAML_BYTES).then(|| serde_saphyr::from_str_with_options(&text, options).ok())?
     });

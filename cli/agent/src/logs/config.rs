@@ -339,7 +339,7 @@ fn time_format(text: &str) -> Result<TimeFormat, String> {
         "none" => return Ok(TimeFormat::Off),
         _ => {}
     }
-    let example = jiff::Timestamp::constant(1_700_000_000, 123_000_000).to_zoned(TimeZone::UTC);
+    let example = jiff::Timestamp::constant(1_700_000_000, 123_000_000).to_zoned_datetime(TimeZone::UTC);
     let read =
         jiff::fmt::strtime::format(text, &example).and_then(|time| jiff::fmt::strtime::parse(text, time));
     match read {

@@ -131,7 +131,7 @@ impl State {
 }
 
 fn record(next_request: u64, changes: &[Change]) -> Vec<u8> {
-    let content = postcard::to_allocvec(&(next_request, changes)).expect("all lengths are known");
+    let content = postcard::to_vec(&(next_request, changes)).expect("all lengths are known");
     let length = (content.len() as u32).to_le_bytes();
     let checksum = crc32c::crc32c_append(crc32c::crc32c(&length), &content);
     [&length[..], &checksum.to_le_bytes(), &content].concat()

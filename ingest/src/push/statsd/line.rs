@@ -26,7 +26,7 @@ pub(super) struct Line<'a> {
     pub(super) labels: LabelSet,
     /// The time from DogStatsD's `|T`, if there is one.
     pub(super) time_ms: Option<i64>,
-    pub(super) parts: SmallVec<[ValueGroup<'a>; 1]>,
+    pub(super) parts: SmallVec<ValueGroup<'a>, 1>,
 }
 
 /// Values with one type and rate. `a:1|c:20:30|ms|@0.5` has two parts.
@@ -48,7 +48,7 @@ impl<'a> Line<'a> {
             return Err(MALFORMED);
         }
         let has_tags_in_name = name.len() < head.len();
-        let (mut parts, mut time_ms) = (SmallVec::<[ValueGroup<'a>; 1]>::new(), None);
+        let (mut parts, mut time_ms) = (SmallVec::<ValueGroup<'a>, 1>::new(), None);
         // The values whose type has not been read yet. A colon after a type or a rate begins the next values.
         let mut waiting = Some(values);
         for section in sections {

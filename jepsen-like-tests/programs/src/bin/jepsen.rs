@@ -270,7 +270,7 @@ fn record(args: &Args, seed: u64, minutes: u64, totals: &Totals) -> Value {
         Where::Memory => "memory",
     };
     json!({
-        "date": jiff::Zoned::now().date().to_string(),
+        "date": jiff::ZonedDateTime::now().date().to_string(),
         "commit": commit.unwrap_or_else(|_| "?".to_owned()),
         "arguments": format!("--seed {seed} --minutes {} --mixes {} --medium {medium}", args.minutes, args.mixes),
         "certificates": args.certificates,

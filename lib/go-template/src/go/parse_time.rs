@@ -1,6 +1,6 @@
 //! Reads times by Go's layouts.
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use jiff::civil::{Date, Time};
 use jiff::tz::{Offset, TimeZone};
 
@@ -43,7 +43,7 @@ struct Reader<'t> {
 }
 
 /// `time.ParseInLocation` in UTC.
-pub fn parse_time(layout: &str, text: &str) -> Result<Zoned, ParseTimeError> {
+pub fn parse_time(layout: &str, text: &str) -> Result<ZonedDateTime, ParseTimeError> {
     let error = |kind| ParseTimeError {
         text: text.to_owned(),
         layout: layout.to_owned(),
@@ -182,7 +182,7 @@ impl<'t> Reader<'t> {
         Some(sign * seconds)
     }
 
-    fn time(&self) -> Option<Zoned> {
+    fn time(&self) -> Option<ZonedDateTime> {
         let date = Date::new(self.year, self.month.unwrap_or(1), self.day.unwrap_or(1)).ok()?;
         let date = match self.year_day {
             Some(day) => date.with().day_of_year(day).build().ok()?,
@@ -216,6 +216,6 @@ impl<'t> Reader<'t> {
                 .ok()?
             }
         };
-        date.to_datetime(time).to_zoned(zone).ok()
+        date.to_datetime(time).to_zoned_datetime(zone).ok()
     }
 }

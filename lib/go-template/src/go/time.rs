@@ -1,6 +1,6 @@
 //! Formats times by Go's layouts. A layout shows how the reference time 2006-01-02 15:04:05 -0700 should look.
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use jiff::tz::TimeZone;
 
 pub(super) const MONTHS: [&str; 12] = [
@@ -134,7 +134,7 @@ fn fraction_length(layout: &str) -> Option<usize> {
 }
 
 /// `time.Time.Format`.
-pub fn format_time(time: &Zoned, layout: &str) -> String {
+pub fn format_time(time: &ZonedDateTime, layout: &str) -> String {
     let mut out = String::new();
     for (text, piece) in pieces(layout) {
         match piece {
@@ -165,7 +165,7 @@ pub fn zone_name(zone: &TimeZone) -> &str {
     zone.iana_name().unwrap_or_default()
 }
 
-fn fraction(time: &Zoned, layout: &str) -> String {
+fn fraction(time: &ZonedDateTime, layout: &str) -> String {
     let all = format!("{}{:09}", &layout[..1], time.subsec_nanosecond());
     let shown = &all[..layout.len().min(all.len())];
     if layout.ends_with('0') {
@@ -177,7 +177,7 @@ fn fraction(time: &Zoned, layout: &str) -> String {
         .to_owned()
 }
 
-fn show(time: &Zoned, text: &str, piece: Piece) -> String {
+fn show(time: &ZonedDateTime, text: &str, piece: Piece) -> String {
     use Piece::*;
     let hour12 = (time.hour() + 11) % 12 + 1;
     let month = month_name(time.month().into());
@@ -221,7 +221,7 @@ fn show(time: &Zoned, text: &str, piece: Piece) -> String {
 }
 
 /// The offset from UTC in a layout such as `-0700` or `Z07:00`.
-fn offset(time: &Zoned, layout: &str) -> String {
+fn offset(time: &ZonedDateTime, layout: &str) -> String {
     let seconds = time.offset().seconds();
     if seconds == 0 && layout.starts_with('Z') {
         return "Z".to_owned();
@@ -240,7 +240,7 @@ fn offset(time: &Zoned, layout: &str) -> String {
 }
 
 /// A time as Go prints it.
-pub fn show_time(time: &Zoned) -> String {
+pub fn show_time(time: &ZonedDateTime) -> String {
     format_time(time, "2006-01-02 15:04:05.999999999 -0700 MST")
 }
 
@@ -279,7 +279,7 @@ mod tests {
 
     #[test]
     fn layouts_show_what_go_shows() {
-        let time: Zoned = "2026-03-04T15:06:07.089-05:00[America/New_York]".parse().unwrap();
+        let time: ZonedDateTime = "2026-03-04T15:06:07.089-05:00[America/New_York]".parse().unwrap();
         for (layout, text) in [
             ("2006-01-02T15:04:05Z07:00", "2026-03-04T15:06:07-05:00"),
             ("Mon Jan _2 15:04:05 2006", "Wed Mar  4 15:06:07 2026"),

@@ -5,7 +5,7 @@
 //! worst case is computed in advance.
 
 use regex_syntax::hir::ClassUnicode;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::list::{ANY, CLASS, Item, List};
 
@@ -83,12 +83,12 @@ impl Alternatives {
     }
 
     fn is_match_from(&self, text: &str) -> bool {
-        let mut open: SmallVec<[Candidates; 8]> = smallvec![Candidates {
+        let mut open: SmallVec<Candidates, 8> = SmallVec::from([Candidates {
             first: 0,
             end: self.len(),
             depth: 0,
             at: 0,
-        }];
+        }]);
         while let Some(place) = open.pop() {
             if self.follow(text, place, &mut open) {
                 return true;
@@ -99,7 +99,7 @@ impl Alternatives {
 
     /// Follows the branch that has the text's literal characters, and returns whether it matches. Branches through
     /// classes are added to `open`.
-    fn follow(&self, text: &str, mut place: Candidates, open: &mut SmallVec<[Candidates; 8]>) -> bool {
+    fn follow(&self, text: &str, mut place: Candidates, open: &mut SmallVec<Candidates, 8>) -> bool {
         loop {
             if place.end - place.first == 1 {
                 return self.is_rest(text, place);
@@ -167,7 +167,7 @@ impl Alternatives {
         }
     }
 
-    fn open_classes(&self, text: &str, place: Candidates, open: &mut SmallVec<[Candidates; 8]>) {
+    fn open_classes(&self, text: &str, place: Candidates, open: &mut SmallVec<Candidates, 8>) {
         // Before a class, a whole number of characters was matched.
         let Some(character) = text[place.at..].chars().next() else {
             return;

@@ -312,7 +312,7 @@ impl Ruler {
         let response = self.call_within(&message, timeout).await?;
         let is_remote_read = message.as_read().is_some() && self.replica.lock().is_none();
         if is_remote_read {
-            let bytes = off_worker(true, || postcard::experimental::serialized_size(&response));
+            let bytes = off_worker(true, || postcard::serialized_size(&response));
             reads::note_list(self, bytes.unwrap_or(0));
         }
         Ok(response)
@@ -415,7 +415,7 @@ impl GroupRequest for Message {
     type Error = String;
 
     fn encode(&self) -> Result<Bytes, String> {
-        let bytes = postcard::to_allocvec(self).map_err(|error| error.to_string())?;
+        let bytes = postcard::to_vec(self).map_err(|error| error.to_string())?;
         Ok(bytes.into())
     }
 

@@ -10,6 +10,9 @@ use tokio::sync::oneshot;
 
 use crate::tenant::GroupName;
 
+/// Why postcard can't decode a slice of bytes.
+pub(crate) type PostcardError = postcard::DeserializerError<postcard::UnexpectedEnd, !>;
+
 /// A request to the ruler of this or another node. It is serialised by position, so variants are only appended.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Message {
@@ -58,7 +61,7 @@ impl Message {
     /// Encodes the response for the node that sent this message.
     pub(crate) fn encode_response(&self, response: &RulerResponse) -> Vec<u8> {
         let Message::Packed { .. } = self else {
-            return postcard::to_allocvec(response).unwrap_or_default();
+            return postcard::to_vec(response).unwrap_or_default();
         };
         let alerts = match response {
             RulerResponse::Alerts(alerts) => alerts.as_slice(),
@@ -76,7 +79,7 @@ impl Message {
             )
         });
         let all = (response, apart.collect::<Vec<_>>(), newer.collect::<Vec<_>>());
-        let bytes = postcard::to_allocvec(&all).unwrap_or_default();
+        let bytes = postcard::to_vec(&all).unwrap_or_default();
         lz4_flex::block::compress_prepend_size(&bytes)
     }
 
@@ -147,5 +150,5 @@ pub(crate) enum DecodeError {
     #[error(transparent)]
     Decompress(#[from] lz4_flex::block::DecompressError),
     #[error(transparent)]
-    Deserialize(#[from] postcard::Error),
+    Deserialize(#[from] PostcardError),
 }

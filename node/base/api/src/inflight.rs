@@ -95,10 +95,7 @@ impl Charge {
             budget.limit - if is_small || is_alone { 0 } else { budget.reserve }
         };
         let fits = |used: u64| used.checked_add(bytes).filter(|sum| *sum <= limit(used));
-        match budget
-            .used
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits)
-        {
+        match budget.used.try_update(Ordering::Relaxed, Ordering::Relaxed, fits) {
             Ok(_) => {
                 self.bytes += bytes;
                 Ok(())

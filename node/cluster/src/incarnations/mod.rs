@@ -247,7 +247,7 @@ impl Incarnations {
         }
         let report = Report { own, peers };
         // Numbers and lists can always be encoded.
-        postcard::to_allocvec(&report).unwrap_or_default().into()
+        postcard::to_vec(&report).unwrap_or_default().into()
     }
 
     /// Admits and refuses peers by their responses to one probe of all peers. Probes must not overlap, because a late

@@ -141,7 +141,7 @@ impl Row {
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Row, RowError> {
-        let damaged = |e: postcard::Error| RowError::Damaged(e.to_string());
+        let damaged = |e: postcard::DeserializerError<_, _>| RowError::Damaged(e.to_string());
         let (version, body) = framed::open(MAGIC, bytes).map_err(RowError::Damaged)?;
         match version {
             VERSION_2 => postcard::from_bytes(body).map_err(damaged),

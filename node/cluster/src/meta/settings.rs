@@ -114,7 +114,7 @@ mod tests {
     fn changes_keep_their_bytes() {
         let changes = [(REPLICATION_FACTOR, 5), (REBALANCE, 1), (SCRUB_INTERVAL, 1_000)];
         let changes = changes.map(|(setting, value)| SettingChange::new(&setting, value));
-        assert_eq!(postcard::to_stdvec(&changes).unwrap(), [0, 5, 2, 1, 4, 0xe8, 7]);
+        assert_eq!(postcard::to_vec(&changes).unwrap(), [0, 5, 2, 1, 4, 0xe8, 7]);
     }
 
     #[test]

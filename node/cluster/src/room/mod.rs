@@ -197,7 +197,7 @@ impl Room {
         let add = |spent: u64| Some(spent.saturating_add(bytes)).filter(|sum| *sum <= GRACE_BYTES);
         let spent = &self.grace_spent_bytes;
         spent
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, add)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, add)
             .is_ok()
     }
 

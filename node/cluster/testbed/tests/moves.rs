@@ -1,7 +1,6 @@
 //! Replicas move between nodes under writes and faults.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,13 +40,13 @@ struct Put(Bytes);
 
 impl GroupRequest for Put {
     type Response = ();
-    type Error = Infallible;
+    type Error = !;
 
-    fn encode(&self) -> Result<Bytes, Infallible> {
+    fn encode(&self) -> Result<Bytes, !> {
         Ok(self.0.clone())
     }
 
-    fn decode_response(&self, _: Bytes) -> Result<(), Infallible> {
+    fn decode_response(&self, _: Bytes) -> Result<(), !> {
         Ok(())
     }
 }
@@ -114,7 +113,7 @@ impl Load {
     async fn run(self: Arc<Self>) {
         let mut pace = tokio::time::interval(Duration::from_millis(20));
         pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        for round in 0_u64.. {
+        for round in 0..=u64::MAX {
             let frontends = self.frontends.lock().clone();
             for (node, frontend) in frontends {
                 pace.tick().await;

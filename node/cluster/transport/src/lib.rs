@@ -7,7 +7,6 @@ mod guard;
 mod raft;
 mod relay;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +38,7 @@ const MAX_CANCELLED_CALLS: usize = 1_024;
 
 /// The access control in front of all services. It is boxed, because a type parameter would compile the server in the
 /// caller's crate, with that crate's optimisation.
-pub type AdmissionLayer = BoxCloneServiceLayer<Routes, Request<Body>, Response<Body>, Infallible>;
+pub type AdmissionLayer = BoxCloneServiceLayer<Routes, Request<Body>, Response<Body>, !>;
 
 /// Serves Raft and the other `services` on `port` until cancelled.
 pub fn serve(

@@ -49,7 +49,7 @@ impl StoredPerson {
     }
 
     fn encode(&self) -> Option<DocumentBody> {
-        let bytes = postcard::to_allocvec(&(VERSION, self)).unwrap_or_default();
+        let bytes = postcard::to_vec(&(VERSION, self)).unwrap_or_default();
         (!self.sessions.is_empty()).then(|| DocumentBody(bytes.into()))
     }
 }
@@ -92,7 +92,7 @@ fn change_of(subject: &str, body: Option<DocumentBody>, expected: u64) -> Docume
         tenant: String::new(),
         name: subject.to_owned(),
         body,
-        expected: Some(expected).filter(|_| !mutant!("session_conflict_ignored")),
+        expected: (!mutant!("session_conflict_ignored")).then_some(expected),
     }
 }
 

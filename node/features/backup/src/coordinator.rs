@@ -376,7 +376,7 @@ impl Coordinator<'_> {
     }
 }
 
-async fn report_progress(node: &Node, current: impl Fn() -> Progress) -> std::convert::Infallible {
+async fn report_progress(node: &Node, current: impl Fn() -> Progress) -> ! {
     let mut reported = None;
     loop {
         sleep(PROGRESS_INTERVAL).await;

@@ -120,8 +120,9 @@ impl Request {
     }
 
     /// Reads the request of another node. `None` if it isn't about dashboards.
-    pub fn decode(bytes: &[u8]) -> Option<Result<Request, postcard::Error>> {
-        bytes.strip_prefix(TAG).map(postcard::from_bytes)
+    pub fn decode(bytes: &[u8]) -> Option<Result<Request, String>> {
+        let body = bytes.strip_prefix(TAG)?;
+        Some(postcard::from_bytes(body).map_err(|error| error.to_string()))
     }
 }
 
@@ -129,19 +130,20 @@ impl Response {
     /// The bytes for the node that asked.
     pub fn encode(&self) -> Bytes {
         // Encoding can't fail: a response holds only types that postcard supports.
-        postcard::to_allocvec(self).unwrap_or_default().into()
+        postcard::to_vec(self).unwrap_or_default().into()
     }
 }
 
 impl GroupRequest for Request {
     type Response = Response;
-    type Error = postcard::Error;
+    type Error = String;
 
-    fn encode(&self) -> Result<Bytes, postcard::Error> {
-        Ok([TAG, &postcard::to_allocvec(self)?].concat().into())
+    fn encode(&self) -> Result<Bytes, String> {
+        let body = postcard::to_vec(self).map_err(|error| error.to_string())?;
+        Ok([TAG, &body].concat().into())
     }
 
-    fn decode_response(&self, response: Bytes) -> Result<Response, postcard::Error> {
-        postcard::from_bytes(&response)
+    fn decode_response(&self, response: Bytes) -> Result<Response, String> {
+        postcard::from_bytes(&response).map_err(|error| error.to_string())
     }
 }

@@ -154,7 +154,7 @@ pub(crate) fn decode_revision(value: &[u8]) -> Result<u64, ApiError> {
 
 pub(crate) fn encode(fields: &impl Serialize) -> Vec<u8> {
     // Encoding can't fail: the fields hold only types that postcard supports.
-    postcard::to_allocvec(&(VERSION, fields)).unwrap_or_default()
+    postcard::to_vec(&(VERSION, fields)).unwrap_or_default()
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(value: &[u8]) -> Result<(T, &[u8]), ApiError> {

@@ -1,7 +1,6 @@
 //! OpenTelemetry's `MetricsService`, `TraceService` and `LogsService`. Nothing is generated for them: `ingest` reads their
 //! requests' bytes.
 
-use std::convert::Infallible;
 use std::task::{Context, Poll};
 
 use futures_util::future::{BoxFuture, FutureExt as _};
@@ -44,10 +43,10 @@ impl<const SIGNAL: u8> NamedService for OtlpService<SIGNAL> {
 
 impl<const SIGNAL: u8> Service<http::Request<Body>> for OtlpService<SIGNAL> {
     type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+    type Error = !;
+    type Future = BoxFuture<'static, Result<Self::Response, !>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), !>> {
         Poll::Ready(Ok(()))
     }
 

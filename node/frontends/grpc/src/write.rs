@@ -1,6 +1,5 @@
 //! `quorate.v1.Write`: unary, and a stream with one acknowledgement for each message.
 
-use std::convert::Infallible;
 use std::future::ready;
 use std::task::{Context, Poll};
 
@@ -46,10 +45,10 @@ impl NamedService for WriteService {
 
 impl Service<http::Request<Body>> for WriteService {
     type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+    type Error = !;
+    type Future = BoxFuture<'static, Result<Self::Response, !>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), !>> {
         Poll::Ready(Ok(()))
     }
 

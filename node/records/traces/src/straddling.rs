@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use quorate_api::{ApiError, Caller, ReadOptions};
@@ -82,23 +81,23 @@ pub(crate) fn join_pages(mut pages: Vec<(Vec<Span>, bool)>) -> (Vec<Span>, bool)
 struct OneTrace<'a>(&'a [Span]);
 
 impl Source for OneTrace<'_> {
-    type Error = Infallible;
+    type Error = !;
 
     fn candidates<'a>(
         &'a self,
         filter: &'a Filter,
         window: Window,
-    ) -> Box<dyn Iterator<Item = Result<(u64, TraceId), Infallible>> + 'a> {
+    ) -> Box<dyn Iterator<Item = Result<(u64, TraceId), !>> + 'a> {
         let matches = |span: &&Span| window.contains(span.start_ns) && filter.matches(span);
         let newest = self.0.iter().rfind(matches);
         Box::new(newest.map(|span| Ok((span.start_ns, span.trace_id))).into_iter())
     }
 
-    fn trace(&self, _: TraceId) -> Result<(Vec<Span>, u64), Infallible> {
+    fn trace(&self, _: TraceId) -> Result<(Vec<Span>, u64), !> {
         Ok((self.0.to_vec(), 0))
     }
 
-    fn is_timeout(&self, _: &Infallible) -> bool {
+    fn is_timeout(&self, _: &!) -> bool {
         false
     }
 }

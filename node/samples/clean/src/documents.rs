@@ -52,9 +52,9 @@ pub(crate) fn is_from_future(backend: &dyn Backend, time_ms: i64) -> bool {
 }
 
 pub(crate) fn encode(value: &impl Serialize) -> Arc<[u8]> {
-    postcard::to_extend(value, vec![VERSION])
-        .expect("numbers and texts can be written")
-        .into()
+    let mut bytes = vec![VERSION];
+    postcard::to_extend(value, &mut bytes).expect("numbers and texts can be written");
+    bytes.into()
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ApiError> {

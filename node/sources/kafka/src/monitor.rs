@@ -2,7 +2,6 @@
 //! reach them, even while it owns none.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -242,7 +241,7 @@ impl Poller {
     }
 
     /// Polls over one connection until that fails.
-    async fn poll(&self, retries: &mut Retries) -> io::Result<Infallible> {
+    async fn poll(&self, retries: &mut Retries) -> io::Result<!> {
         let config = &self.config.kafka;
         let mut connection = connect(&self.address, config, &self.budget).await?;
         loop {

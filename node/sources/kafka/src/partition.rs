@@ -1,6 +1,5 @@
 //! Reads one partition: fetches, stores the samples, spans or lines, and only then moves the offset (KFK-1).
 
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -149,7 +148,7 @@ impl Partition {
     }
 
     /// Reads over one connection until that fails.
-    async fn read(&mut self, route: Option<&Route>, has_fetched: &mut bool) -> io::Result<Infallible> {
+    async fn read(&mut self, route: Option<&Route>, has_fetched: &mut bool) -> io::Result<!> {
         let route = route.ok_or_else(no_leader)?;
         let (log, mut is_validated) = (&mut self.open(route).await?, false);
         loop {

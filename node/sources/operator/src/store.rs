@@ -192,7 +192,7 @@ impl Store {
             Update::Changed(events) => {
                 for event in events {
                     let (name, object) = event.object;
-                    self.take_in(scope.kind, name, Some(object).filter(|_| !event.is_deleted));
+                    self.take_in(scope.kind, name, (!event.is_deleted).then_some(object));
                 }
             }
             Update::Failed(error) => {

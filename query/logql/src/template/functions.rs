@@ -85,7 +85,7 @@ impl Functions for LineFunctions<'_> {
 
 fn time(time_ns: i128) -> Result<Value, ExecError> {
     let time = Timestamp::from_nanosecond(time_ns).map_err(ExecError::function)?;
-    Ok(time.to_zoned(TimeZone::UTC).into())
+    Ok(time.to_zoned_datetime(TimeZone::UTC).into())
 }
 
 /// Parses a Unix time into nanoseconds. The number of digits decides its unit.
@@ -104,7 +104,7 @@ fn to_date(layout: &str, zone: &str, text: &str) -> Value {
     let time = parse_time(layout, text)
         .ok()
         .and_then(|time| match TimeZone::get(zone) {
-            Ok(zone) if !has_zone => time.datetime().to_zoned(zone).ok(),
+            Ok(zone) if !has_zone => time.datetime().to_zoned_datetime(zone).ok(),
             _ => Some(time),
         });
     time.map_or_else(|| Value::time_ms(ZERO_TIME_S * 1000), Value::from)

@@ -111,7 +111,7 @@ impl Encoder {
 }
 
 fn put(out: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
-    postcard::to_io(value, out).map(drop).map_err(io::Error::other)
+    postcard::to_extend(value, out).map_err(io::Error::other)
 }
 
 /// Visits each step of a record with the offset after it, where the step's entry begins if it has one.

@@ -36,7 +36,7 @@ impl Synced {
     /// Decodes the record. Returns `None` if the bytes are damaged.
     pub(in crate::log) fn decode(bytes: &[u8]) -> Option<Synced> {
         let (serial, rest) = bytes.get(1..)?.split_first_chunk()?;
-        let lengths = rest.chunks_exact(12).filter_map(|pair| {
+        let lengths = rest.as_chunks::<12>().0.iter().filter_map(|pair| {
             let (segment, length) = (pair.first_chunk()?, pair.last_chunk()?);
             Some((u32::from_le_bytes(*segment), u64::from_le_bytes(*length)))
         });

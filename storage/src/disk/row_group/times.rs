@@ -105,7 +105,7 @@ fn hash(timestamps: &[i64]) -> u64 {
     let mut hash = timestamps.len() as u64;
     let mut bytes = [0u8; 512];
     for part in timestamps.chunks(bytes.len() / 8) {
-        for (to, timestamp) in bytes.chunks_exact_mut(8).zip(part) {
+        for (to, timestamp) in bytes.as_chunks_mut::<8>().0.iter_mut().zip(part) {
             to.copy_from_slice(&timestamp.to_le_bytes());
         }
         hash = hash.rotate_left(23) ^ xxh3_64(&bytes[..part.len() * 8]);

@@ -27,7 +27,7 @@ const CACHED_MAX: usize = 1 << 16;
 pub(super) const PAUSE_MAX_MS: i64 = 32 * 24 * 3600 * 1000;
 
 /// The ended series that have the labels of a series.
-type Predecessors = SmallVec<[EndedSeries; 1]>;
+type Predecessors = SmallVec<EndedSeries, 1>;
 
 /// A cache of the predecessors of series. It stays valid because a series never gets further predecessors.
 #[derive(Debug, Default)]

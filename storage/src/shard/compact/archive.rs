@@ -156,7 +156,7 @@ impl Archiver {
                 expired_tenants: Watermarks::of(meta).passed(&block).unwrap_or(0),
             });
         }
-        Ok(Some(listing).filter(|_| !writer.is_stopped()))
+        Ok((!writer.is_stopped()).then_some(listing))
     }
 
     /// The state for reading a day, with the series that have ended.
@@ -210,7 +210,7 @@ impl Archiver {
             as_of: listing.as_of,
             name: name_of_day(window_of(day).0),
             description,
-            digest: Some(digest).filter(|_| !blocks_of(&begun.meta, day).is_empty()),
+            digest: (!blocks_of(&begun.meta, day).is_empty()).then_some(digest),
         }))
     }
 

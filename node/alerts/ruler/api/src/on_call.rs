@@ -71,10 +71,7 @@ impl OnCallChange {
             created_at_ms: 0,
             comment: request.comment.clone(),
         };
-        let id = format!(
-            "{:016x}",
-            xxh3_64(&postcard::to_allocvec(&wanted).unwrap_or_default())
-        );
+        let id = format!("{:016x}", xxh3_64(&postcard::to_vec(&wanted).unwrap_or_default()));
         Ok((id.clone(), OnCallChange::AddOverride(id, wanted)))
     }
 

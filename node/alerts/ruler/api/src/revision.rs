@@ -71,7 +71,7 @@ impl Precondition {
 /// Hashes content into a revision. The result is never 0, which stands for an object that doesn't exist.
 fn hash(content: &impl Serialize) -> u64 {
     // Serialising can't fail, because these types are stored with postcard.
-    xxh3_64(&postcard::to_allocvec(content).unwrap_or_default()).max(1)
+    xxh3_64(&postcard::to_vec(content).unwrap_or_default()).max(1)
 }
 
 /// The revision of a rule group.

@@ -69,7 +69,7 @@ impl Accounts {
 }
 
 pub(super) fn stored_bytes(value: &impl serde::Serialize) -> usize {
-    postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default()).unwrap_or(usize::MAX)
+    postcard::serialized_size(value).unwrap_or(usize::MAX)
 }
 
 /// Returns the approximate memory of a rule group at the leader.

@@ -15,6 +15,7 @@ use quorate_series::{LabelError, Labels};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::message::PostcardError;
 use crate::tenant::{GroupName, Tenant, read_config};
 
 /// The first version of a value's encoding.
@@ -29,13 +30,13 @@ const OPEN: &str = "open";
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
     #[error("a key: {0}")]
-    Key(postcard::Error),
+    Key(PostcardError),
     #[error("the labels in a key: {0}")]
     Labels(LabelError),
     #[error("a value has another version")]
     Version,
     #[error(transparent)]
-    Value(postcard::Error),
+    Value(PostcardError),
 }
 
 /// Keys with their values.
@@ -166,7 +167,7 @@ impl From<FirstIntent> for Intent {
 
 /// Returns the prefix that all keys of a tenant have, and no key of another tenant.
 fn prefix(tenant: &str) -> Vec<u8> {
-    postcard::to_allocvec(tenant).unwrap_or_default()
+    postcard::to_vec(tenant).unwrap_or_default()
 }
 
 /// The rows of each tenant without its dashboards, and the keys of parts that a leader has staged without completing them.
@@ -400,7 +401,7 @@ impl Changes<'_> {
     ) {
         for (key, value) in changes {
             // Encoding can't fail, because the key and the value hold only types that postcard supports.
-            let key = postcard::to_allocvec(&(self.tenant, about(key))).unwrap_or_default();
+            let key = postcard::to_vec(&(self.tenant, about(key))).unwrap_or_default();
             self.rows.push(Row::new(key, value.map(&encode)));
         }
     }
@@ -411,9 +412,7 @@ fn first<T: Serialize>(value: &T) -> Bytes {
 }
 
 fn encode<T: Serialize>(version: u8, value: &T) -> Bytes {
-    postcard::to_allocvec(&(version, value))
-        .unwrap_or_default()
-        .into()
+    postcard::to_vec(&(version, value)).unwrap_or_default().into()
 }
 
 fn decode<T: DeserializeOwned>(version: u8, bytes: &[u8]) -> Result<T, LoadError> {

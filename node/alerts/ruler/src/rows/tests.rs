@@ -159,7 +159,7 @@ fn kinds_are_the_numbers_in_keys() {
         (Kind::CalendarLink, RowKey::CalendarLink(String::new())),
         (Kind::Episode, RowKey::Episode(Blob(Bytes::new()))),
     ] {
-        assert_eq!(postcard::to_allocvec(&about).unwrap()[0], kind as u8);
+        assert_eq!(postcard::to_vec(&about).unwrap()[0], kind as u8);
     }
 }
 
@@ -292,7 +292,7 @@ fn an_episode_has_the_same_bytes_for_ever() {
         EventKind::Unacknowledged,
         EventKind::Escalated,
     ];
-    assert_eq!(postcard::to_allocvec(&kinds).unwrap(), [5, 6, 7]);
+    assert_eq!(postcard::to_vec(&kinds).unwrap(), [5, 6, 7]);
 }
 
 #[test]

@@ -68,7 +68,7 @@ struct Taken {
 
 async fn take_over_at_random(world: &World, seed: u64, all: &mut Vec<Taken>) {
     let mut dice = StdRng::seed_from_u64(seed);
-    for number in 0.. {
+    for number in 0..=u32::MAX {
         sleep(Duration::from_millis(dice.random_range(20_000..200_000))).await;
         let start_ms = world.now_ms() + if dice.random() { 0 } else { 20_000 };
         let period_ms = start_ms..start_ms + dice.random_range(30_000..120_000);

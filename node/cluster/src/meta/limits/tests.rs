@@ -109,7 +109,7 @@ fn a_later_limit_waits_for_its_level_and_is_stored_by_name() {
     assert_eq!(tenants.limit(&later, Some("t"), &all), later.default);
     store((&mut all, &mut tenants), None, &[(&later, Some(5))]).unwrap();
     store((&mut all, &mut tenants), Some("t"), &[(&later, Some(7))]).unwrap();
-    let tenants: Tenants = postcard::from_bytes(&postcard::to_stdvec(&tenants).unwrap()).unwrap();
+    let tenants: Tenants = postcard::from_bytes(&postcard::to_vec(&tenants).unwrap()).unwrap();
     let values = [None, Some("u"), Some("t")].map(|tenant| tenants.limit(&later, tenant, &all));
     assert_eq!(values, [5, 5, 7]);
     assert_eq!(all, cluster().limits);

@@ -388,7 +388,7 @@ impl<'a> Archiving<'a> {
             return;
         }
         let next = ArchiveState {
-            named_by: Some(backup).filter(|_| outcome.items > 0),
+            named_by: (outcome.items > 0).then_some(backup),
             lost: outcome.lost.iter().take(MAX_LOST).cloned().collect(),
             ..ArchiveState::at(store)
         };

@@ -153,7 +153,7 @@ impl Rows {
                     .unwrap_or_default(),
             });
         }
-        let mut footer = postcard::to_allocvec(&frames).map_err(|_| too_large())?;
+        let mut footer = postcard::to_vec(&frames).map_err(|_| too_large())?;
         cipher.seal((path, FOOTER), &mut footer)?;
         object.extend_from_slice(&footer);
         object.extend_from_slice(&(footer.len() as u32).to_le_bytes());

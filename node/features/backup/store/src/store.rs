@@ -215,7 +215,7 @@ pub(crate) fn damaged_header(backend: &Backend, path: &str) -> StoreError {
 pub(crate) fn rows_of(value: &impl Serialize) -> Rows {
     let mut rows = Rows::default();
     // Numbers, texts and lists can always be encoded.
-    rows.push(VALUE_V1, &postcard::to_allocvec(value).unwrap_or_default());
+    rows.push(VALUE_V1, &postcard::to_vec(value).unwrap_or_default());
     rows
 }
 

@@ -34,7 +34,7 @@ impl Unwritten {
         let version = RefusedVersion {
             follows,
             // Numbers, texts and lists can always be encoded.
-            encoded: postcard::to_allocvec(value).unwrap_or_default(),
+            encoded: postcard::to_vec(value).unwrap_or_default(),
             refusal,
         };
         self.0.lock().insert(folder.to_owned(), version);

@@ -35,7 +35,7 @@ impl BackupStore {
     /// kept in `unwritten`.
     pub fn freeing(&self, unwritten: Unwritten) -> BackupStore {
         let mut store = self.clone();
-        store.unwritten = Some(unwritten).filter(|_| !mutant!("full_store_frees_nothing"));
+        store.unwritten = (!mutant!("full_store_frees_nothing")).then_some(unwritten);
         store
     }
 

@@ -1,6 +1,5 @@
 //! `tail`: a WebSocket that sends the newest lines, and then each line that arrives.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -224,7 +223,7 @@ impl Tail {
         first: Batch,
         sink: &mut (impl Sink<Message> + Unpin),
         admit: impl Fn() -> A,
-    ) -> Result<Infallible, ApiError> {
+    ) -> Result<!, ApiError> {
         let (mut read, mut next_ping, mut failing_since) = (Ok(first), Instant::now(), None);
         loop {
             let has_more = match read {

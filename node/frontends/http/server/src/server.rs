@@ -1,6 +1,5 @@
 //! Connections: accepted within a bound, cut off when the other side stalls, closed in order.
 
-use std::convert::Infallible;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -161,7 +160,7 @@ fn respond(
     router: &Frontend,
     upgrade: Upgrade,
     mut request: Request<Incoming>,
-) -> impl Future<Output = Result<Response<Body>, Infallible>> + use<> {
+) -> impl Future<Output = Result<Response<Body>, !>> + use<> {
     request.extensions_mut().insert(remote);
     let path = request.uri().path();
     let (below, is_probe) = (router.proxy.below(path), |path| {

@@ -50,7 +50,7 @@ fn stored(entries: &[(Vec<Span>, bool)]) -> (Arc<Store>, tempfile::TempDir) {
 fn computed(store: &Store, text: &str) -> MetricsResult {
     let reader = store.reader("a", Arc::new(|| false));
     let response = execute(reader, &ReadQuery::Metrics(query(text)), MEMORY_BYTES).unwrap();
-    let sent = postcard::to_allocvec(&response).unwrap();
+    let sent = postcard::to_vec(&response).unwrap();
     let Response::Metrics(partial) = postcard::from_bytes(&sent).unwrap() else {
         panic!("{response:?}");
     };
@@ -181,13 +181,13 @@ fn the_messages_keep_their_bytes_and_no_change_of_them_causes_a_panic() {
         ..query("{}|rate()by(name)")
     };
     let (plan, asked) = (MetricsPlan::new(&query).unwrap(), ReadQuery::Metrics(query));
-    let bytes = postcard::to_allocvec(&asked).unwrap();
+    let bytes = postcard::to_vec(&asked).unwrap();
     assert_eq!(bytes, b"\x06\x11{}|rate()by(name)\x08\x0c\x0d\x02\x04\x05");
     let mut spans = request([1]).spans;
     spans[0].start_ns = 9;
     let (store, _dir) = stored(&[(spans, false)]);
     let response = execute(store.reader("a", Arc::new(|| false)), &asked, MEMORY_BYTES).unwrap();
-    let bytes = postcard::to_allocvec(&response).unwrap();
+    let bytes = postcard::to_vec(&response).unwrap();
     let (groups, cells, exemplars) = (b"\x01\x01\x01\x03odd", [1, 0, 1, 0, 1], [1, 0, 1, 0, 1, 9]);
     assert_eq!(
         bytes,

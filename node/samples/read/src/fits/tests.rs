@@ -188,7 +188,7 @@ impl Stored for Seen<'_> {
     ) -> Result<Evaluated, EvalError> {
         let in_time = self
             .in_time
-            .fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1));
+            .try_update(Relaxed, Relaxed, |left| left.checked_sub(1));
         in_time.map_err(|_| EvalError::Aborted(Abort::Timeout))?;
         let max_steps = self.max_steps;
         // Peers get the expression as text.

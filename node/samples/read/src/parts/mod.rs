@@ -73,7 +73,7 @@ impl Room<'_> {
         let taken = self
             .part
             .room
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, take);
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, take);
         let room = taken.map_err(|_| {
             let message = format!(
                 "query processing would load too many samples into memory: the limit is read.max_samples={}",

@@ -430,7 +430,7 @@ impl Shared {
         let read = |store: BackupStore| async move { store.read_value::<StoredDirectory>(path).await };
         let stored = self.request(path, read).await?;
         self.counters.read_bytes.fetch_add(item.directory_bytes, Relaxed);
-        if let Ok(bytes) = postcard::to_allocvec(&stored) {
+        if let Ok(bytes) = postcard::to_vec(&stored) {
             self.cache.put((item.name, DIRECTORY), &bytes, true);
         }
         Ok(self.keep_directory(&item, &stored))

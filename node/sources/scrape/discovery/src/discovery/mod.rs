@@ -165,9 +165,7 @@ impl Discovery {
         };
         let task = tokio::spawn(async move {
             match &source.kind {
-                Kind::Static(targets) => {
-                    discoverer.publish(targets.clone(), None::<std::convert::Infallible>)
-                }
+                Kind::Static(targets) => discoverer.publish(targets.clone(), None::<!>),
                 Kind::Files(files) => Box::pin(files.follow(&discoverer)).await,
                 Kind::Http(http) => Box::pin(discoverer.poll(http.every, || http.find(&discoverer))).await,
                 Kind::Dns(dns) => Box::pin(dns.follow(&discoverer)).await,

@@ -83,13 +83,13 @@ pub(super) fn evaluate<'q>(
         groups.met[group].account(&mut groups.charge)?;
     }
     if let Some(fill) = many_fill {
-        for group in 0..one.group_count() {
+        for (group, met) in groups.met.iter().enumerate() {
             for variant in one.variants(group) {
                 ctx.work(grid.count)?;
                 let one_labels = one.variant_labels(*variant);
                 let filled_labels = signature(one_labels, matching);
                 one.column(*variant).unpack(&mut column)?;
-                column.present_mut().retain(|word| !groups.met[group].word(word));
+                column.present_mut().retain(|word| !met.word(word));
                 if column.present().last().is_none() {
                     continue;
                 }

@@ -183,7 +183,7 @@ mod tests {
         #[test]
         fn agrees_with_jiff(seconds in -62_135_596_800_i64..253_402_207_200) {
             let date = Date::from_epoch_seconds(seconds);
-            let time = jiff::Timestamp::from_second(seconds).unwrap().to_zoned(jiff::tz::TimeZone::UTC);
+            let time = jiff::Timestamp::from_second(seconds).unwrap().to_zoned_datetime(jiff::tz::TimeZone::UTC);
             prop_assert_eq!(date.year, i64::from(time.year()));
             prop_assert_eq!(date.month, i64::from(time.month()));
             prop_assert_eq!(date.day, i64::from(time.day()));
