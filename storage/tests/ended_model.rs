@@ -326,6 +326,11 @@ fn check_reads(shard: &Shard, tenant: &str, start_ms: i64, expected: &[(Labels, 
         .collect();
     let listed = shard.series(tenant, &[], start_ms, i64::MAX).unwrap();
     assert_eq!(values.len(), listed.len());
+    for limit in [1, 3, usize::MAX] {
+        let limits = quorate_storage::SelectLimits::default();
+        let first = shard.first_series(tenant, &[], (start_ms, i64::MAX), limit, &limits);
+        assert_eq!(first.unwrap(), listed[..listed.len().min(limit)]);
+    }
     assert!(
         expected
             .iter()

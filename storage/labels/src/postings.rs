@@ -1,15 +1,20 @@
 //! The inverted index of one tenant: label → value → ids of series.
 
+use std::collections::BTreeSet;
+
 use hashbrown::HashSet;
 use quorate_fault::mutant;
 use quorate_series::{Labels, Matcher, Values, labels::LabelPair};
 use roaring::RoaringBitmap;
 
+use crate::first::FirstSeries;
 use crate::label_order;
 use crate::pair_ids::Postings;
 use crate::pair_lists::PairIter;
 use crate::pairs::{NameId, PairId, Pairs};
 
+/// The label that holds the name of a series' metric.
+pub const METRIC_NAME: &str = "__name__";
 /// Below this many candidates the labels of each are tested instead of scanning a label's values.
 const PROBE_MAX: u64 = 256;
 /// A look-up of the values with a given beginning costs as much as testing this many values.
@@ -372,6 +377,40 @@ impl TenantIndex {
         label_order::in_order(&self.pairs, ids, pairs_of)
     }
 
+    /// Returns the first `limit` label sets of those series of `within` that `wanted` accepts. Label sets are ordered by
+    /// their metric first, so only the series of the first few metrics are looked at.
+    pub fn first_in_order<'p>(
+        &self,
+        mut within: RoaringBitmap,
+        limit: usize,
+        wanted: impl Fn(u32) -> bool,
+        pairs_of: impl Fn(u32) -> PairIter<'p>,
+    ) -> BTreeSet<Labels> {
+        let mut first = FirstSeries::new(&self.pairs, pairs_of, limit);
+        // A label such as `Zone` sorts before the metric's name, and so do the series that have it.
+        let early_names = self.pairs.names().filter(|(_, name)| *name < METRIC_NAME);
+        let early_pairs = early_names.flat_map(|(name, _)| self.pairs.values(name));
+        let early: Vec<&Postings> = early_pairs.map(|pair| self.postings(pair)).collect();
+        let metric_name = self.pairs.find_name(METRIC_NAME);
+        let metrics = metric_name.into_iter().flat_map(|name| self.pairs.values(name));
+        let of_metrics = metrics.map(|pair| vec![self.postings(pair)]);
+        for postings in std::iter::once(early).chain(of_metrics) {
+            if first.is_full() || within.len() <= PROBE_MAX {
+                break;
+            }
+            let ids = Postings::union(&postings, Some(&within));
+            within -= &ids;
+            ids.iter().filter(|id| wanted(*id)).for_each(|id| first.offer(id));
+        }
+        if !first.is_full() {
+            within
+                .iter()
+                .filter(|id| wanted(*id))
+                .for_each(|id| first.offer(id));
+        }
+        first.finish()
+    }
+
     /// Label names and values.
     #[inline]
     pub fn pairs(&self) -> &Pairs {
@@ -432,6 +471,29 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn the_first_series_are_those_of_a_sorted_list(
+            series in proptest::collection::vec(
+                proptest::collection::btree_map("Zone|__name__|job|x", "[abc]{1,2}", 1..5), 0..700),
+            limit in 0usize..40,
+        ) {
+            let mut index = TenantIndex::default();
+            let mut lists = PairLists::default();
+            let mut expected = BTreeSet::new();
+            let wanted = |id: u32| !id.is_multiple_of(3);
+            for (id, pairs) in (1..).zip(series) {
+                let labels = Labels::from_pairs(pairs).unwrap();
+                prop_assert!(lists.push(index.intern(canonical_pairs(labels.as_bytes())).unwrap()));
+                index.insert_last(id);
+                if wanted(id) {
+                    expected.insert(labels);
+                }
+            }
+            let pairs_of = |id: u32| lists.get(id as usize - 1);
+            let found = index.first_in_order(index.all().clone(), limit, wanted, pairs_of);
+            prop_assert_eq!(found, expected.into_iter().take(limit).collect::<BTreeSet<_>>());
+        }
+
         #[test]
         fn agrees_with_testing_every_series(
             series in proptest::collection::vec(

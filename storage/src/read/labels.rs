@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use quorate_series::{Labels, Matcher};
+use quorate_series::{Labels, MatchOp, Matcher};
 use roaring::RoaringBitmap;
 
 use crate::disk::index::{IndexBlockReader, Selection};
 use crate::error::StorageError;
 use crate::head::series::SeriesTable;
-use crate::index::postings::TenantIndex;
+use crate::index::postings::{METRIC_NAME, TenantIndex};
+use crate::read::select::SelectLimits;
 use crate::read::starts;
 use crate::shard::Shard;
 
@@ -34,6 +35,31 @@ impl Shard {
         labels.sort();
         labels.dedup();
         Ok(labels)
+    }
+
+    /// Returns the first `limit` of the label sets that `series` would return for one set of matchers. The cost depends
+    /// on the limit and on the size of the first metrics, not on the number of all series that match.
+    pub fn first_series(
+        &self,
+        tenant: &str,
+        matchers: &[Matcher],
+        window_ms: (i64, i64),
+        limit: usize,
+        limits: &SelectLimits,
+    ) -> Result<Vec<Labels>, StorageError> {
+        // One series more than allowed is enough to refuse the request.
+        let too_many = usize::try_from(limits.max_series.saturating_add(1)).unwrap_or(usize::MAX);
+        let limit = limit.min(too_many);
+        let first: BTreeSet<Labels> = self.list(
+            (tenant, &[matchers.to_vec()], window_ms),
+            |table, index, ids, window_ms| {
+                let lives = |id| table.lives_in(id, window_ms);
+                index.first_in_order(ids, limit, lives, |id| table.pairs_of(id.into()))
+            },
+            |index_block, selection, first| add_first(index_block, selection, limit, first),
+        )?;
+        limits.check_series(first.len() as u64)?;
+        Ok(first.into_iter().collect())
     }
 
     /// Returns the sorted label names of the series that `series` would return.
@@ -118,6 +144,53 @@ impl Shard {
         }
         Ok(found)
     }
+}
+
+/// Adds series of an index block to `first`, and keeps only the first `limit` label sets.
+fn add_first(
+    index_block: &IndexBlockReader<'_>,
+    selection: Selection<'_>,
+    limit: usize,
+    first: &mut BTreeSet<Labels>,
+) -> Result<(), StorageError> {
+    let add = |matchers: &[Matcher], first: &mut BTreeSet<Labels>| {
+        index_block.each(
+            Selection {
+                matchers,
+                ..selection
+            },
+            |mut found| {
+                first.insert(found.labels()?);
+                if first.len() > limit {
+                    first.pop_last();
+                }
+                Ok(())
+            },
+        )
+    };
+    if index_block.block.series as usize <= limit {
+        return add(selection.matchers, first);
+    }
+    // The metrics are read one by one in the order of their names, unless some label sorts before the metric's name.
+    let mut names = BTreeSet::new();
+    index_block.add_names(selection, &mut names)?;
+    if names.first().is_none_or(|name| name != METRIC_NAME) {
+        return add(selection.matchers, first);
+    }
+    let mut metrics = Vec::new();
+    index_block.add_values(selection, METRIC_NAME, &mut metrics)?;
+    let metrics = BTreeSet::from_iter(metrics);
+    // The empty name stands for the series without a name, which come last.
+    for metric in metrics.iter().map(String::as_str).chain([""]) {
+        let last_metric = first.last().and_then(|last| last.iter().next());
+        let is_complete = last_metric.is_some_and(|pair| !metric.is_empty() && pair < (METRIC_NAME, metric));
+        if first.len() >= limit && is_complete {
+            break;
+        }
+        let of_metric = Matcher::new(MatchOp::Eq, METRIC_NAME, metric).expect("only a regex can be invalid");
+        add(&[selection.matchers, &[of_metric]].concat(), first)?;
+    }
+    Ok(())
 }
 
 fn labels_of(table: &SeriesTable, ids: &RoaringBitmap) -> Vec<Labels> {

@@ -1,6 +1,5 @@
 //! The reads of a shard, each at this node's replica or at another node's.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -17,12 +16,13 @@ use quorate_query::source::SeriesCursor;
 use quorate_replica::{ShardReplica, Shards};
 use quorate_routing::{GroupRead, Holders, ReadKind, ReplicaPolicy, Router, Target};
 use quorate_runtime::{Bound, Clock as _, FairQueue, Permit, SystemClock};
-use quorate_series::{Labels, MatchOp, Matcher};
+use quorate_series::Needs;
 use quorate_storage::{Changed, SelectLimits};
 
 use super::extras::{ExtrasQuery, ShardExtras};
 use super::fits::FitCache;
 use super::freshness::Freshness;
+use super::listing::{Listed, Listing};
 use super::local::{self, LocalCursor, Selection};
 use super::memory::{Purpose, QueryMemory};
 use super::parts::{self, PushDown, ReplicaSource};
@@ -30,6 +30,7 @@ use super::queues::Queues;
 use super::remote;
 use super::remote_changes;
 use super::remote_extras;
+use super::remote_listing;
 use super::session::{Level, Session, ShardQuery};
 use super::tier::{Tier, due_until_ms};
 
@@ -479,58 +480,62 @@ impl Reader {
         })
     }
 
-    /// Series labels of one shard.
-    pub async fn labels(&self, session: &Session, query: ShardQuery<'_>) -> Result<Vec<Labels>, ApiError> {
-        let series = self
-            .read(
-                session,
-                ShardQuery {
-                    samples: false,
-                    ..query
-                },
-            )
-            .await?;
-        Ok(series.iter().map(|s| s.labels().clone()).collect())
-    }
-
-    /// The values of a label on the series of one shard, or without `name` their label names. A replica on this node
-    /// answers from its index, without a copy of each series.
-    pub(super) async fn label_texts(
+    /// Lists the series, label names or label values of one shard. Replicas are chosen as for [`Reader::read`], and
+    /// answer from their index.
+    pub(super) async fn list(
         &self,
         session: &Session,
-        query: ShardQuery<'_>,
-        name: Option<&str>,
-    ) -> Result<Vec<String>, ApiError> {
-        self.at_a_replica(session, query.shard, ReadKind::Series, |target| async move {
-            let node = target.node;
-            if node != self.peers.own() {
-                let series = self.read_remote(session, query, target).await?;
-                let labels = series.iter().map(|series| series.labels());
-                let texts: BTreeSet<&str> = match name {
-                    Some(name) => labels.filter_map(|labels| labels.get(name)).collect(),
-                    None => labels.flatten().map(|(name, _)| name).collect(),
-                };
-                return Ok(texts.into_iter().map(str::to_owned).collect());
+        shard: u32,
+        listing: Listing<'_>,
+    ) -> Result<Listed, ApiError> {
+        self.at_a_replica(session, shard, ReadKind::Series, |target| async move {
+            if target.node != self.peers.own() {
+                return self.list_remote(session, shard, listing, target).await;
             }
-            let (replica, level) = self.own_replica(session, query.shard).await?;
-            // Every stored series has a name, so that matcher is dropped. To evaluate it, the index would join the
-            // postings of all names.
-            let mut matchers = query.matchers.to_vec();
-            matchers.retain(|matcher| !selects_any_name(matcher));
-            let (tenant, sets) = (&session.tenant, [matchers]);
-            let (texts, read) =
-                local::reported(&replica, &self.freshness, level, node, |shard| match name {
-                    Some(name) => shard.label_values(tenant, name, &sets, query.start_ms, query.end_ms),
-                    None => shard.label_names(tenant, &sets, query.start_ms, query.end_ms),
-                })?;
+            let (replica, level) = self.own_replica(session, shard).await?;
+            let (listed, read) = self.list_here(&replica, level, &session.tenant, listing)?;
             session.note(read);
-            Ok(texts)
+            Ok(listed)
         })
         .await
     }
-}
 
-/// Whether this is `__name__!=""`, which stands for all series in a request without selectors.
-fn selects_any_name(matcher: &Matcher) -> bool {
-    matcher.op() == MatchOp::Ne && matcher.name() == "__name__" && matcher.value().is_empty()
+    /// Like `list`, but asks this node's replica, which must satisfy the read level. Blocks on the disk.
+    pub(super) fn list_here(
+        &self,
+        replica: &ShardReplica,
+        level: Level,
+        tenant: &str,
+        listing: Listing<'_>,
+    ) -> Result<(Listed, ShardRead), ApiError> {
+        local::reported(replica, &self.freshness, level, self.peers.own(), |storage| {
+            listing.read(tenant, storage, &self.options.select)
+        })
+    }
+
+    async fn list_remote(
+        &self,
+        session: &Session,
+        shard: u32,
+        listing: Listing<'_>,
+        target: Target,
+    ) -> Result<Listed, ApiError> {
+        let memory = session.received(self.memory());
+        let listed = remote_listing::read(&self.peers, session, shard, listing, target, &memory).await?;
+        if let Some(listed) = listed {
+            return Ok(listed);
+        }
+        // A node up to 0.7.0 can only send the labels of all series that match.
+        let query = ShardQuery {
+            shard,
+            matchers: listing.matchers,
+            start_ms: listing.window_ms.0,
+            end_ms: listing.window_ms.1,
+            needs: Needs::default(),
+            samples: false,
+            is_read_once: false,
+        };
+        let series = self.read_remote(session, query, target).await?;
+        Ok(listing.of_series(series.iter().map(|series| series.labels())))
+    }
 }

@@ -8,7 +8,7 @@ use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::{ErrorCode, code_of};
 use quorate_routing::Target;
 use tonic::transport::Channel;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::session::{Level, Session};
 
@@ -92,6 +92,16 @@ impl RemoteReplica<'_> {
                 Level::Bounded(_) | Level::Local => staleness_ms,
             },
         });
+    }
+}
+
+/// Turns the error of a node whose release lacks the method into an empty response.
+pub(super) fn unless_unimplemented<A>(
+    response: Result<Response<A>, Status>,
+) -> Result<Response<Option<A>>, Status> {
+    match response {
+        Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+        response => response.map(|response| response.map(Some)),
     }
 }
 

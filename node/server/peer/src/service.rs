@@ -14,15 +14,15 @@ use quorate_proto::internal::peer_server::{Peer, PeerServer};
 use quorate_proto::internal::{
     CleanTombstonesRequest, CleanTombstonesResponse, DeleteExpiredRequest, DeleteExpiredResponse,
     EvaluatePartRequest, EvaluatePartResponse, ForwardRequest, ForwardResponse, FoundRequest, FoundResponse,
-    HelloRequest, HelloResponse, MetaRequest, MetaResponse, ReadChangesRequest, ReadChangesResponse,
-    ReadExtrasRequest, ReadExtrasResponse, ReadIndexRequest, ReadIndexResponse, ReadShardRequest,
-    ReadShardResponse, RefusalsRequest, RefusalsResponse, ReportRequest, ReportResponse, ScrapedRequest,
-    ScrapedResponse, ShardCommandRequest, ShardCommandResponse, UsageRequest, UsageResponse, VouchRequest,
-    VouchResponse, WatchCallRequest, WatchCallResponse,
+    HelloRequest, HelloResponse, ListShardRequest, ListShardResponse, MetaRequest, MetaResponse,
+    ReadChangesRequest, ReadChangesResponse, ReadExtrasRequest, ReadExtrasResponse, ReadIndexRequest,
+    ReadIndexResponse, ReadShardRequest, ReadShardResponse, RefusalsRequest, RefusalsResponse, ReportRequest,
+    ReportResponse, ScrapedRequest, ScrapedResponse, ShardCommandRequest, ShardCommandResponse, UsageRequest,
+    UsageResponse, VouchRequest, VouchResponse, WatchCallRequest, WatchCallResponse,
 };
 use quorate_proto::{ErrorCode, status};
 use quorate_raft_log::Role;
-use quorate_read::{serve_changes, serve_extras, serve_part, serve_shard};
+use quorate_read::{serve_changes, serve_extras, serve_listing, serve_part, serve_shard};
 use quorate_write::serve_forwards;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -229,6 +229,18 @@ impl Peer for PeerService {
 
     async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageResponse>, Status> {
         Ok(Response::new(self.node(request.metadata())?.planner.usage()))
+    }
+
+    type ListShardStream = Replies<ListShardResponse>;
+
+    async fn list_shard(
+        &self,
+        request: Request<ListShardRequest>,
+    ) -> Result<Response<Self::ListShardStream>, Status> {
+        let node = self.node(request.metadata())?;
+        let (out, replies) = mpsc::channel(READ_QUEUE);
+        tokio::spawn(serve_listing(node.reader.clone(), request.into_inner(), out));
+        Ok(Response::new(Box::pin(ReceiverStream::new(replies))))
     }
 
     type ReadExtrasStream = Replies<ReadExtrasResponse>;

@@ -9,11 +9,10 @@ use quorate_proto::internal::peer_client::PeerClient;
 use quorate_query::ast::functions::FunctionSpec;
 use quorate_query::part::PartAnswer;
 use quorate_routing::Target;
-use tonic::{Code, Response};
 
 use super::{PushDown, VERSION, VERSION_WITH_EXTENSIONS, message};
 use crate::columns::Unpacker;
-use crate::replica_request::{Head, request_replica};
+use crate::replica_request::{Head, request_replica, unless_unimplemented};
 use crate::session::Session;
 
 /// Asks `target` to evaluate a part over its replica of `shard`. Returns `None` if the series have to be read instead.
@@ -45,11 +44,7 @@ pub(crate) async fn at_node(
         ..message::request(&part.spec)
     };
     let call = |mut client: PeerClient<_>, request| async move {
-        match client.evaluate_part(request).await {
-            // The node runs a release that can't evaluate parts.
-            Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-            response => response.map(|response| response.map(Some)),
-        }
+        unless_unimplemented(client.evaluate_part(request).await)
     };
     let (replica, response) = request_replica(peers, session, (shard, target), request, call).await?;
     let Some(mut response) = response else {

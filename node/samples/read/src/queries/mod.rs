@@ -23,24 +23,22 @@ use quorate_proto::ErrorCode;
 use quorate_query::parse::DurationContext;
 use quorate_query::value::{Abort, EvalError, EvalOptions, Evaluated, Value};
 use quorate_query::{Features, check_height, eval_instant, eval_range};
-use quorate_series::{Labels, MatchOp, Matcher, Metadata, Needs, SeriesExemplars};
+use quorate_series::{Labels, MatchOp, Matcher, Metadata, SeriesExemplars};
 use tokio::runtime::Handle;
 use tracing::{Instrument as _, info_span};
 
 use super::activity::{Activity, QueryPermit, aborted, eval_error, run_blocking};
 use super::cache::{QueryCache, RangeQuery};
+use super::listing::{LISTED_BYTES, Listed, Listing, Subject};
 use super::memory::Purpose;
 use super::reader::Reader;
 use super::rounds::read_shards;
-use super::session::{Level, Session, ShardQuery};
+use super::session::{Level, Session};
 use super::shard_pruning::shards_of;
 use super::source::ClusterSource;
 use super::tenant_limits::{TenantLimits, longest_range_ms};
 use super::tier::{Tier, oldest_read_ms};
 use super::usage::Usage;
-
-/// About what a listed series, name or value takes beyond its text.
-const LISTED_BYTES: usize = 64;
 
 /// Settings of queries on this node.
 #[derive(Debug, Clone, Copy)]
@@ -341,14 +339,15 @@ impl Queries {
         .map_err(|error| tier.explain(error))
     }
 
-    /// Returns what `read` finds for the series that match any selector, sorted and without duplicates. `length`
-    /// returns the size of one item in bytes.
-    async fn matching<T: Ord + Send + 'static>(
+    /// Lists `subject` for the series that match any selector, sorted and without duplicates. `items` takes the list
+    /// from a shard's response, and `length` returns the size of one item in bytes.
+    async fn list<T: Ord + Send + 'static>(
         &self,
         caller: Caller,
         params: MetaParams,
+        subject: Subject,
+        items: fn(Listed) -> Vec<T>,
         length: fn(&T) -> usize,
-        read: impl AsyncFn(&Reader, &Session, ShardQuery<'_>) -> Result<Vec<T>, ApiError> + Send + Sync + 'static,
     ) -> Result<QueryResponse<Vec<T>>, ApiError> {
         let mut sets = parsing::parse_matches(&caller.tenant, params.matches.clone()).await?;
         if let Some(usage) = &self.usage {
@@ -364,8 +363,8 @@ impl Queries {
         let session = self.session(&caller, params.read, &selectors, deadline).await;
         let (view, session) = session.map_err(|e| permit.failed(e))?;
         let (reader, runtime, threads) = (self.reader.clone(), Handle::current(), self.threads(Tier::Local));
-        let (start_ms, end_ms) = (params.start_ms, params.end_ms);
-        let most = params.max_results.unwrap_or(usize::MAX);
+        let window_ms = (params.start_ms, params.end_ms);
+        let limit = params.max_results.unwrap_or(usize::MAX);
         let session = Arc::new(session);
         let reads = session.clone();
         let memory = reader.memory().lease(Purpose::Query, &caller.tenant, deadline);
@@ -373,34 +372,25 @@ impl Queries {
         let value = run_blocking(permit, deadline, move |abort| {
             let (mut found, mut bytes) = (BTreeSet::new(), 0);
             for matchers in &sets {
-                let query = |shard| ShardQuery {
-                    shard,
+                let listing = Listing {
+                    subject: &subject,
                     matchers,
-                    start_ms,
-                    end_ms,
-                    is_read_once: false,
-                    // Only labels are needed.
-                    needs: Needs {
-                        newest_only: true,
-                        without_starts: true,
-                        ..Needs::default()
-                    },
-                    samples: false,
+                    window_ms,
+                    limit,
                 };
                 let shards = shards_of(&view.ring, reads.shards(), &reads.tenant, matchers);
-                let bytes_of = |items: &Vec<T>| items.iter().map(|item| length(item) + LISTED_BYTES).sum();
-                let read = |shard| read(&reader, &reads, query(shard));
+                let read = |shard| reader.list(&reads, shard, listing);
                 for of_shard in read_shards(
                     (&runtime, threads),
                     (reader.memory(), &reads),
                     shards,
-                    bytes_of,
+                    Listed::memory_bytes,
                     read,
                 ) {
                     if let Some(abort) = abort() {
                         return Err(aborted(abort, "reading labels"));
                     }
-                    for item in of_shard? {
+                    for item in items(of_shard?) {
                         let more = (length(&item) + LISTED_BYTES) as u64;
                         bytes += if found.insert(item) { more } else { 0 };
                     }
@@ -408,7 +398,7 @@ impl Queries {
                 }
             }
             lease.keep_for_response(bytes);
-            Ok(found.into_iter().take(most).collect())
+            Ok(found.into_iter().take(limit).collect())
         })
         .await?;
         Ok(QueryResponse {
@@ -531,10 +521,8 @@ impl QueryApi for Queries {
         params: MetaParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Vec<Labels>>, ApiError>> {
         let length = |labels: &Labels| labels.as_bytes().len();
-        self.matching(caller, params, length, async move |reader, session, query| {
-            reader.labels(session, query).await
-        })
-        .boxed()
+        self.list(caller, params, Subject::Series, |listed| listed.series, length)
+            .boxed()
     }
 
     fn label_names(
@@ -542,11 +530,12 @@ impl QueryApi for Queries {
         caller: Caller,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Vec<String>>, ApiError>> {
-        self.matching(
+        self.list(
             caller,
             params,
+            Subject::LabelNames,
+            |listed| listed.texts,
             String::len,
-            async move |reader, session, query| reader.label_texts(session, query, None).await,
         )
         .boxed()
     }
@@ -557,13 +546,9 @@ impl QueryApi for Queries {
         name: String,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Vec<String>>, ApiError>> {
-        self.matching(
-            caller,
-            params,
-            String::len,
-            async move |reader, session, query| reader.label_texts(session, query, Some(&name)).await,
-        )
-        .boxed()
+        let subject = Subject::LabelValues(name);
+        self.list(caller, params, subject, |listed| listed.texts, String::len)
+            .boxed()
     }
 }
 

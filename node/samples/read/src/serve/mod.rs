@@ -2,10 +2,12 @@
 
 mod changes;
 mod extras;
+mod listing;
 mod part;
 mod shard;
 
 pub use changes::serve_changes;
 pub use extras::serve_extras;
+pub use listing::serve_listing;
 pub use part::serve_part;
 pub use shard::serve_shard;
