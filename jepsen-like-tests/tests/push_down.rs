@@ -22,8 +22,10 @@ const HEAL: Duration = Duration::from_secs(60);
 const TOLERANCE: f64 = 1e-12;
 /// Counts the bytes that nodes sent each other for queries.
 const RECEIVED: &str = "quorate_read_received_bytes_total";
+/// The most bytes that a node may receive for a short list. The series of three shards take about 6,000.
+const MAX_LIST_BYTES: f64 = 1_500.0;
 
-const QUERIES: [&str; 14] = [
+const QUERIES: [&str; 18] = [
     "p_cpu_seconds_total{mode=\"user\"}",
     "p_temperature{instance=\"host-7\", job=\"node\"}",
     "rate(p_cpu_seconds_total[5m])",
@@ -32,6 +34,10 @@ const QUERIES: [&str; 14] = [
     "max(p_temperature) - min(p_temperature offset 2m)",
     "count by (mode) (p_cpu_seconds_total) + on () group_left () group(p_temperature)",
     "topk(3, max_over_time(p_temperature[10m]))",
+    "bottomk by (mode) (2, floor(rate(p_cpu_seconds_total[5m])))",
+    "count by (__name__) ({job=\"node\"})",
+    "sum by (mode) (rate(p_cpu_seconds_total[5m]) / on (job, instance) group_left () p_temperature)",
+    "absent(p_temperature > 1000) or absent(p_temperature)",
     "quantile(0.9, avg_over_time(rate(p_cpu_seconds_total[1m])[5m:30s]))",
     "stddev by (job) (p_temperature @ end())",
     "count({__name__=~\"p_.*\"})",
@@ -60,6 +66,8 @@ async fn an_answer_does_not_depend_on_where_it_is_worked_out() -> Result<()> {
         pushed > 0.0 && pushed < gathered / 2.0,
         "{pushed} bytes pushed down, {gathered} gathered"
     );
+
+    check_lists(&everyone)?;
 
     cluster.kill(2)?;
     let survivors: Vec<&Node> = cluster.nodes().iter().filter(|node| node.id != 2).collect();
@@ -187,6 +195,43 @@ fn compare(nodes: &[&Node], end_ms: i64) -> Result<(f64, f64)> {
         }
     }
     Ok((bytes[0], bytes[1]))
+}
+
+/// Asks every node for labels and for the first series. The other nodes must send their answers, not their series.
+fn check_lists(nodes: &[&Node]) -> Result<()> {
+    let of_host = |mode: &str| serde_json::json!({"__name__": "p_cpu_seconds_total", "instance": "host-0", "job": "node", "mode": mode});
+    let lists = [
+        (
+            "label/mode/values",
+            "9",
+            serde_json::json!(["idle", "system", "user"]),
+        ),
+        (
+            "labels",
+            "9",
+            serde_json::json!(["__name__", "instance", "job", "mode"]),
+        ),
+        (
+            "series",
+            "2",
+            serde_json::json!([of_host("idle"), of_host("system")]),
+        ),
+    ];
+    for node in nodes {
+        for (path, limit, expected) in &lists {
+            let before = received(node)?;
+            let response = request(node, path, &[("match[]", "{job=\"node\"}"), ("limit", limit)])?;
+            let json: Value = serde_json::from_slice(&response.body)?;
+            ensure!(json["data"] == *expected, "{path} at node {}: {json}", node.id);
+            let bytes = received(node)? - before;
+            ensure!(
+                bytes < MAX_LIST_BYTES,
+                "{path} at node {} has received {bytes} bytes",
+                node.id
+            );
+        }
+    }
+    Ok(())
 }
 
 fn are_same(a: &SamplesByLabels, b: &SamplesByLabels) -> bool {

@@ -244,6 +244,17 @@ pub struct ShardRead {
     pub staleness_ms: Option<u64>,
 }
 
+impl ShardRead {
+    /// Extends this report by another read of the same replica.
+    pub fn include(&mut self, other: ShardRead) {
+        self.applied_before = self.applied_before.min(other.applied_before);
+        self.applied_after = self.applied_after.max(other.applied_after);
+        // An unknown age has no upper bound.
+        let ages = self.staleness_ms.zip(other.staleness_ms);
+        self.staleness_ms = ages.map(|(own, other)| own.max(other));
+    }
+}
+
 /// Answers questions about what is stored.
 pub trait QueryApi: Send + Sync {
     /// Evaluates at one time.

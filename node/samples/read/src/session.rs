@@ -263,12 +263,7 @@ impl Session {
     /// Records a read. A second read of the same replica is merged into the record of the first.
     pub fn note(&self, read: ShardRead) {
         let mut done = self.done.lock();
-        let known = done.entry((read.shard, read.node)).or_insert(read);
-        known.applied_before = known.applied_before.min(read.applied_before);
-        known.applied_after = known.applied_after.max(read.applied_after);
-        // An unknown age has no upper bound.
-        let ages = known.staleness_ms.zip(read.staleness_ms);
-        known.staleness_ms = ages.map(|(known, read)| known.max(read));
+        done.entry((read.shard, read.node)).or_insert(read).include(read);
     }
 
     /// For each shard, the lowest applied index among its reads.

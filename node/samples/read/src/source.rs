@@ -12,7 +12,7 @@ use quorate_proto::ErrorCode;
 use quorate_query::ast::Expr;
 use quorate_query::ast::functions::FunctionSpec;
 use quorate_query::eval_range;
-use quorate_query::part::{PartAnswer, PartRequest, PartSpec};
+use quorate_query::part::{PartAnswer, PartRequest};
 use quorate_query::source::{
     FitRequest, Fits, Reservation, SelectRequest, SeriesCursor, Source, SourceError, cursors_bytes,
 };
@@ -241,15 +241,20 @@ impl Source for ClusterSource {
         self.query.is_some() && self.reader.pushes_down(&self.view, self.session.shards())
     }
 
+    fn keeps_targets_together(&self) -> bool {
+        self.view.ring.spread() == 1
+    }
+
     fn evaluate(&self, request: &PartRequest<'_>) -> Result<Option<Vec<PartAnswer>>, SourceError> {
         let (session, Some(query)) = (&self.session, &self.query) else {
             return Ok(None);
         };
-        let shards = self.shards_of(request.matchers);
+        let mut shards = Stored::shards(self, request.expr);
+        shards.retain(|shard| !session.is_missing(*shard));
         if !self.reader.pushes_down(&self.view, &shards) {
             return Ok(None);
         }
-        let evaluated = evaluate_in_shards(&self.reader, session, &shards, query, request.spec);
+        let evaluated = evaluate_in_shards(&self.reader, session, &shards, query, request);
         let evaluated = self.runtime.block_on(unless_aborted(request.abort, evaluated));
         let has_baseline = || query.expr.calls(FunctionSpec::has_baseline);
         match evaluated {
@@ -293,12 +298,17 @@ async fn evaluate_in_shards(
     session: &Session,
     shards: &[u32],
     query: &Arc<ParsedQuery>,
-    spec: PartSpec,
+    request: &PartRequest<'_>,
 ) -> Result<Option<Vec<PartAnswer>>, ApiError> {
     let memory = reader
         .memory()
         .lease_in(session.tier, Purpose::Received, &session.tenant, session.deadline);
-    let part = Arc::new(PushDown::new(query.clone(), spec, memory));
+    let part = Arc::new(PushDown::new(
+        query.clone(),
+        request.spec,
+        request.has_join,
+        memory,
+    ));
     let ask = async |shard: &u32| {
         let answered = reader.evaluate_part(session, *shard, &part).await;
         session.or_missing(*shard, answered.map(Evaluated))

@@ -1,9 +1,10 @@
 //! Parts of a query that are evaluated where their series are.
 //!
 //! A part is an expression over one selector whose series can be worked on one by one (`rate(x[5m]) > 0`), or an
-//! aggregation over one whose results of several places can be added up (`sum by (job) (rate(x[5m]))`). A [`Source`]
-//! that holds series in several places may have parts evaluated at each by [`eval_part`]; the engine puts the answers
-//! together, so that the result is the same as if it had read all series itself.
+//! aggregation over one whose results of several places can be added up (`sum by (job) (rate(x[5m]))`). If each target
+//! is in one place, such an aggregation may also be over a join within targets (`sum(x / y)`). A [`Source`] that holds
+//! series in several places may have parts evaluated at each by [`eval_part`]; the engine puts the answers together, so
+//! that the result is the same as if it had read all series itself.
 //!
 //! [`Source`]: crate::Source
 //! [`eval_part`]: crate::eval_part
@@ -11,7 +12,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use quorate_series::{Histogram, Labels, Matcher};
+use quorate_series::{Histogram, Labels};
 
 use crate::ast::Expr;
 use crate::value::{Abort, Annotation, EvalStats};
@@ -21,8 +22,10 @@ use crate::value::{Abort, Annotation, EvalStats};
 pub struct PartRequest<'a> {
     /// The whole query. Positions and `start()` in the part refer to it.
     pub query: &'a Expr,
-    /// The matchers of the only selector in the part.
-    pub matchers: &'a [Matcher],
+    /// The expression of the part.
+    pub expr: &'a Expr,
+    /// Whether the part joins the series of several selectors.
+    pub has_join: bool,
     /// As [`EvalOptions::abort`](crate::EvalOptions::abort).
     pub abort: &'a (dyn Fn() -> Option<Abort> + Sync),
     /// The rest of the request, which is the same in every process that parses the query.
@@ -32,7 +35,7 @@ pub struct PartRequest<'a> {
 impl fmt::Debug for PartRequest<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PartRequest")
-            .field("matchers", &self.matchers)
+            .field("expr", &self.expr)
             .field("spec", &self.spec)
             .finish_non_exhaustive()
     }
@@ -43,6 +46,9 @@ impl fmt::Debug for PartRequest<'_> {
 pub struct PartSpec {
     /// The number of the part's expression, counted from 0 in the order of [`Expr::children`], parents first.
     pub expression: u32,
+    /// Whether only the `topk`, `bottomk`, `limitk` or `absent` around the part reads its result. The samples that can't
+    /// change the result of that reader may then be left out.
+    pub may_prune: bool,
     /// First step, last step and distance of the steps of the whole query, Unix milliseconds.
     pub query_times: (i64, i64, i64),
     /// First step of the part, Unix milliseconds.

@@ -85,6 +85,11 @@ pub trait Source: Send + Sync {
         false
     }
 
+    /// Whether all series with the same `job` and `instance` are in one place, unless they have neither label.
+    fn keeps_targets_together(&self) -> bool {
+        false
+    }
+
     /// Evaluates a part of the query with [`eval_part`](crate::eval_part) in every place that holds series of it. The
     /// answers come in the order of the places, which decides the last bits of sums. `None` if the series are to be
     /// selected instead.

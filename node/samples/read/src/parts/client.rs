@@ -6,11 +6,10 @@ use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::EvaluatePartRequest;
 use quorate_proto::internal::peer_client::PeerClient;
-use quorate_query::ast::functions::FunctionSpec;
 use quorate_query::part::PartAnswer;
 use quorate_routing::Target;
 
-use super::{PushDown, VERSION, VERSION_WITH_EXTENSIONS, message};
+use super::{PushDown, message};
 use crate::columns::Unpacker;
 use crate::replica_request::{Head, request_replica, unless_unimplemented};
 use crate::session::Session;
@@ -25,11 +24,6 @@ pub(crate) async fn at_node(
 ) -> Result<Option<PartAnswer>, ApiError> {
     let features = part.query.features.names();
     let node = target.node;
-    let version = if part.query.expr.calls(FunctionSpec::is_extension) {
-        VERSION_WITH_EXTENSIONS
-    } else {
-        VERSION
-    };
     let request = |head: Head| EvaluatePartRequest {
         shard: head.shard,
         tenant: head.tenant,
@@ -38,7 +32,7 @@ pub(crate) async fn at_node(
         max_staleness_ms: head.max_staleness_ms,
         query: part.query.text.clone(),
         features: features.into_iter().map(str::to_owned).collect(),
-        version,
+        version: part.version,
         is_rule: session.is_rule,
         oldest_ms: session.oldest_ms,
         ..message::request(&part.spec)

@@ -46,7 +46,8 @@ impl Source for ReplicaSource {
         let (mut series, read) =
             local::select(&self.replica, &self.freshness, self.level, self.node, selection)
                 .map_err(SourceError::new)?;
-        *self.read.lock() = Some(read);
+        // A join selects several times.
+        self.read.lock().get_or_insert(read).include(read);
         if request.hints.needs.labels.is_none() {
             series.sort_by(|a, b| a.labels.cmp(&b.labels));
         }

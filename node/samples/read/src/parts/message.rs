@@ -26,6 +26,7 @@ pub(super) fn request(spec: &PartSpec) -> EvaluatePartRequest {
     EvaluatePartRequest {
         version: VERSION,
         expression: spec.expression,
+        may_prune: spec.may_prune,
         query_start_ms,
         query_end_ms,
         query_step_ms,
@@ -45,6 +46,7 @@ pub(super) fn request(spec: &PartSpec) -> EvaluatePartRequest {
 pub(crate) fn spec(request: &EvaluatePartRequest, features: Features) -> PartSpec {
     PartSpec {
         expression: request.expression,
+        may_prune: request.may_prune,
         query_times: (
             request.query_start_ms,
             request.query_end_ms,

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use quorate_api::{ApiError, ParsedQuery};
 use quorate_proto::ErrorCode;
+use quorate_query::ast::functions::FunctionSpec;
 use quorate_query::part::PartSpec;
 
 use crate::memory::Lease;
@@ -24,6 +25,8 @@ pub(super) use evaluate::{ReplicaSource, evaluate, here};
 pub(super) const VERSION: u32 = 3;
 /// The version of a query that calls Quorate's own functions, which a node that knows only [`VERSION`] can't parse.
 pub(super) const VERSION_WITH_EXTENSIONS: u32 = 4;
+/// The version of a part with a join, which releases up to 0.7.0 don't know.
+pub(super) const VERSION_WITH_JOINS: u32 = 5;
 
 /// The memory that one number of a response takes, together with its step.
 const BYTES_PER_NUMBER: u64 = 12;
@@ -33,6 +36,8 @@ const BYTES_PER_NUMBER: u64 = 12;
 pub(super) struct PushDown {
     query: std::sync::Arc<ParsedQuery>,
     spec: PartSpec,
+    /// The oldest version of parts that can evaluate this one.
+    version: u32,
     /// How many more numbers may be received, from all shards together.
     room: AtomicU64,
     /// The memory that the responses take.
@@ -43,12 +48,21 @@ impl PushDown {
     pub(super) fn new(
         query: std::sync::Arc<ParsedQuery>,
         spec: PartSpec,
+        has_join: bool,
         memory: std::sync::Arc<Lease>,
     ) -> PushDown {
         let room = AtomicU64::new(spec.max_samples);
+        let version = if has_join {
+            VERSION_WITH_JOINS
+        } else if query.expr.calls(FunctionSpec::is_extension) {
+            VERSION_WITH_EXTENSIONS
+        } else {
+            VERSION
+        };
         PushDown {
             query,
             spec,
+            version,
             room,
             memory,
         }
@@ -110,6 +124,7 @@ mod tests {
     fn an_answer_that_broke_off_gives_its_room_back() {
         let spec = PartSpec {
             expression: 0,
+            may_prune: false,
             query_times: (0, 0, 0),
             start_ms: 0,
             step_ms: 0,
@@ -127,6 +142,7 @@ mod tests {
         let part = PushDown::new(
             query,
             spec,
+            false,
             memory.lease(Purpose::Received, "a", std::time::Instant::now()),
         );
         let mut broken = part.room();

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tonic::Status;
 
 use crate::parts::message::{self, Writer};
-use crate::parts::{VERSION, VERSION_WITH_EXTENSIONS, evaluate};
+use crate::parts::{VERSION, VERSION_WITH_EXTENSIONS, VERSION_WITH_JOINS, evaluate};
 use crate::reader::Reader;
 use crate::replica_request::level_asked;
 
@@ -38,7 +38,10 @@ async fn serve(
 ) -> Result<(), ApiError> {
     let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
     let names: Vec<&str> = request.features.iter().map(String::as_str).collect();
-    let is_known = matches!(request.version, VERSION | VERSION_WITH_EXTENSIONS);
+    let is_known = matches!(
+        request.version,
+        VERSION | VERSION_WITH_EXTENSIONS | VERSION_WITH_JOINS
+    );
     let (true, Ok(features)) = (is_known, Features::from_names(&names)) else {
         let _ = out.send(Ok(gather())).await;
         return Ok(());

@@ -52,6 +52,8 @@ pub(super) struct Context<'q> {
     pub(super) step_ms: i64,
     /// See [`EvalOptions::fixed_order`].
     pub(super) fixed_order: bool,
+    /// Whether the source has only some of the series, because this evaluates a part in one place.
+    pub(super) is_partial: bool,
     pub(super) memory: Arc<Memory>,
     /// The results of expressions that occur several times in the query.
     pub(super) repeated: RepeatCache<'q>,
@@ -84,6 +86,9 @@ impl<'q> Context<'q> {
         } else {
             HashMap::new()
         };
+        if !source.keeps_targets_together() {
+            parts.retain(|_, part| !part.has_join);
+        }
         if fixed_order {
             parts.retain(|_, part| {
                 part.aggregate()
@@ -105,6 +110,7 @@ impl<'q> Context<'q> {
             end_ms,
             step_ms,
             fixed_order,
+            is_partial: false,
             memory: Arc::new(Memory::new(
                 options.max_memory_bytes,
                 options.max_samples,

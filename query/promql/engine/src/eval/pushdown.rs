@@ -31,10 +31,12 @@ pub(super) fn evaluate<'q>(
     ctx.check_abort()?;
     let request = PartRequest {
         query: ctx.query,
-        matchers: &part.selector.matchers,
+        expr: part.expr,
+        has_join: part.has_join,
         abort: ctx.options.abort,
         spec: PartSpec {
             expression: part.number,
+            may_prune: part.picker.is_some() && !ctx.repeated.has_vector(part.expr),
             query_times: (ctx.start_ms, ctx.end_ms, ctx.step_ms),
             start_ms: grid.time_ms(0),
             step_ms: grid.step_ms(),

@@ -9,7 +9,7 @@ use crate::eval_part;
 use crate::part::{PartAnswer, PartRequest};
 use crate::source::{SelectRequest, SeriesCursor, Source, SourceError};
 
-/// Some places, each with some of the series.
+/// Some places, each with some of the series. As in a cluster, the series of a target are in one place.
 #[derive(Debug)]
 pub struct Places(Vec<Memory>);
 
@@ -28,7 +28,10 @@ impl TestStorage for Places {
     fn append(&mut self, series: &[(Labels, SampleColumns)]) -> Result<(), ScriptError> {
         for one in series {
             let mut hasher = DefaultHasher::new();
-            one.0.hash(&mut hasher);
+            match (one.0.get("job"), one.0.get("instance")) {
+                (None, None) => one.0.hash(&mut hasher),
+                target => target.hash(&mut hasher),
+            }
             let place = hasher.finish() as usize % self.0.len();
             self.0[place].append(std::slice::from_ref(one))?;
         }
@@ -51,6 +54,10 @@ impl Source for Places {
     }
 
     fn evaluates_parts(&self) -> bool {
+        true
+    }
+
+    fn keeps_targets_together(&self) -> bool {
         true
     }
 

@@ -1,5 +1,6 @@
 //! Aggregations: series with equal grouping labels become one.
 
+mod candidates;
 mod count_values;
 mod fold;
 mod fold_histograms;
@@ -22,6 +23,7 @@ use crate::ast::{AggregateExpr, AggregateOp, Expr, GroupInput, Grouping};
 use crate::parse::format_number;
 use crate::value::EvalError;
 
+pub(super) use candidates::Candidates;
 pub(super) use partial::{fold_part, merge_parts};
 
 /// Begins the evaluation of an aggregation.

@@ -138,7 +138,6 @@ pub(in crate::eval) fn fold_part<'q>(
     match expr.op {
         AggregateOp::Sum => fold_as::<Summed>(ctx, expr, grid, emit),
         AggregateOp::Avg => fold_as::<Averaged>(ctx, expr, grid, emit),
-        AggregateOp::Count => fold_as::<Counted>(ctx, expr, grid, emit),
         AggregateOp::Min => fold_as::<Smallest>(ctx, expr, grid, emit),
         AggregateOp::Max => fold_as::<Largest>(ctx, expr, grid, emit),
         AggregateOp::Group => fold_as::<Present>(ctx, expr, grid, emit),

@@ -19,17 +19,17 @@ use crate::value::EvalError;
 
 /// A sample that was selected.
 #[derive(Clone, Copy, Debug)]
-struct Picked {
+pub(super) struct Picked {
     /// The value, which is arbitrary if the sample is a histogram.
-    value: f64,
-    series: usize,
+    pub(super) value: f64,
+    pub(super) series: usize,
 }
 
 /// The selected samples that are histograms, by series and step. Only `limitk` selects any.
 type Histograms = HashMap<(usize, usize), Arc<Histogram>>;
 
 /// The selected samples of one group at one step.
-type Heap = Vec<Picked>;
+pub(super) type Heap = Vec<Picked>;
 
 /// The series from which samples are selected.
 struct Series {
@@ -53,10 +53,7 @@ pub(super) fn evaluate<'q>(
         group_of,
         groups,
     } = input;
-    let is_less: fn(f64, f64) -> bool = match op {
-        AggregateOp::Topk => |a, b| a.is_nan() || a < b,
-        _ => |a, b| a.is_nan() || a > b,
-    };
+    let is_less = order_of(op);
     let mut charge = ctx.memory.charge(groups.len() * size_of::<Sparse<Heap>>(), 0)?;
     let mut heaps: Vec<Sparse<Heap>> = groups.iter().map(|_| Sparse::default()).collect();
     let mut histograms = Histograms::new();
@@ -91,20 +88,12 @@ pub(super) fn evaluate<'q>(
                     value: *value,
                     series,
                 };
-                if heap.len() < limits.at(step) {
+                let limit = limits.at(step);
+                if heap.len() < limit {
                     bytes += sparse::grow(heap, 1);
                     samples += 1;
-                    heap.push(picked);
-                    if op != AggregateOp::Limitk {
-                        sift_up(heap, is_less);
-                    }
-                } else if op != AggregateOp::Limitk
-                    && let Some(worst) = heap.first_mut()
-                    && (is_less(worst.value, *value) && !(worst.value.is_nan() && value.is_nan()))
-                {
-                    *worst = picked;
-                    sift_down(heap, is_less);
                 }
+                offer(heap, picked, limit, op, is_less);
             }
         });
         charge.grow(bytes, samples)?;
@@ -119,6 +108,42 @@ pub(super) fn evaluate<'q>(
         return ranked(ctx, series, heaps, histograms, op, is_less);
     }
     by_series(ctx, series, heaps, histograms, charge)
+}
+
+/// Returns the function that says whether one value is worse than another.
+pub(super) fn order_of(op: AggregateOp) -> fn(f64, f64) -> bool {
+    match op {
+        AggregateOp::Topk => |a, b| a.is_nan() || a < b,
+        _ => |a, b| a.is_nan() || a > b,
+    }
+}
+
+/// Adds a sample to a heap that has room for it, or in place of a worse one. Returns whether the heap has changed.
+#[inline]
+pub(super) fn offer(
+    heap: &mut Heap,
+    picked: Picked,
+    limit: usize,
+    op: AggregateOp,
+    is_less: fn(f64, f64) -> bool,
+) -> bool {
+    let is_ranked = op != AggregateOp::Limitk;
+    if heap.len() < limit {
+        heap.push(picked);
+        if is_ranked {
+            sift_up(heap, is_less);
+        }
+        return true;
+    }
+    let Some(worst) = heap.first_mut().filter(|_| is_ranked) else {
+        return false;
+    };
+    if picked.value.is_nan() || !is_less(worst.value, picked.value) {
+        return false;
+    }
+    *worst = picked;
+    sift_down(heap, is_less);
+    true
 }
 
 /// Go's `container/heap` `up` from the last element. The algorithm must be the same as Go's, because it decides which

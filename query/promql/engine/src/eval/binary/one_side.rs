@@ -12,6 +12,7 @@ use crate::eval::context::Context;
 use crate::eval::labelset::{display, only};
 use crate::eval::memory::{Charge, labels_bytes};
 use crate::eval::packed::Packed;
+use crate::eval::part_series::gather;
 use crate::eval::sparse::Sparse;
 use crate::eval::vector::{Columns, Unlabelled, Vector};
 use crate::value::EvalError;
@@ -146,6 +147,11 @@ impl<'q> OneSide<'q> {
                 let (slot, is_owned) = owners.slot(step);
                 let owner = std::mem::replace(slot, series);
                 if is_owned {
+                    // The conflict is an error if the other side has a sample in any place, which only the node with
+                    // the query can know.
+                    if self.ctx.is_partial {
+                        return Err(gather());
+                    }
                     let conflict = self.conflict.get_or_insert_with(|| Conflict {
                         steps: Bits::new(steps),
                         series: (owner, series),

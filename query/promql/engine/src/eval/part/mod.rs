@@ -1,17 +1,19 @@
 //! The answering side of pushdown: [`eval_part`] evaluates a part of a query over the series of one source.
 
 mod one_metric;
+mod with_targets;
 
 use self::one_metric::OneMetric;
-use super::aggregate;
+use self::with_targets::WithTargets;
+use super::aggregate::{self, Candidates};
 use super::column::Column;
 use super::context::{Context, Repeats};
 use super::dispatch;
 use super::grid::Grid;
 use super::part_series::{Emit, Gather, pack, unexpected};
-use super::plan::parts::parts;
+use super::plan::parts::{Picker, parts};
 use super::validate::check;
-use crate::ast::Expr;
+use crate::ast::{AggregateOp, Expr};
 use crate::part::{PartEnd, PartSeries, PartSpec};
 use crate::source::Source;
 use crate::value::{Abort, EvalError, EvalOptions, LimitKind};
@@ -51,8 +53,14 @@ pub fn eval_part(
         .iter()
         .find(|part| part.number == spec.expression)
         .ok_or_else(unexpected)?;
-    let source = OneMetric::new(source, part.drops_names() && !spec.delayed_name_removal);
-    let ctx = Context::new(
+    let with_targets = WithTargets(source);
+    let source = if part.has_join {
+        // Series that become equal when they lose their names are of one target, and so they are all here.
+        OneMetric::new(&with_targets, false)
+    } else {
+        OneMetric::new(source, part.drops_names() && !spec.delayed_name_removal)
+    };
+    let mut ctx = Context::new(
         dispatch::vector,
         &source,
         &options,
@@ -60,14 +68,24 @@ pub fn eval_part(
         spec.query_times,
         Repeats::Evaluate,
     );
+    ctx.is_partial = true;
     let grid = Grid::of(spec.start_ms, spec.step_ms, spec.steps as usize).ok_or_else(unexpected)?;
     let done = match part.aggregate() {
-        Some(expr) => aggregate::fold_part(&ctx, expr, grid, emit),
-        None => each_series(&ctx, part.expr, grid, emit),
+        // The state of a count is its result, which the source may find without returning each series.
+        Some(expr) if expr.op != AggregateOp::Count => aggregate::fold_part(&ctx, expr, grid, emit),
+        _ => each_series(
+            &ctx,
+            part.expr,
+            grid,
+            part.picker.filter(|_| spec.may_prune),
+            emit,
+        ),
     };
     match done {
         Ok(()) => {}
         Err(EvalError::Source(error)) if error.get::<Gather>().is_some() => return Ok(None),
+        // The places of a join may run into different errors. The node with the query decides which comes first.
+        Err(EvalError::Execution(_)) if part.has_join => return Ok(None),
         Err(error) => return Err(error),
     }
     let (warnings, infos) = ctx.take_annotations();
@@ -79,16 +97,24 @@ pub fn eval_part(
     }))
 }
 
+/// Emits the series of an expression, without the samples that `picker` would never take.
 fn each_series<'q>(
     ctx: &'q Context<'q>,
     expr: &'q Expr,
     grid: Grid,
+    picker: Option<Picker<'q>>,
     emit: Emit<'_>,
 ) -> Result<(), EvalError> {
     let mut vector = ctx.vector(expr, grid)?;
     let mut column = Column::new(&ctx.memory, grid.count)?;
+    // The picker reads the series of all places in the order of their labels.
+    let picker = picker.filter(|_| vector.labels.is_sorted());
+    let mut candidates = picker.map(|picker| Candidates::new(ctx, picker));
     for labels in std::mem::take(&mut vector.labels) {
         vector.next(&mut column)?;
+        if let Some(candidates) = &mut candidates {
+            candidates.prune(&labels, &mut column)?;
+        }
         let series = pack(labels, &column);
         if !series.steps.is_empty() {
             emit(series)?;

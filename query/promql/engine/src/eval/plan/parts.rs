@@ -3,8 +3,11 @@
 use std::collections::HashMap;
 
 use super::address;
-use crate::ast::functions::Results;
-use crate::ast::{AggregateExpr, Expr, GroupInput, ValueType, VectorSelector};
+use crate::ast::functions::{Evaluation, Results, VectorFunction};
+use crate::ast::{AggregateExpr, AggregateOp, BinaryExpr, Expr, GroupInput, Grouping, ValueType};
+
+/// The labels that name the target of a series.
+pub(in crate::eval) const TARGET_LABELS: [&str; 2] = ["job", "instance"];
 
 /// A part that can be evaluated where its series are.
 #[derive(Clone, Copy, Debug)]
@@ -13,8 +16,49 @@ pub(in crate::eval) struct PushedExpr<'q> {
     pub(in crate::eval) expr: &'q Expr,
     /// See [`PartSpec::expression`](crate::part::PartSpec::expression).
     pub(in crate::eval) number: u32,
-    /// The only selector in the part.
-    pub(in crate::eval) selector: &'q VectorSelector,
+    /// Whether the part joins the series of several selectors, each with series of its own target.
+    pub(in crate::eval) has_join: bool,
+    /// The expression around the part, if it takes only a few of the part's samples.
+    pub(in crate::eval) picker: Option<Picker<'q>>,
+}
+
+/// An expression that takes only a few samples of its operand at each step. `absent` counts as `limitk(1, …)`.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::eval) struct Picker<'q> {
+    /// `topk`, `bottomk` or `limitk`.
+    pub(in crate::eval) op: AggregateOp,
+    /// The number of samples that it takes of each group.
+    pub(in crate::eval) limit: usize,
+    /// The labels of the groups, or `None` if all series are one group.
+    pub(in crate::eval) grouping: Option<&'q Grouping>,
+}
+
+impl<'q> Picker<'q> {
+    fn of(expr: &'q Expr) -> Option<Picker<'q>> {
+        use AggregateOp::{Bottomk, Limitk, Topk};
+        match expr {
+            Expr::Aggregate(aggregate) if matches!(aggregate.op, Topk | Bottomk | Limitk) => {
+                let Expr::Number(limit) = aggregate.param.as_ref()?.without_parens() else {
+                    return None;
+                };
+                Some(Picker {
+                    op: aggregate.op,
+                    limit: limit.value as usize,
+                    grouping: Some(&aggregate.grouping),
+                })
+            }
+            Expr::Call(call)
+                if matches!(call.func.evaluation, Evaluation::Vector(VectorFunction::Absent)) =>
+            {
+                Some(Picker {
+                    op: Limitk,
+                    limit: 1,
+                    grouping: None,
+                })
+            }
+            _ => None,
+        }
+    }
 }
 
 impl<'q> PushedExpr<'q> {
@@ -48,68 +92,81 @@ pub(in crate::eval) fn by_expression(query: &Expr) -> HashMap<usize, PushedExpr<
 }
 
 /// What an expression reads.
-#[derive(Clone, Copy)]
-enum Reads<'q> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reads {
     /// No series.
     Nothing,
     /// The series of one selector, each independently of the others.
-    EachSeries(&'q VectorSelector),
+    EachSeries,
+    /// The series of several selectors, those of each target independently of the others.
+    EachTarget,
     /// Anything else.
     Whole,
 }
 
-fn collect<'q>(expr: &'q Expr, next: &mut u32, found: &mut Vec<PushedExpr<'q>>) -> Reads<'q> {
+fn collect<'q>(expr: &'q Expr, next: &mut u32, found: &mut Vec<PushedExpr<'q>>) -> Reads {
     let number = *next;
     *next += 1;
     let before = found.len();
     let mut below = Reads::Nothing;
     for child in expr.children() {
         below = match (below, collect(child, next, found)) {
-            (Reads::Nothing, reads) => reads,
-            (reads, Reads::Nothing) => reads,
+            (Reads::Nothing, reads) | (reads, Reads::Nothing) => reads,
+            (Reads::Whole, _) | (_, Reads::Whole) => Reads::Whole,
+            _ if matches!(expr, Expr::Binary(binary) if joins_within_targets(binary)) => Reads::EachTarget,
             _ => Reads::Whole,
         };
     }
+    if below == Reads::EachSeries
+        && let Some(operand) = found[before..].last_mut()
+    {
+        let is_operand = |child: &Expr| std::ptr::eq(child.without_parens(), operand.expr);
+        if let Some(picker) = Picker::of(expr).filter(|_| expr.children().into_iter().any(is_operand)) {
+            operand.picker = Some(picker);
+        }
+    }
+    let part = PushedExpr {
+        expr,
+        number,
+        has_join: below == Reads::EachTarget,
+        picker: None,
+    };
     let value_type = expr.value_type();
     let reads = match expr {
-        Expr::VectorSelector(selector) => Reads::EachSeries(selector),
-        Expr::MatrixSelector(matrix) => Reads::EachSeries(&matrix.selector),
+        Expr::VectorSelector(_) | Expr::MatrixSelector(_) => Reads::EachSeries,
         Expr::Call(call)
-            if !matches!(below, Reads::Nothing)
-                && !matches!(call.func.facts.results, Results::Each { .. }) =>
+            if below != Reads::Nothing && !matches!(call.func.facts.results, Results::Each { .. }) =>
         {
             Reads::Whole
         }
         Expr::Aggregate(aggregate) => {
-            if let Reads::EachSeries(selector) = below
-                && aggregate.op.spec().input != GroupInput::Whole
-            {
-                found.push(PushedExpr {
-                    expr,
-                    number,
-                    selector,
-                });
+            let is_mergeable = aggregate.op.spec().input != GroupInput::Whole;
+            if is_mergeable && matches!(below, Reads::EachSeries | Reads::EachTarget) {
+                found.push(part);
             }
             Reads::Whole
         }
         _ => below,
     };
-    if let Reads::EachSeries(selector) = reads
-        && value_type == ValueType::Vector
-        && !matches!(expr, Expr::Paren(_))
-    {
+    if reads == Reads::EachSeries && value_type == ValueType::Vector && !matches!(expr, Expr::Paren(_)) {
         found.truncate(before);
-        found.push(PushedExpr {
-            expr,
-            number,
-            selector,
-        });
+        found.push(part);
     }
     match reads {
         // `vector(1)`: a series that isn't stored anywhere.
         Reads::Nothing if value_type == ValueType::Vector => Reads::Whole,
         reads => reads,
     }
+}
+
+/// Whether the expression is arithmetic or a comparison that only matches series of the same target.
+fn joins_within_targets(binary: &BinaryExpr) -> bool {
+    let Some(matching) = &binary.matching else {
+        return false;
+    };
+    let is_compared = |name: &&str| matching.labels.iter().any(|listed| listed == name) == matching.on;
+    let has_fill = matching.fill_left.is_some() || matching.fill_right.is_some();
+    !binary.op.is_set() && !has_fill && TARGET_LABELS.iter().all(is_compared)
 }
 
 #[cfg(test)]
@@ -134,6 +191,33 @@ mod tests {
             ["max_over_time(rate(x[5m])[1h:1m] offset 5m)"]
         );
         assert_eq!(found("clamp(x, time() - 3600, +Inf)").len(), 1);
+    }
+
+    #[test]
+    fn an_aggregation_over_a_join_within_targets_is_a_part() {
+        assert_eq!(found("sum(x / y)"), ["x", "y", "sum(x / y)"]);
+        let is_part = |query: &str| found(query).last().is_some_and(|last| last.starts_with("max"));
+        assert!(is_part("max(abs(1 - (x + y) / rate(z[5m])))"));
+        assert!(is_part("max(x * on (instance, job) group_left (a) y)"));
+        assert!(is_part("max(x > ignoring (a) y)"));
+        assert!(!is_part("max(x / on (instance) y)"));
+        assert!(!is_part("max(x / ignoring (job) y)"));
+        assert!(!is_part("max(x unless y)"));
+        assert!(!is_part("max(x / scalar(y))"));
+        assert!(!is_part("max(x / sum(y))"));
+    }
+
+    #[test]
+    fn a_part_knows_how_few_of_its_samples_are_taken() {
+        let limits = |query: &str| {
+            let query = crate::parse_with(query, crate::Features::ALL).unwrap();
+            let parts = parts(&query);
+            Vec::from_iter(parts.iter().map(|part| part.picker.map(|picker| picker.limit)))
+        };
+        assert_eq!(limits("topk(3, (rate(x[5m]))) + absent(y)"), [Some(3), Some(1)]);
+        assert_eq!(limits("topk(time(), x)"), [None]);
+        assert_eq!(limits("topk(3, x / y)"), [None, None]);
+        assert_eq!(limits("topk(3, sum by (a) (x))"), [None, None]);
     }
 
     #[test]

@@ -1,0 +1,30 @@
+//! A source whose series must all have a target.
+
+use std::sync::Arc;
+
+use crate::eval::part_series::Gather;
+use crate::eval::plan::parts::TARGET_LABELS;
+use crate::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError};
+
+/// A source that forwards selections to another, and checks that each series has a `job` or an `instance`. A series
+/// with neither is placed by all its labels, so the series that it joins may be in another place.
+pub(super) struct WithTargets<'s>(pub(super) &'s dyn Source);
+
+impl Source for WithTargets<'_> {
+    fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
+        let selected = self.0.select(request)?;
+        for cursor in &selected {
+            if TARGET_LABELS
+                .iter()
+                .all(|name| cursor.labels().get(name).is_none())
+            {
+                return Err(SourceError::new(Gather));
+            }
+        }
+        Ok(selected)
+    }
+
+    fn reservation(&self) -> Option<Arc<dyn Reservation>> {
+        self.0.reservation()
+    }
+}
