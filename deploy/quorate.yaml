@@ -4,7 +4,6 @@ node_id: 1
 http_listen: 10.0.0.1:7400
 grpc_listen: 10.0.0.1:7401
 certificates_dir: /etc/quorate/certificates
-shards: 32              # for production
 peers:                  # the same list on all three
   - id: 1
     grpc: 10.0.0.1:7401

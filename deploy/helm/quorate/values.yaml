@@ -242,8 +242,9 @@ monitors:
   writeStatus: true
 
 # More keys of the nodes' configuration file. A change restarts the pods one by one.
-# Unless they are set here, a new cluster gets `shards: 32`, and 6 for traces.groups and logs.groups. A restore keeps the
-# backup's shards, unless `shards` is set here. store.cache_bytes is the part of each volume that caches the archive.
+# Unless they are set here, a new cluster gets `shards: 8`, and 6 for traces.groups and logs.groups. A cluster that exists
+# keeps its numbers. A restore keeps the backup's shards, unless `shards` is set here. store.cache_bytes is the part of
+# each volume that caches the archive.
 config: {}
 # More environment variables of the nodes, as in a container's `env`.
 env: []

@@ -302,8 +302,8 @@ fn check_older_values() {
 
 fn check_shards() {
     for (values, shards) in [
-        ("replicas=3", Some("32")),
-        ("config.shards=8", Some("8")),
+        ("replicas=3", None),
+        ("config.shards=12", Some("12")),
         ("config.restore_from=s3://b", None),
         ("env[0].name=QUORATE_RESTORE_FROM,env[0].value=s3://b", None),
         ("config.restore_from=s3://b,config.shards=64", Some("64")),

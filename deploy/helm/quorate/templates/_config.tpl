@@ -1,14 +1,7 @@
 {{/* The nodes' configuration file. */}}
 {{- define "quorate.config" -}}
 {{- $config := dict "scrape" (dict "folders" "/etc/quorate/scrape,/var/run/secrets/kubernetes.io/serviceaccount") -}}
-{{- /* Only a new cluster uses these numbers. A restore would split the backup's shards into 32, so it gets no number. */ -}}
-{{- $restores := .Values.config.restore_from -}}
-{{- range .Values.env -}}
-  {{- $restores = or $restores (eq .name "QUORATE_RESTORE_FROM") -}}
-{{- end -}}
-{{- if not $restores -}}
-  {{- $_ := set $config "shards" 32 -}}
-{{- end -}}
+{{- /* Only a new cluster uses these numbers. */ -}}
 {{- range list "traces" "logs" -}}
   {{- $_ := set $config . (dict "groups" 6) -}}
 {{- end -}}
