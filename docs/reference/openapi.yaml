@@ -35,7 +35,7 @@ tags:
   name: Span ingestion
 - description: "[Log lines](logs.md) says how each protocol is mapped, and what is truncated. A body may be compressed with `gzip`, `deflate`, `zstd`, `snappy` or `lz4`."
   name: Log ingestion
-- description: "[Elasticsearch](elasticsearch.md) says how documents are mapped, and what each sender does. Every response has the header `X-Elastic-Product`. A token may also be sent as `Authorization: ApiKey`."
+- description: "[Log lines](logs.md#elasticsearch) says how documents are mapped, and what each sender does. Every response has the header `X-Elastic-Product`. A token may also be sent as `Authorization: ApiKey`."
   name: Elasticsearch's bulk API
 - description: >-
     Clients call these routes before they write, or beside their writes. None of
@@ -50,7 +50,7 @@ tags:
 - description: The route returns 503 unless `enable_admin_api` is set.
   name: "Traces: deletion"
 - description: >-
-    A time is Unix seconds, Unix nanoseconds or RFC 3339. [Log APIs](log-apis.md)
+    A time is Unix seconds, Unix nanoseconds or RFC 3339. [Loki's API](logql.md)
     explains paging, tails and the differences from Loki.
   name: "Logs: Loki's API"
 - description: "`/api/v1/rules` and `/api/v1/alerts` follow Prometheus's API. The others are Quorate's own."

@@ -1,5 +1,5 @@
 //! All senders of `examples/logs` write to three nodes at once. Each loses a response, finds a node killed, and gets a
-//! node's own 503. Afterwards the cluster has to have the lines that `docs/reference/log-senders.md` promises for each
+//! node's own 503. Afterwards the cluster has to have the lines that `docs/reference/logs.md` promises for each
 //! sender.
 
 mod balancer;

@@ -39,7 +39,7 @@ pub(super) enum Way {
     Syslog,
 }
 
-/// Which lines have to be stored. `docs/reference/log-senders.md` says the same of each sender.
+/// Which lines have to be stored. `docs/reference/logs.md` says the same of each sender.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Promise {
     Once,

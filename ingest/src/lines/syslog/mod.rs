@@ -1,4 +1,4 @@
-//! Reads syslog. `docs/reference/syslog.md` says how a message becomes a line.
+//! Reads syslog. `docs/reference/logs.md` says how a message becomes a line.
 
 mod frames;
 mod message;

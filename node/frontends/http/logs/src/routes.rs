@@ -73,7 +73,7 @@ pub(crate) fn section() -> Section {
     let routes = reads.chain(others()).map(|route| route.also_below("/logs"));
     Section {
         title: "Logs: Loki's API",
-        introduction: "A time is Unix seconds, Unix nanoseconds or RFC 3339. [Log APIs](log-apis.md) explains paging, tails and \
+        introduction: "A time is Unix seconds, Unix nanoseconds or RFC 3339. [Loki's API](logql.md) explains paging, tails and \
                        the differences from Loki.",
         error_format: ErrorFormat::Text,
         routes: routes.collect(),

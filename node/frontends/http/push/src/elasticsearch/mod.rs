@@ -1,4 +1,4 @@
-//! Elasticsearch's `_bulk`, and the calls that its senders make first. `docs/reference/elasticsearch.md` describes them.
+//! Elasticsearch's `_bulk`, and the calls that its senders make first. `docs/reference/logs.md` describes them.
 
 mod bulk;
 mod filter_path;
@@ -55,7 +55,7 @@ pub(crate) fn section() -> Section {
     let routes = [bulks(), server(), definitions()].into_iter().flatten();
     Section {
         title: "Elasticsearch's bulk API",
-        introduction: "[Elasticsearch](elasticsearch.md) says how documents are mapped, and what each sender does. Every \
+        introduction: "[Log lines](logs.md#elasticsearch) says how documents are mapped, and what each sender does. Every \
                        response has the header `X-Elastic-Product`. A token may also be sent as `Authorization: ApiKey`.",
         error_format: ErrorFormat::Text,
         routes: routes.map(Route::with_agent_tokens).collect(),
