@@ -36,7 +36,8 @@ pub enum MembershipChange {
     AddLearners(BTreeSet<ReplicaId>),
     /// Removes members without a vote.
     RemoveLearners(BTreeSet<ReplicaId>),
-    /// Makes these members the voters, by a joint configuration. The other voters become learners.
+    /// Makes these members the voters, and the other voters learners. This takes a joint configuration, unless every
+    /// majority of the old voters overlaps every majority of the new ones.
     SetVoters(BTreeSet<ReplicaId>),
     /// Completes a [`SetVoters`](Self::SetVoters) that has stopped at its joint configuration.
     LeaveJoint,
