@@ -8,7 +8,8 @@ SHELL := /bin/bash
 export CARGO_TARGET_DIR ?= $(HOME)/.cache/quorate/target
 # Only bash expands the tilde in `make CARGO_TARGET_DIR=~/big`. Cargo would make a folder of that name.
 override CARGO_TARGET_DIR := $(patsubst ~/%,$(HOME)/%,$(CARGO_TARGET_DIR))
-export PATH := $(PATH):$(HOME)/.cargo/bin
+# scripts/node.sh fills the first folder if the machine's Node.js is too old.
+export PATH := $(CARGO_TARGET_DIR)/node-26/bin:$(PATH):$(HOME)/.cargo/bin
 
 # More arguments for `quorate dev`, the example or the benchmarks: make run ARGS="--nodes 5"
 ARGS ?=

@@ -199,6 +199,7 @@ if [[ $need == test || $need == bench ]]; then
     want_library faketime/libfaketimeMT.so.1 libfaketime
     # The web UI is tested in a browser.
     want chromium-headless-shell chromium-headless-shell
+    # Debian's Node.js is too old for the tests. scripts/node.sh uses its npm to install a newer one.
     want node nodejs
     want npm npm
     want chromium chromium
@@ -218,3 +219,4 @@ if [[ $need == bench ]]; then
     want victoria-metrics victoria-metrics
 fi
 [[ ${#packages[@]} -eq 0 ]] || install_packages
+if [[ $need == test || $need == bench ]]; then scripts/node.sh; fi

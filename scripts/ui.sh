@@ -3,20 +3,14 @@
 #
 #   scripts/ui.sh install|check|test|test-grafana|test-sign-in|build|pictures
 #
-# Building Quorate doesn't need this, because ui/dist is committed. It requires Node.js 20.19 or newer and npm. Packages
-# are installed when package-lock.json has changed.
+# Building Quorate doesn't need this, because ui/dist is committed. It requires Node.js 26 or newer, which
+# scripts/node.sh installs if necessary. Packages are installed when package-lock.json has changed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../ui"
 what="${1:-}"
 
-usable() {
-    command -v npm >/dev/null && node --eval '
-        const [major, minor] = process.versions.node.split(".").map(Number);
-        process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1);'
-}
-
-if ! usable; then
-    echo "The web UI needs Node.js 20.19 or newer and npm (https://nodejs.org)." >&2
+PATH="${CARGO_TARGET_DIR:-$HOME/.cache/quorate/target}/node-26/bin:$PATH"
+if ! ../scripts/node.sh; then
     # Like other checks whose tool is missing, this one is skipped unless CI or QUORATE_TEST_REQUIRE forbids that.
     [[ -z "${CI:-}" && "${QUORATE_TEST_REQUIRE:-0}" != 1 && "$what" != build ]] || exit 1
     echo "SKIPPED: $what of the web UI" >&2

@@ -34,6 +34,9 @@ jobs:
         with:
           # The long tier builds the commit of the last release.
           fetch-depth: ${{ env.IS_LONG == 'true' && '0' || '1' }}
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - name: Keep compiled dependencies
         uses: actions/cache@v4
         with:

@@ -1,4 +1,5 @@
-// Imports the sources through Vite, because Node.js 20 doesn't run TypeScript.
+// Imports the sources through Vite. Node.js only strips types, and the sources need more: they import files without
+// extensions, and use JSX and parameter properties.
 
 import { fileURLToPath } from 'node:url';
 import { createRunnableDevEnvironment, resolveConfig } from 'vite';
