@@ -4,23 +4,26 @@
 const { diag, DiagConsoleLogger, DiagLogLevel } = require("@opentelemetry/api");
 const { OTLPTraceExporter } = require("@opentelemetry/exporter-trace-otlp-http");
 const { HttpInstrumentation } = require("@opentelemetry/instrumentation-http");
-const { defaultResource, detectResources, envDetector } = require("@opentelemetry/resources");
-const { BatchSpanProcessor, NodeTracerProvider } = require("@opentelemetry/sdk-trace-node");
+const { envDetector, serviceNameEnvDetector } = require("@opentelemetry/resources");
+const { NodeSDK } = require("@opentelemetry/sdk-node");
 
 // Without a logger, the SDK drops spans silently when an export fails.
 diag.setLogger(new DiagConsoleLogger(), DiagLogLevel.WARN);
 
-const provider = new NodeTracerProvider({
-  resource: defaultResource().merge(detectResources({ detectors: [envDetector] })),
-  spanProcessors: [new BatchSpanProcessor(new OTLPTraceExporter())],
+const sdk = new NodeSDK({
+  resourceDetectors: [envDetector, serviceNameEnvDetector],
+  traceExporter: new OTLPTraceExporter(),
+  instrumentations: [new HttpInstrumentation()],
+  // Without these empty lists, the SDK would also export metrics and logs.
+  metricReaders: [],
+  logRecordProcessors: [],
 });
-provider.register();
-new HttpInstrumentation().setTracerProvider(provider);
+sdk.start();
 
 // The last spans are still in the processor's queue when the process is told to stop.
 for (const signal of ["SIGINT", "SIGTERM"]) {
   process.once(signal, async () => {
-    await provider.shutdown().catch((error) => console.error(`The last spans were not exported: ${error}`));
+    await sdk.shutdown().catch((error) => console.error(`The last spans were not exported: ${error}`));
     process.exit();
   });
 }
