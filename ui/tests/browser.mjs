@@ -102,7 +102,7 @@ export async function settled(page) {
   await page.evaluate(async (timeoutMs) => {
     const deadline = performance.now() + timeoutMs;
     // Two frames in a row, since a new width is known only after the first.
-    for (let calm = 0; calm < 2; ) {
+    for (let calm = 0; calm < 2;) {
       await new Promise(requestAnimationFrame);
       const waiting = document.querySelector('#page:empty, main:empty, .placeholder, .loading');
       waiting?.scrollIntoView({ block: 'nearest' });

@@ -79,7 +79,7 @@ function patternFor(source: string, program: Program, isGlobal: boolean): Patter
   const exec = (text: string) => counted(source, (budget) => search(program, text, 0, budget));
   const all = (text: string, budget: Budget) => {
     const found: RegExpExecArray[] = [];
-    for (let match = search(program, text, 0, budget); match; ) {
+    for (let match = search(program, text, 0, budget); match;) {
       found.push(match);
       match = isGlobal ? search(program, text, match.index + (match[0].length || 1), budget) : null;
     }

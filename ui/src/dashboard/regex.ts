@@ -222,7 +222,7 @@ function run(
     let at = popped >> 1;
     // Whether the innermost optional round has matched nothing yet. If it has, so have the rounds around it.
     let isEmpty = popped & 1;
-    for (let alive = next >= 0; alive; ) {
+    for (let alive = next >= 0; alive;) {
       if (--budget.steps < 0) throw new Refused('takes too long');
       const step = code[next++];
       if (!step) return at;

@@ -31,7 +31,7 @@ interface Row extends Sample {
 async function boundedText({ body }: Response): Promise<string> {
   const chunks: BlobPart[] = [];
   const reader = body?.getReader();
-  for (let bytes = 0; bytes <= MAX_BYTES; ) {
+  for (let bytes = 0; bytes <= MAX_BYTES;) {
     const chunk = (await reader?.read())?.value;
     if (!chunk) return new Blob(chunks).text();
     chunks.push(chunk);
