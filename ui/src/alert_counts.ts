@@ -14,7 +14,7 @@ const POLL_MS = 10_000;
 
 export const AlertCounts = createContext<Loaded<Counts>>({ loading: true });
 
-/** It goes on in a hidden tab, because the tab's title has the count. */
+/** Polls the counts of alerts. Polling continues in a hidden tab, because the tab's title shows the count. */
 export const useCountsPolling = (isReady: boolean) =>
   usePolled(
     POLL_MS,
@@ -25,7 +25,10 @@ export const useCountsPolling = (isReady: boolean) =>
     },
   );
 
-/** An acknowledged alert is still a problem. A suppressed one is none, but isn't good news either. */
+/**
+ * Returns the state of the alerts as a whole. Acknowledged alerts still count as problems. If only suppressed
+ * alerts fire, the state is neither good nor bad.
+ */
 export function firingState({ firing, suppressed, unhandledCritical, stoppage }: Counts): State {
   if (unhandledCritical > 0) return 'bad';
   if (firing > suppressed || stoppage) return 'warn';

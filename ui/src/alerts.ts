@@ -18,7 +18,7 @@ export type Group = SummaryGroup;
 export type Summary = AlertSummary;
 
 export interface Silence extends StoredSilence {
-  /** Only a silence that was fetched by its id has one. */
+  /** The `ETag` is present only if the silence was fetched by its id. */
   etag?: string | undefined;
 }
 
@@ -70,9 +70,9 @@ export async function setAcknowledged(
 }
 
 export interface Changed {
-  /** The alerts that were sent to the node. None if matchers have selected them. */
+  /** The fingerprints that were sent to the node. The list is empty if matchers selected the alerts. */
   fingerprints: string[];
-  /** How many it has changed. The others had resolved, or somebody else was faster. */
+  /** The number of alerts that changed. The others had resolved, or somebody else changed them first. */
   changed: number;
   /** Whether more alerts pass the filters. */
   hasMore: boolean;
@@ -88,8 +88,8 @@ async function isForMatchers({ filter, search, receiver }: Params, state: Params
 }
 
 /**
- * Does the same for the alerts that pass `filters`. Unless matchers can select them, it lists them batch by batch, and
- * each list costs the node as much as all alerts of the tenant.
+ * Acknowledges all alerts that pass `filters`, or takes that back. If matchers can't select the alerts, they
+ * are listed in batches, and each batch costs the node as much as listing all alerts of the tenant.
  */
 export async function setAllAcknowledged(
   filters: Params,

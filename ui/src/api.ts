@@ -97,17 +97,16 @@ function done() {
 export interface RequestOptions {
   signal?: AbortSignal | undefined;
   method?: 'GET' | 'POST' | 'DELETE';
-  /** Sent as JSON. */
+  /** A value that is sent as JSON. */
   body?: unknown;
-  /** JSON that is sent as it is. */
+  /** JSON text that is sent unchanged. */
   text?: string;
-  /** Sent as a form. */
+  /** Parameters that are sent as a form. */
   form?: URLSearchParams;
-  /** Overrides the tenant of the URL. An empty one stands for that of the login. */
+  /** Overrides the tenant of the URL. An empty string selects the login's tenant. */
   tenant?: string;
   /** The `ETag` that the stored object must still have. */
   ifMatch?: string | undefined;
-  /** More headers. */
   headers?: Record<string, string>;
 }
 
@@ -116,7 +115,7 @@ function headers({ body, text, tenant, ifMatch, headers: more }: RequestOptions)
   const found = new Headers({ ...more, 'Quorate-Page': '1', Accept: 'application/json' });
   const credential = sessionStorage.getItem(CREDENTIAL);
   if (credential) found.set('Authorization', credential);
-  // Without a name, the node would choose the tenant by the role that the request needs.
+  // If the request named no tenant, the node would choose one by the role that the request needs.
   const scope = tenant || ownTenant.get();
   if (scope) found.set('X-Scope-OrgID', scope);
   if (ifMatch) found.set('If-Match', ifMatch);
@@ -152,7 +151,7 @@ async function failure(response: Response, credential: string | null): Promise<A
   return new ApiError(response.status, message, kind, response.headers.get('Quorate-Error-Code') ?? '');
 }
 
-/** As `request`, but a read never falls back to the node's own replicas. */
+/** Sends a request like `request`, except that a read never falls back to the node's own replicas. */
 export async function requestAsIs(url: string, options: RequestOptions = {}): Promise<Response> {
   const { signal, method = 'GET', body, form } = options;
   // A request can wait for its turn while the user goes to another tenant. It must not follow them there.
@@ -186,7 +185,10 @@ export async function requestAsIs(url: string, options: RequestOptions = {}): Pr
   }
 }
 
-/** Reads at the node's default level. Returns undefined if that lacks a quorum, or once another request finds so. */
+/**
+ * Reads at the node's default level. Returns undefined as soon as this request or another one finds that
+ * there is no quorum.
+ */
 async function readWithQuorum(
   read: Signal,
   url: string,

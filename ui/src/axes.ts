@@ -60,7 +60,10 @@ export function evenAxis(min: number, max: number, stepOf: Step, labels: Labels)
   return { min, max, ticks };
 }
 
-/** Its positions are exponents. With `isDecimal`, a short axis also has ticks at two and five times each power. */
+/**
+ * Returns a logarithmic axis, whose positions are exponents. With `isDecimal`, a short axis also has ticks at
+ * two and five times each power.
+ */
 export function logAxis(min: number, max: number, isDecimal: boolean, labels: Labels): Axis {
   const ticks = (count: number) => {
     const factors = isDecimal && max - min <= Math.min(2, count / 3) ? [1, 2, 5] : [1];

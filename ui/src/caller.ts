@@ -41,7 +41,8 @@ async function fetchCaller(signal: AbortSignal) {
 
 /** The tenant that a URL without one has to name, because the node would choose a wrong one. */
 function tenantToName(view: View, who: Caller | undefined): string | undefined {
-  // Only the notifications of this tenant name none. In the login's own tenant, their alerts would seem resolved.
+  // A notification's link omits the tenant only if it is `default`. If the view used the login's tenant
+  // instead, the alerts would seem resolved.
   if (view === 'acknowledge') return 'default';
   // The node takes the default tenant for a login with several tenants, even if that login may not read it.
   return who && isLimitedToTenants(who) && !who.tenants.includes(who.tenant) ? who.tenants[0] : undefined;

@@ -26,9 +26,9 @@ export interface ChartProps {
   /** A description for screen readers. */
   title: string;
   height?: number;
-  /** Drawn as a horizontal line. */
+  /** The value at which a horizontal line is drawn. */
   threshold?: number | undefined;
-  /** Drawn as a mark. */
+  /** The time at which a mark is drawn. */
   markMs?: number | undefined;
   onSelect?: ((span: Span) => void) | undefined;
   /** Called with the time that was clicked, in milliseconds. */

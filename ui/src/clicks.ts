@@ -3,7 +3,7 @@
 
 /** Nobody can see a new button and decide to click it in less time. */
 const REACTION_MS = 400;
-/** The buttons in these belong to one of several items. */
+/** Matches the elements that stand for one of several items, each with its own buttons. */
 const ITEM = 'li, tr, fieldset, .alert-group, .dash-menu';
 
 const buttonOf = ({ target }: Event) =>
@@ -32,7 +32,7 @@ export function guardClicks() {
   });
   listen('click', (event) => {
     const [button, before] = [buttonOf(event), last];
-    // A click by a key has no count.
+    // A click that comes from the keyboard has a click count of zero.
     if (event.detail === 0) return;
     if (event.detail === 1) last = { button, label: labelOf(button) };
     if (!button) return;

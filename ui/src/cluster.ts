@@ -1,4 +1,5 @@
-// What follows from the status of the cluster. The node decides what is wrong, so that the command line says the same.
+// Values that are derived from the cluster's status. The node decides what is wrong, so that the web UI and
+// the command line agree.
 
 import type { State } from './components';
 import type { Cluster, Problem, RaftGroup, Replica, RespondingNode } from './openapi';

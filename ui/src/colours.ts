@@ -21,7 +21,10 @@ export const theme = new Store<Theme>(ownTheme());
 /** Charts are redrawn when this changes. */
 export const isDark = new Store(false);
 
-/** The rule of colours.css with the dark colours. Changing its condition saves a second copy of them. */
+/**
+ * The media rule in colours.css that holds the dark colours. A theme is chosen by changing the rule's
+ * condition, so the colours need no second copy.
+ */
 const darkRule = [...document.styleSheets]
   .flatMap((sheet) => (sheet.href && !sheet.href.startsWith(location.origin) ? [] : [...sheet.cssRules]))
   .find((rule): rule is CSSMediaRule => rule instanceof CSSMediaRule && rule.media.mediaText === dark.media);

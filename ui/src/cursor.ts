@@ -3,7 +3,7 @@
 import { clamp } from './clamp';
 
 export interface Place {
-  /** On the x axis. It lies between stops if the pointer or a mark has put it there. */
+  /** The cursor's position on the x axis. The pointer or a mark can put the cursor between two stops. */
   x: number;
   /** The index of the nearest stop. */
   stop: number;

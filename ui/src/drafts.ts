@@ -10,7 +10,7 @@ interface Keeping<T, K> {
   hasWork: (draft: T) => boolean;
   /** What is stored of a draft, as JSON. It must have no secret. */
   kept: (draft: T) => K;
-  /** Whether that is all of the draft. Without this, it always is. */
+  /** Returns whether the stored form holds all of the draft. The default is true. */
   isWhole?: (draft: T) => boolean;
   restored: (kept: K) => T;
 }
@@ -32,7 +32,7 @@ export const hasUnsavedWork = () => editors.some((editor) => editor.hasWork());
 /** Whether all unsaved work would be back after a reload. */
 export const isAllWorkKept = () => editors.every((editor) => editor.areKept);
 
-/** Lets the page be left once without a question, by a way that leads back to it. */
+/** Lets the user leave the page once without being asked, because the navigation will lead back here. */
 export function expectReturn() {
   isComingBack = true;
 }
@@ -47,7 +47,7 @@ export function discardAllDrafts() {
 /** The drafts of one editor, each by a key that includes its tenant. */
 export class Drafts<T, K = T> extends Store<ReadonlyMap<string, T>> {
   private readonly storageKey: string;
-  /** Whether the storage has all of the work. It may be full. */
+  /** Whether all unsaved work is in the browser's storage, which may be full. */
   areKept = true;
 
   constructor(
@@ -94,7 +94,7 @@ export class Drafts<T, K = T> extends Store<ReadonlyMap<string, T>> {
       const kept: [string, K][] = JSON.parse(sessionStorage.getItem(this.storageKey) ?? '[]');
       return new Map(kept.map(([key, draft]) => [key, this.keeping.restored(draft)]));
     } catch {
-      // Another version of the web UI has written it.
+      // The stored drafts can't be read, because another version of the web UI wrote them.
       return new Map();
     }
   }

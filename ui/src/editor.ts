@@ -287,7 +287,7 @@ const yamlColours = EditorView.decorations.compute(['doc'], ({ doc }) =>
   ),
 );
 
-/** From a finding's place to the end of its line. */
+/** Returns the range from a finding's position to the end of its line. */
 function rangeOf(doc: Text, { line, column }: Diagnostic) {
   const { from, to } = doc.line(Math.max(1, Math.min(line, doc.lines)));
   return { from: Math.max(from, Math.min(from + column - 1, to - 1)), to };

@@ -11,7 +11,7 @@ export interface Cells {
   /** The end of each column. */
   times: number[];
   stepMs: number;
-  /** From the bottom up. A name says what the row counts, such as `100 ms to 250 ms`. */
+  /** The rows from the bottom up. A name says what the row counts, such as `100 ms to 250 ms`. */
   rows: { name: string; cells: (number | null)[] }[];
   /** Row `n` lies between `n` and `n + 1`. */
   labels: Tick[];

@@ -7,12 +7,12 @@ import type { Matrix } from './matrix';
 import { type Canvas, type Heights, isolated, paintArea, paintDots, paintStroke, runsOf } from './paint';
 import { isBytes, tickTexts, type Unit } from './units';
 
-/** A line, unless it has `base` or `dots`. */
+/** A layer is drawn as a line, unless it has `base` or `dots`. */
 export interface Layer {
   top: Heights;
-  /** Makes it the area between this and `top`. */
+  /** If `base` is set, the layer is the area between `base` and `top`. */
   base?: Heights | undefined;
-  /** Makes it dots of this size. */
+  /** If `dots` is set, the layer is drawn as dots of this size. */
   dots?: number;
   colour: string;
   opacity?: number;
@@ -21,9 +21,9 @@ export interface Layer {
 }
 
 export interface Drawing {
-  /** From the back to the front. */
+  /** The layers, ordered from back to front. */
   layers: Layer[];
-  /** Without it, the axis is linear and covers the layers. */
+  /** The default axis is linear and covers the layers. */
   axis?: Axis;
 }
 
@@ -109,7 +109,7 @@ export function paintNonFinite({ ctx, box, x: place }: Canvas, matrix: Matrix, t
     const free = { NaN: 0, '+Inf': 0, '-Inf': 0 };
     for (const { at, value } of line.nonFinite) {
       const x = place(times[at] ?? 0);
-      // Marks that touch can't be told apart.
+      // A mark that would touch the previous one is skipped, because the two couldn't be told apart.
       if (x < free[value]) continue;
       free[value] = x + 2.5 * size;
       const up = value === '+Inf';

@@ -14,7 +14,7 @@ import { clockText, currentZone, durationText, lengthText, timeText } from './ti
 import { TimeControls } from './time_controls';
 import { urlOf, useUrlState, viewTitle } from './url_state';
 
-/** A browser's clock that is off by less misleads nobody. */
+/** A smaller error of the browser's clock misleads nobody, so it is not announced. */
 const MIN_ANNOUNCED_OFFSET_MS = 60_000;
 
 export function ClockWarning() {
@@ -76,7 +76,10 @@ export function LivenessWarning() {
   );
 }
 
-/** It is in every view, because whoever gets no notification believes that all is well. */
+/**
+ * Warns that alerting has stopped. Every view shows this warning, because people who get no notifications
+ * assume that all is well.
+ */
 export function StoppageWarning() {
   const { data, error } = useContext(AlertCounts);
   if (error || !data?.stoppage) return null;

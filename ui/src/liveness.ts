@@ -6,7 +6,7 @@ import { Store } from './store';
 const QUIET_MS = 1_500;
 const PROBE_MS = 2_500;
 
-/** The browser's time of the node's last response, while it doesn't respond. */
+/** While the node doesn't respond, this holds the time of its last response, by the browser's clock. */
 export const silentSinceMs = new Store<number | undefined>(undefined);
 
 let pending = 0;
@@ -21,7 +21,7 @@ async function watch(onReturn: () => void) {
     const before = respondedMs;
     await pause(QUIET_MS);
     if (respondedMs !== before || !(pending > 0 || silentSinceMs.get())) continue;
-    // It takes the connection that the other requests leave free.
+    // The probe uses the one connection that the other requests leave free.
     const probe = fetch('./-/healthy', { signal: AbortSignal.timeout(PROBE_MS), cache: 'no-store' });
     const isAlive = await probe.then(
       ({ status }) => status < 502,
@@ -40,7 +40,7 @@ export async function watched(response: Promise<Response>, onReturn: () => void)
   if (!isWatching) watch(onReturn);
   try {
     const arrived = await response;
-    // A proxy responds with these for a node that doesn't.
+    // A proxy responds with 502 or 504 when the node doesn't respond.
     if (arrived.status !== 502 && arrived.status !== 504) {
       respondedMs = Date.now();
       silentSinceMs.set(undefined);

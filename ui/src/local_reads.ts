@@ -35,7 +35,10 @@ export function noteQuorum(signal: Signal) {
   if (known.includes(signal)) withoutQuorum.set(known.filter((other) => other !== signal));
 }
 
-/** The node refuses a read of logs or traces only after seconds, so these follow the metrics, which it refuses at once. */
+/**
+ * Returns whether a signal is read from the node's own replicas. Logs and traces follow the metrics, because
+ * the node refuses a read of metrics at once, but a read of logs or traces only after seconds.
+ */
 export function isReadLocally(signal: Signal): boolean {
   return withoutQuorum.get().some((lost) => lost === signal || lost === 'metrics');
 }

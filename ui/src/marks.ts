@@ -6,7 +6,7 @@ import type { Canvas } from './paint';
 /** A point in time, or a time range. Its texts are foreign text. */
 export interface Mark {
   fromMs: number;
-  /** The same as `fromMs` for a point in time. */
+  /** The end of the range. For a point in time, it equals `fromMs`. */
   toMs: number;
   /** A colour as a dashboard file names it, such as `red` or `rgba(0, 211, 255, 1)`. Other views have one colour for all marks. */
   colour: string;

@@ -22,7 +22,7 @@ interface NonFinite {
 
 export interface Line {
   labels: Labels;
-  /** By step; null where there is no sample, or none that can be drawn. */
+  /** The value at each step. A value is null if there is no sample, or if the sample can't be drawn. */
   values: (number | null)[];
   nonFinite: NonFinite[];
 }
@@ -44,11 +44,11 @@ export interface Row {
 export interface Heatmap {
   /** Upper bounds of the rows, in order. */
   bounds: number[];
-  /** By row, then by step. */
+  /** The counts, indexed by row and then by step. */
   cells: (number | null)[][];
 }
 
-/** The series that are not drawn, by step. */
+/** A summary of the series that are not drawn, with one value for each step. */
 export interface Rest {
   min: (number | null)[];
   max: (number | null)[];
@@ -64,7 +64,7 @@ export interface Matrix {
   rows: Row[];
   rest?: Rest;
   heat?: Heatmap;
-  /** Those of the drawn series of a TraceQL metrics query. PromQL's need a request of their own. */
+  /** The exemplars of the drawn series of a TraceQL metrics query. PromQL's exemplars need a separate request. */
   exemplars?: Exemplar[];
   notes: string[];
 }
@@ -201,7 +201,10 @@ export interface MatrixOptions extends SeriesSelection {
   tag?: string | undefined;
 }
 
-/** The series that pass the filter. A label `query` of their own gives way to the tag, as in a scrape. */
+/**
+ * Returns the series that pass the filter. If a tag is added, a series' own label `query` becomes
+ * `exported_query`, as in a scrape.
+ */
 export function listedOf(result: Series[], { tag, ...selection }: Omit<MatrixOptions, 'max'>): Series[] {
   const tagged = ({ metric: { query, ...rest }, ...samples }: Series): Series => ({
     ...samples,

@@ -13,7 +13,8 @@ import traceStyles from './styles/traces.css?inline';
 
 export { RelatedLinks } from './related_links';
 export { samplingOf } from './sampling';
-// The dashboards and the editors of alerts share these. If they weren't here, they would become another chunk.
+// The dashboards and the editors of alerts share these modules. Exporting them here keeps them from becoming
+// another chunk.
 export { default as formStyles } from './styles/dashboards.css?inline';
 export { Fields } from './views/dashboards/form';
 export { FormDialog } from './views/dashboards/parts';

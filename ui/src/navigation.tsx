@@ -46,7 +46,7 @@ interface MenuProps {
   isCurrent?: boolean;
 }
 
-/** It closes on Escape, when a link in it is followed, and when a click or the focus goes elsewhere. */
+/** A menu that closes on Escape, when one of its links is followed, and when a click or the focus goes elsewhere. */
 function Menu({ label, children, name = '', isCurrent }: MenuProps) {
   const menu = useRef<HTMLDetailsElement>(null);
   const [isOpen, setOpen] = useState(false);

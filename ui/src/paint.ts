@@ -6,7 +6,7 @@ import type { Axis } from './axes';
 export interface Area {
   box: { left: number; top: number; width: number; height: number };
   x: (value: number) => number;
-  /** Without `axis`, the position is one on the first axis. */
+  /** Converts a position on `axis`, by default the first axis, to a y coordinate. */
   y: (position: number, axis?: Axis) => number;
 }
 
@@ -64,7 +64,7 @@ export function paintArea({ ctx }: Canvas, runs: Point[][], opacity: number) {
   ctx.globalAlpha = 1;
 }
 
-/** Of many points in one column of pixels, only the first, the highest, the lowest and the last can be seen. */
+/** Keeps only the first, highest, lowest and last point in each column of pixels, because the others can't be seen. */
 export function thinned(run: Point[]): Point[] {
   const kept: Point[] = [];
   let column: Point[] = [];

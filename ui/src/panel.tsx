@@ -27,7 +27,10 @@ function Figure({ value, unit }: { value: number; unit: Unit }) {
   return <span title={exactValue(value)}>{formatValue(value, unit)}</span>;
 }
 
-/** The value at the end of the time range. The last value of a series that has ended must not pass for it. */
+/**
+ * Shows the value at the end of the time range. A series that ended earlier shows "ended", so that its last
+ * value isn't taken for a current one.
+ */
 function Last({ row: { last, endedMs }, unit }: { row: Row; unit: Unit }) {
   if (endedMs === undefined) return <Figure value={last} unit={unit} />;
   const when = timeText(endedMs, currentZone());

@@ -34,10 +34,10 @@ interface PlotProps {
   picture: Picture;
   span: Span;
   zone: Zone;
-  /** For screen readers: what it shows, and what the keys do. */
+  /** Tells screen readers what the chart shows, and what the keys do. */
   label: string;
   class?: string;
-  /** Without it, the chart fills its parent. */
+  /** If no width is given, the chart fills its parent. */
   width?: number;
   height: number;
   marks?: Mark[];
@@ -65,7 +65,7 @@ const rangeOf = ({ picture: { xAxis }, span }: PlotProps) => xAxis ?? { min: spa
 const marksOf = ({ picture, marks = NO_MARKS }: PlotProps) =>
   picture.xAxis || marks.length === 0 ? NO_MARKS : marks;
 
-/** The length of the x axis in a pixel. */
+/** Returns the distance on the x axis that one pixel covers. */
 function perPixel(props: PlotProps, { box }: Area): number {
   const { min, max } = rangeOf(props);
   return (max - min) / box.width;

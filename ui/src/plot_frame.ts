@@ -16,11 +16,14 @@ export interface Picture {
   stops: number[];
   /** Arrow keys visit every stop, however many there are. */
   isSparse?: boolean;
-  /** Without it, the x axis is time in milliseconds. */
+  /** The default x axis is time in milliseconds. */
   xAxis?: Axis;
   axes: Axis[];
   hasGrid: boolean;
-  /** How many CSS pixels it may paint beyond the right end of the x axis, so that a point there is whole. */
+  /**
+   * The number of CSS pixels that the picture may paint beyond the right end of the x axis, so that a point
+   * there is not cut off.
+   */
   overhang?: number;
   paint?: (canvas: Canvas) => void;
   /** `share` is the pointer's height from 0 at the bottom to 1. A keyboard has none. */
@@ -43,7 +46,7 @@ const FONT_SIZE = 11;
 const FONT = `${FONT_SIZE}px system-ui, sans-serif`;
 const TITLE_SIZE = 16;
 
-/** An axis as uPlot gets it. `look` is the part that it can't change afterwards. */
+/** An axis in the form that uPlot needs. `look` holds the settings that uPlot can't change afterwards. */
 interface Ruler {
   look: uPlot.Axis;
   ticks: Tick[];
@@ -75,7 +78,7 @@ function layoutOf({ picture: { axes, xAxis, hasGrid }, span, zone, width, height
         show: axis.side !== 'hidden' && width >= 120,
         side: axis.side === 'right' ? 1 : 3,
       },
-      // All share one scale from 0 to 1, because uPlot draws no ticks for very small and large values.
+      // All axes share one scale from 0 to 1, because uPlot draws no ticks for very small and large values.
       ticks: ticks.map((tick) => ({ ...tick, at: (tick.at - axis.min) / (axis.max - axis.min) })),
       size: Math.ceil(Math.max(0, ...ticks.map(({ label }) => widthOf(label, FONT_SIZE)))) + 10,
     };
@@ -97,7 +100,10 @@ function layoutOf({ picture: { axes, xAxis, hasGrid }, span, zone, width, height
 
 export interface Listeners {
   onDraw: (area: Area) => void;
-  /** In CSS pixels from the corner of the area. `left` is negative if there is no cursor. */
+  /**
+   * Called with the cursor's position, in CSS pixels from the corner of the area. `left` is negative if there
+   * is no cursor.
+   */
   onCursor: (left: number, top: number) => void;
   onSelect: (span: Span) => void;
 }
@@ -211,7 +217,7 @@ export class Frame {
   }
 }
 
-/** `pixels` is the number of the canvas's pixels in one of the area's. */
+/** `pixels` is the number of canvas pixels in one pixel of the returned area. */
 function areaOf(bbox: uPlot.BBox, pixels: number, [from, to]: [number, number], { axes }: Picture): Area {
   const [left, top] = [bbox.left / pixels, bbox.top / pixels];
   const [width, height] = [bbox.width / pixels, bbox.height / pixels];

@@ -41,7 +41,7 @@ export function usePolled<T>(
     if (response.loading || response.error?.needsLogin) return;
     const poll = () => (document.hidden && !whileHidden) || setTick((before) => before + 1);
     const timer = setInterval(poll, response.error ? Math.min(everyMs, RETRY_MS) : everyMs);
-    // Whoever returns to the tab must not see the state of hours ago.
+    // A tab that becomes visible polls at once, so that the user doesn't see a state that is hours old.
     document.addEventListener('visibilitychange', poll);
     return () => {
       clearInterval(timer);

@@ -15,13 +15,16 @@ interface Route {
   refresh?: string;
   /** The narrowest window in which the bar has room for the view. Without a width, the view is never in the bar. */
   bar?: Width;
-  /** The heading under which the menu lists the view while the bar doesn't. Without both, only links lead to the view. */
+  /**
+   * The heading under which the menu lists the view when it isn't in the bar. A view with neither `bar` nor
+   * `menu` is reached only by links.
+   */
   menu?: 'Watch' | 'Analyse' | 'Operate';
 }
 
 /**
- * By name, in the order of the navigation. A view is served at `/NAME`, and the overview at `/`. Paths are one level
- * deep, so that `./app.js` resolves behind any prefix of a proxy.
+ * The views by name, in the order of the navigation. A view is served at `/NAME`, and the overview at `/`.
+ * Paths are one level deep, so that `./app.js` resolves behind any prefix of a proxy.
  */
 const TABLE = {
   overview: { title: 'Overview', from: 'now-1h', refresh: '30s', bar: 'medium', menu: 'Watch' },

@@ -21,7 +21,10 @@ export interface SampledQuery {
 
 const keyOf = ({ text, offsetMs }: Selector) => `${offsetMs} ${text}`;
 
-/** The selectors that need samples in the rate interval. A slow series that is only joined to a rate doesn't. */
+/**
+ * Returns the selectors that need samples in the rate interval. A slow series that is only joined to a rate
+ * needs none.
+ */
 function ratedSelectors(expr: string): Selector[] {
   const all = selectorsIn(expr);
   const ranges = all.filter(({ hasRange }) => hasRange);

@@ -3,7 +3,10 @@
 /** An amount, and the name of what it counts. */
 export type Scaled = [amount: number, name: string];
 
-/** Each of `names` is `base` times the one before it. `own` is the index of the one that `value` counts. */
+/**
+ * Scales a value to one of the units in `names`, each of which is `base` times the previous one. `own` is the
+ * index of the unit that `value` is given in.
+ */
 export function byPowers(value: number, base: number, names: string[], own = 0): Scaled {
   const wanted = value === 0 ? 0 : Math.floor(Math.log10(Math.abs(value)) / Math.log10(base));
   const power = Math.min(names.length - 1 - own, Math.max(-own, wanted));
@@ -13,11 +16,11 @@ export function byPowers(value: number, base: number, names: string[], own = 0):
 /** A unit is used for values of at least `from`, which is its size unless it is given. */
 export type Size = [name: string, size: number, from?: number];
 
-/** For units of uneven sizes, in ascending order. Zero has the unit of size 1. */
+/** Scales a value to one of `sizes`, which may be uneven but must ascend. Zero gets the unit of size 1. */
 export function bySizes(value: number, sizes: Size[]): Scaled {
   const reached = sizes.filter(([, size, from = size]) => (Math.abs(value) || 1) >= from);
   const [name, size] = reached.at(-1) ?? sizes[0] ?? ['', 1];
-  // A double has 1000 exactly, but not 0.001.
+  // A double represents 1000 exactly, but not 0.001, so a small unit multiplies by the inverse of its size.
   return [size < 1 ? value * Math.round(1 / size) : value / size, name];
 }
 

@@ -43,7 +43,7 @@ export function shortened(text: string, max: number): string {
 /** Shortens a name so that its character at `at` is kept, with as much before it as fits. */
 function keeping(name: string, at: number, max: number): string {
   if (name.length <= max) return name;
-  // The characters after it usually complete a number or a word.
+  // A few characters after `at` are kept too, because they usually complete a number or a word.
   const end = Math.min(name.length, Math.max(max - 1, at + Math.ceil(max / 4)));
   const tail = end < name.length ? '…' : '';
   if (end < max) return name.slice(0, end) + tail;
@@ -59,7 +59,7 @@ export function shortenedApart(names: string[], maxOf: (name: string) => number)
     for (const text of short.values()) counts.set(text, (counts.get(text) ?? 0) + 1);
     return [...short].flatMap(([name, text]) => (counts.get(text) === 1 ? [] : [name])).sort();
   };
-  // In their order, a name shares the longest beginning with one of its neighbours.
+  // When names are sorted, each shares its longest prefix with one of its neighbours.
   clashing().forEach((name, place, all) => {
     const shared = (other = '') =>
       [...name.split(''), ''].findIndex((character, at) => character !== other[at]);

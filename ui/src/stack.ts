@@ -3,15 +3,18 @@
 import type { Heights } from './paint';
 
 export interface Stacked {
-  /** Where it is drawn. */
+  /** The heights at which the line is drawn. */
   top: Heights;
-  /** Where its area ends. */
+  /** The heights at which the line's area ends. */
   base?: Heights | undefined;
-  /** The top of a stacked area. In a gap below another series it is `base`, so that the stack has no hole. */
+  /**
+   * The top of a stacked area. In a gap below another series, the outline equals `base`, so that the stack
+   * has no hole.
+   */
   outline?: Heights;
 }
 
-/** Moves each line onto the one before it. Where a line passes without a sample, the next rests on its last one. */
+/** Stacks each line on the previous one. At a time for which a line has no sample of its own, its last value counts. */
 export function stack(lines: Stacked[], isPercent = false) {
   const sums = new Array<number>(lines[0]?.top.length ?? 0).fill(0);
   for (const line of lines) {

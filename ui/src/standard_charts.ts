@@ -20,14 +20,14 @@ export interface Indicator extends Chart {
 
 /** A chart of the selected row, whose matchers replace `$` in the query. */
 export interface Detail extends Chart {
-  /** The labels by which it can be split. */
+  /** The labels by which the chart can be split. */
   split?: string[];
 }
 
 export interface Dashboard {
   id: string;
   title: string;
-  /** It appears if this metric is there. */
+  /** The dashboard appears if this metric exists. */
   marker: string;
   /** The labels that identify a row. */
   by: string[];

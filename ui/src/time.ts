@@ -13,7 +13,7 @@ export interface TimeRange extends Span {
   from: string;
   to: string;
   zone: Zone;
-  /** Whether `from` and `to` are no time range, so that the last hour is shown instead. */
+  /** Whether `from` and `to` are not a valid time range. The last hour is then shown instead. */
   isInvalid?: boolean;
 }
 

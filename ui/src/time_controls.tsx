@@ -97,7 +97,8 @@ export function TimeControls() {
     (isKiosk(params) ? KIOSK_REFRESH : 'off');
   useRefresh(durationMs(refresh) ?? 0);
   const isPreset = (span: string) => time.from === `now-${span}` && time.to === 'now';
-  // A phone has room for one row. The second one starts open if the buttons don't tell the time range.
+  // A phone has room for one row of controls. The second row starts open if the time range is none of the
+  // presets.
   const [opened, setOpened] = useState<boolean>();
   const isOpen = opened ?? !SPANS.some(isPreset);
   if (!useStore(timeControls) || !ROUTES[view].from) return null;

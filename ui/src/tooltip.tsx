@@ -45,7 +45,7 @@ export function periodText({ fromMs, toMs }: Span, zone: Zone): string {
 
 export interface Reading {
   name: string;
-  /** In CSS. */
+  /** The colour, as a CSS value. */
   colour: string;
   text: string;
   /** The value with all its digits, if `text` lacks some. */

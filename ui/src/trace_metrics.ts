@@ -39,7 +39,7 @@ export function traceFunctionOf(query: string): { name: string; operand: string 
 
 export const isTraceMetrics = (query: string) => !!traceFunctionOf(query);
 
-/** In seconds. An instant query has no step. */
+/** The times of a query, in seconds. An instant query has no step. */
 interface Range {
   start: number;
   end: number;
@@ -77,7 +77,8 @@ export function traceSeriesOf({ series }: TraceMetrics, endMs = 0): TracedSeries
       atMs: Number(timestampMs),
       traceId: traceIdOf(labelsOf(labels)['trace:id'] ?? ''),
     }));
-    // As in Tempo, the quantile of a step without spans is 0, which no other is. A chart would show it as a drop.
+    // As in Tempo, a quantile is 0 only for a step without spans. Such samples are removed, because a chart
+    // would show a drop.
     const samples = one.samples.filter(({ value }) => !(QUANTILE in metric && value === 0));
     return {
       metric,

@@ -23,7 +23,10 @@ const PRECISION = 3;
 /** A double has no more reliable digits than this. */
 const MAX_PRECISION = 15;
 
-/** Has so many significant digits and no trailing zeros. Below `least`, it has an exponent. */
+/**
+ * Writes an amount with `precision` significant digits and no trailing zeros. An amount below `least` gets an
+ * exponent.
+ */
 function written([amount, name]: Scaled, precision: number, least = 1e-3): string {
   if (amount !== 0 && Math.abs(amount) < least)
     return amount.toExponential(precision - 2).replace(/\.?0*e/, 'e') + name;
@@ -52,7 +55,7 @@ function shown(value: number, unit: Unit, precision: number): string {
       return written([percent, ' %'], precision, 0);
     }
     case '/s':
-      // One event in an hour is a usual rate, which needs no exponent.
+      // One event per hour is a common rate, so small rates are written without an exponent.
       return `${written(byPowers(value, 1000, LARGE), precision, 1e-6)}/s`;
     case 'time': {
       // `toJSON` returns null for a date that is out of range.

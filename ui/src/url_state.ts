@@ -11,7 +11,7 @@ interface UrlState {
   params: URLSearchParams;
 }
 
-/** Kept when the view changes. */
+/** The parameters that are kept when the view changes. */
 const SHARED_PARAMS = ['from', 'to', 'refresh', 'tz', 'timezone', 'tenant'];
 
 function read(): UrlState {

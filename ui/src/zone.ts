@@ -35,10 +35,13 @@ export function offsetMs(ms: number, zone: Zone): number {
   return (sign === '-' ? -60e3 : 60e3) * (Number(hours) * 60 + Number(minutes));
 }
 
-/** The time at which UTC is what the clocks of the zone show at `ms`. */
+/** Converts a time to the zone's wall clock. Read as UTC, the result is what the zone's clocks show at `ms`. */
 export const wallMs = (ms: number, zone: Zone) => ms + offsetMs(ms, zone);
 
-/** The reverse. A time that the clocks show twice means the first, and one that they skip is moved forward. */
+/**
+ * Converts a time of the zone's wall clock back to a real time. A time that the clocks show twice means its
+ * first occurrence, and a time that they skip is moved forward.
+ */
 export function fromWallMs(wall: number, zone: Zone): number {
   const [before = 0, after = 0] = [-DAY_MS, DAY_MS].map((shift) => wall - offsetMs(wall + shift, zone));
   return wallMs(before, zone) !== wall && wallMs(after, zone) === wall ? after : before;

@@ -24,7 +24,7 @@ const DEFAULT_LIMIT = 100;
 const STEPS = 1_000;
 
 export const OWN_SOURCE = { type: 'grafana', uid: '-- Grafana --' };
-/** Grafana adds it to a file that lacks it. It shows what was posted for the dashboard. */
+/** The layer that shows the annotations posted for the dashboard. Grafana adds this layer to files that lack it. */
 const BUILT_IN: Json = {
   builtIn: 1,
   name: 'Annotations',
@@ -54,7 +54,7 @@ export const targetOf = (layer: Json): Json => ({
 });
 
 export interface PlacedMark extends Mark {
-  /** Whether the panel with this id shows it. */
+  /** Returns whether the panel with this id shows the mark. */
   isFor: (panelId: number) => boolean;
 }
 
@@ -74,7 +74,7 @@ async function posted(
   signal: AbortSignal,
 ): Promise<Found[]> {
   const { type, tags, matchAny, limit, queryType } = targetOf(layer);
-  // The node's check has warned of these.
+  // Time regions are not supported, and the node's check has already warned about them.
   if (queryType === 'timeRegions') return [];
   const isByTags = type ? type !== 'dashboard' : list(tags).length > 0;
   const wanted = Math.min(MAX_MARKS, Math.floor(number(limit) || DEFAULT_LIMIT));
@@ -92,7 +92,8 @@ async function posted(
   } else search.set('dashboardUID', uid);
   const found: Annotation[] = await request(`./api/annotations?${search}`, { signal }).then(
     (response) => response.json(),
-    // A cluster stores none until its upgrade is finalized, and a node of an earlier release lacks the route.
+    // A cluster stores no annotations until its upgrade is finalized, and a node of an earlier release lacks
+    // the route.
     (error) => (error.code === 'disabled' || error.status === 404 ? [] : Promise.reject(error)),
   );
   if (found.length === wanted) notes.push(`Only the newest ${count(wanted)} are shown.`);
@@ -148,7 +149,7 @@ async function queried(
   signal: AbortSignal,
 ): Promise<Found[]> {
   const type = typeOf(layer['datasource'], sources);
-  // The node's check has warned of other data sources.
+  // Other data sources are not supported, and the node's check has already warned about them.
   if (type !== 'loki' && !isPrometheus(type)) return [];
   const { expr, interval, step, maxLines } = targetOf(layer);
   const panel = {

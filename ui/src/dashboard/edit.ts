@@ -57,7 +57,7 @@ function withPanels(model: Model, index: number, change: (panels: Panel[]) => Pa
 
 const freeId = ({ sections }: Model) => partsOf(sections).reduce((most, { id }) => Math.max(most, id), 0) + 1;
 
-/** Beside `box` if there is room for a box of its size, and otherwise below it. */
+/** Returns a box of the same size to the right of `box` if there is room, and otherwise below it. */
 function nextTo(box: Box, panels: Panel[]): Box {
   const beside = { ...box, x: box.x + box.w };
   const overlaps = ({ box: other }: Panel) =>

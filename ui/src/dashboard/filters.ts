@@ -17,7 +17,7 @@ const OF_LISTS = new Map([
 export interface Filter {
   key: string;
   operator: string;
-  /** Only the operators of lists have several. */
+  /** A filter has several values only with the operators "one of" and "not one of". */
   values: string[];
 }
 
@@ -36,7 +36,7 @@ const ESCAPES = { '|': '__gfp__', ',': '__gfc__', '#': '__gfh__' };
 export const filterText = ({ key, operator, values }: Filter): string =>
   [key, operator, ...values].map((part) => part.replace(/[|,#]/g, (sign) => ESCAPES[sign as '|'])).join('|');
 
-/** The reverse. What follows a comma is only a label for display. */
+/** Parses a filter from one of Grafana's URLs. Text after a comma is only a label for display, and is dropped. */
 export function parseFilter(given: string): Filter {
   const plain = (part: string) =>
     Object.entries(ESCAPES).reduce(

@@ -17,33 +17,39 @@ export interface Field {
   type: 'time' | 'number' | 'string' | 'boolean' | 'other';
   values: Value[];
   labels?: Labels | undefined;
-  /** The name that the query's `legendFormat` or a transformation gave it. An override can replace it. */
+  /** The name that the query's `legendFormat` or a transformation gave the field. An override can replace it. */
   displayName?: string | undefined;
-  /** The name, such as `pod 2`, by which the next transformation still knows it after other fields were removed. */
+  /**
+   * The name, such as `pod 2`, under which the next transformation still finds the field after other fields
+   * were removed.
+   */
   heldName?: string | undefined;
   /** Whether a transformation chose `displayName`. The panel's default display name then doesn't replace it. */
   isRenamed?: boolean | undefined;
-  /** Whether its nulls fill the rows that only other fields had. Arithmetic makes NaN of these, and zero of other nulls. */
+  /**
+   * Whether the field's nulls fill rows that only other fields had. Arithmetic treats such nulls as NaN, and
+   * other nulls as zero.
+   */
   isPadded?: boolean | undefined;
   /** The settings that a transformation took from the data. They replace the panel's defaults. */
   config?: Json | undefined;
-  /** Those of a TraceQL metrics query. */
+  /** The exemplars of a TraceQL metrics query. */
   exemplars?: Exemplar[];
-  /** The lines of a log query, by the values of this field. */
+  /** Maps each value of this field to its log line, if the field comes from a log query. */
   lines?: ReadonlyMap<string, Line>;
 }
 
 /** Fields of equal length. A series is a frame with a time field and a number field. */
 export interface Frame {
-  /** The `refId` of the query that returned it. */
+  /** The `refId` of the query that returned the frame. */
   refId: string;
   name?: string | undefined;
   fields: Field[];
-  /** The log query whose lines it has. */
+  /** The log query that returned the frame's lines. */
   logQuery?: string;
 }
 
-/** The label that all fields have as their only one, if there is such a label. */
+/** Returns the name of the only label that occurs in the frames, or undefined if there are several or none. */
 function onlyLabelOf(frames: readonly Frame[]): string | undefined {
   let only: string | undefined;
   for (const { fields } of frames) {

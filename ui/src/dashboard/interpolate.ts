@@ -19,13 +19,13 @@ export interface Binding {
   /** The selected options, which are all of them if `isAll`. */
   selected: Option[];
   isAll?: boolean;
-  /** Replaces the values if `isAll`. It is never escaped. */
+  /** The text that replaces the values if `isAll` is set. This text is never escaped. */
   allValue?: string;
-  /** Whether it can have several values. A query then gets a regular expression, even for one value. */
+  /** Whether the variable can have several values. A query then gets a regular expression, even for one value. */
   isMulti?: boolean;
   /** Whether `selected` lacks values, because they couldn't all be found. A query would select the wrong series. */
   isIncomplete?: boolean;
-  /** The ad hoc filters that it adds to every query in one language. */
+  /** The ad hoc filters that the variable adds to every query in one language. */
   adHoc?: { isForLoki: boolean; filters: Filter[] };
 }
 
@@ -39,7 +39,7 @@ export function withValues(scope: Scope, values: Record<string, string | number>
   return wider;
 }
 
-/** A scope without the variables that have such a name. References to them stay as they are. */
+/** Returns the scope without the variables whose names match. References to those variables are not filled in. */
 export const without = (scope: Scope, names: RegExp): Scope =>
   new Map([...scope].filter(([name]) => !names.test(name)));
 
@@ -66,7 +66,10 @@ function timeText(ms: number, format: string): string {
   return format === '' || format === 'iso' ? (new Date(ms).toJSON() ?? 'NaN') : dateText(ms, format, 'local');
 }
 
-/** The parameters of `${__url.params}` that are among the `names`, or those that aren't. */
+/**
+ * Filters the parameters of `${__url.params}`. Keeps only those in `names` if `areKept` is set, and otherwise
+ * only the others.
+ */
 function chosenParams(search: string, names: string, areKept: boolean): string {
   const kept = [...new URLSearchParams(search)].filter(
     ([name]) => names.split(',').includes(name) === areKept,
@@ -171,7 +174,10 @@ export function displayed(text: string, scope: Scope, format = 'text'): string {
 /** A comment, or a string with the operator before it if that compares exactly. A string may lack its end. */
 const LEXEME = /#.*|(=\s{0,100})?("(?:[^"\\]|\\[\s\S])*"?|'(?:[^'\\]|\\[\s\S])*'?|`[^`]*`?)/g;
 
-/** Writes a value so that a string with this quote contains it. Outside of strings, it can be PromQL itself. */
+/**
+ * Escapes a value for a string with this quote. Outside of strings, only backslashes are escaped, because the
+ * value may itself be PromQL.
+ */
 function escaped(value: string, quote: string | undefined): string {
   if (quote === '`') return value;
   const doubled = value.replaceAll('\\', '\\\\');

@@ -79,7 +79,10 @@ export function intervalsOf({ fromMs, toMs }: Span, resolution: Resolution) {
   return { stepMs, values: { ...ofPanel, __interval, __interval_ms, __auto: __interval } };
 }
 
-/** The same for Loki, where no scrape interval limits the step. A given step is exact, and `$__auto` follows it. */
+/**
+ * Returns the step and the duration variables of a Loki query. No scrape interval limits the step. A given
+ * step is exact, and `$__auto` follows it.
+ */
 export function lokiIntervalsOf({ fromMs, toMs }: Span, resolution: Resolution, isInstant: boolean) {
   const { maxDataPoints, panelMs = 0, queryMs, factor = 1 } = resolution;
   const rangeMs = toMs - fromMs;
@@ -106,7 +109,7 @@ export const builtIns = (span: Span, resolution: Resolution) => ({
 export interface DashboardTime extends Span {
   zone: Zone;
   calendar?: Calendar | undefined;
-  /** The clock, if the range moves with it. */
+  /** The current time, if the range moves with the clock. */
   nowMs?: number | undefined;
 }
 

@@ -15,7 +15,7 @@ export function labelQueryOf(query: string): { label?: string; selector: string 
     .slice(0, Math.max(0, comma))
     .trim()
     .replace(/^\{\s*\}$/, '');
-  // These would leave the path of the request.
+  // The label is part of the request's path, where `.` or `..` would lead to another route.
   if (/^\.{1,2}$/.test(label)) throw new Error('label_values() needs the name of a label.');
   return name === 'label_names' ? { selector } : { label, selector };
 }

@@ -8,14 +8,17 @@ import { isObject, list, number, object, objects, text } from './read';
 export const ROW_PX = 38;
 
 export interface Panel {
-  /** Unique among the panels and rows. It is the file's `id`, if that is unique. */
+  /** An id that is unique among the panels and rows. The file's `id` is used if it is unique. */
   id: number;
-  /** The JSON pointer by which the node's report names it. */
+  /** The JSON pointer by which the node's report names the panel. */
   path: string;
   json: Json;
-  /** What the file has in place of a library panel. It is written back for as long as `json` is the model. */
+  /**
+   * A library panel's reference in the file, and the model that replaced it. Saving writes the reference back
+   * unless `json` has been changed.
+   */
   library?: { reference: Json; model: Json };
-  /** Relative to the top of its section. */
+  /** The panel's position, relative to the top of its section. */
   box: Box;
 }
 

@@ -5,7 +5,7 @@ import { type Budget, compile, type Program, Refused, search } from './regex';
 
 /** What one expression may do before the page handles events again. It is about a fifth of a second. */
 const MAX_STEPS = 10_000_000;
-/** The same for all expressions together. */
+/** The most steps that all expressions together may take before the page handles events again. */
 const MAX_STEPS_OF_ALL = 3 * MAX_STEPS;
 /** Compiling a character takes about as long as this many steps. */
 const STEPS_TO_COMPILE = 100;

@@ -56,12 +56,13 @@ export interface SampleQuery {
   /** The steps of a range query, or the time of an instant query. */
   at: Steps | number;
   maxSeries: number;
-  /** Only TraceQL has this. Its instant query covers the time since `fromMs`. */
+  /** Settings that only a TraceQL query has. An instant query of TraceQL covers the time since `fromMs`. */
   traced?: { fromMs: number; exemplars: number | undefined };
   isLogQl?: true;
   /**
-   * A PromQL query has this if it uses `$__interval`, `$__rate_interval` or the like. It holds what decides their values,
-   * apart from the series. Two queries that differ in it may differ after the measurement, even if they are equal before.
+   * The inputs that, together with the series, decide the values of `$__interval`, `$__rate_interval` and the
+   * like. The field is set only for a PromQL query that uses such a variable. Two queries that look equal
+   * before their series are measured may differ afterwards if these inputs differ.
    */
   usesStep?: { unfilled: string; resolution: Resolution };
 }

@@ -22,7 +22,7 @@ type Node =
   | { kind: 'look'; branches: Node[][]; behind: boolean; negated: boolean }
   | { kind: 'repeat'; node: Node; min: number; max: number; lazy: boolean; inner: Slots };
 
-/** Consecutive slots, without `to`. Group n has its start in slot 2n and its end in the next. */
+/** A range of slots that excludes `to`. Group n has its start in slot 2n and its end in the next slot. */
 type Slots = { from: number; to: number };
 
 type Choice = { op: 'choose'; id: number; first: number; second: number };
@@ -31,7 +31,7 @@ type Instruction =
   | { op: 'forward' | 'backward' | 'assert'; test: Test }
   | { op: 'save'; slot: number }
   | ({ op: 'clear' } & Slots)
-  // These surround an optional round of a repetition, which fails if it is empty.
+  // `enter` and `leave` surround an optional round of a repetition. The round fails if it matches nothing.
   | { op: 'enter' }
   | { op: 'leave' }
   | { op: 'look'; code: Instruction[]; negated: boolean }
@@ -208,8 +208,8 @@ function run(
   attempt: number,
   budget: Budget,
 ) {
-  // Pairs of an instruction and a state to go back to, or of a complemented slot and the value to restore. A state is
-  // twice the position, plus `isEmpty`.
+  // The stack holds two kinds of pairs: an instruction and the state to go back to, or a complemented slot
+  // and the value to restore. A state is twice the position, plus `isEmpty`.
   const stack = [0, start * 2];
   const save = (slot: number, value: number) => {
     if (value !== slots[slot]) stack.push(~slot, slots[slot] ?? -1);
@@ -220,7 +220,8 @@ function run(
     let next = stack.pop() ?? 0;
     if (next < 0) slots[~next] = popped;
     let at = popped >> 1;
-    // Whether the innermost optional round has matched nothing yet. If it has, so have the rounds around it.
+    // `isEmpty` is 1 while the innermost optional round has matched nothing. Once that round has matched
+    // something, so have the rounds around it.
     let isEmpty = popped & 1;
     for (let alive = next >= 0; alive;) {
       if (--budget.steps < 0) throw new Refused('takes too long');

@@ -5,7 +5,7 @@ import { REFERENCE } from './interpolate';
 import { type Model, modelOf, sourceOf } from './model';
 import { isObject, object, objects, text } from './read';
 
-/** The key under which a variable has the name by which it is used, while a form changes its own. */
+/** While a form renames a variable, this key holds the old name, which the dashboard's texts still use. */
 const USED_AS = '__usedAs';
 /** A parameter of a link that sets a variable. */
 const PARAMETER = /(?<=[?&]var-)\w+(?==)/g;
@@ -14,7 +14,7 @@ type Names = ReadonlyMap<string, string>;
 
 const variablesOf = (dashboard: Json) => objects(object(dashboard['templating'])['list']);
 
-/** A changed variable, which remembers its first name if it has another one than `before`. */
+/** Returns the changed variable. If it was renamed, its original name is stored in it. */
 export const withFormerName = (changed: Json, before: Json): Json =>
   changed['name'] === before['name']
     ? changed
@@ -38,7 +38,8 @@ function renamed(value: unknown, key: string, names: Names): unknown {
   if (typeof value !== 'string') return value;
   if (key === 'repeat') return names.get(value) ?? value;
   const changed = renamedText(value, names);
-  // A link to another dashboard sets the variables of that one, and one that begins with `?` stays here.
+  // Only a link that begins with `?` stays on this dashboard. Other links set another dashboard's variables,
+  // which keep their names.
   return changed.startsWith('?') ? changed.replace(PARAMETER, (name) => names.get(name) ?? name) : changed;
 }
 

@@ -91,7 +91,8 @@ export async function variableValues(query: string, span: Span, signal: AbortSig
         .slice(comma + 1)
         .trim()
         .replace(/^"(.*)"$/, '$1');
-      // These would leave the path of the request.
+      // The label is part of the request's path, where an empty name, `.` or `..` would lead to another
+      // route.
       if (/^\.{0,2}$/.test(label)) throw new Error('label_values() needs the name of a label.');
       const selector = argument.slice(0, Math.max(0, comma)).trim();
       if (encodeURIComponent(selector).length < MAX_GET_LENGTH)
@@ -121,7 +122,7 @@ export async function variableValues(query: string, span: Span, signal: AbortSig
   }
 }
 
-/** The same for a variable of Loki. */
+/** Runs the query of a Loki variable, and returns the variable's values. */
 export async function lokiValues(query: string, span: Span, signal: AbortSignal): Promise<string[]> {
   if (!query) return [];
   const { label, selector } = labelQueryOf(query);

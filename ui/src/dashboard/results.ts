@@ -165,7 +165,10 @@ function seriesFrame(query: SampleQuery, { labels, timesMs, values, exemplars }:
   };
 }
 
-/** Names the series of a query that have a metric's name by the labels in which they differ. A single one has all. */
+/**
+ * Names each series that has a metric name by the labels in which the query's series differ. A query's only
+ * series is named by all its labels.
+ */
 function nameAutomatically(own: Frame[], all: Frame[]) {
   const named = own.flatMap((frame) => {
     const field = frame.fields[1];

@@ -9,7 +9,7 @@ export const MIXED = { type: 'datasource', uid: '-- Mixed --' };
 
 /** What a file says about its data sources. */
 export interface Sources {
-  /** The type of data source for which a variable or an input of an exported file stands. */
+  /** Maps each variable, and each input of an exported file, to the type of data source that it stands for. */
   types: ReadonlyMap<string, string>;
   /** The names of the data sources that have only LogQL. The default one has the empty name. */
   ofLogs: ReadonlySet<string>;

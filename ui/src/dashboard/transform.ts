@@ -43,7 +43,10 @@ export const TRANSFORMATIONS = new Map<string, (frames: Frame[], options: Json, 
   ['transpose', reshape.transpose],
 ]);
 
-/** After any other step, and at the end, Grafana derives the names of fields anew. */
+/**
+ * The transformations that keep the names of fields. After any other step, and at the end, Grafana derives
+ * the names anew.
+ */
 const KEEP_NAMES = [
   'calculateField',
   'convertFieldType',

@@ -39,9 +39,9 @@ interface Definition {
   multi: boolean;
   includeAll: boolean;
   query: string;
-  /** The type of the data source for its query. It is empty if the file doesn't tell. */
+  /** The type of data source for the variable's query, or an empty string if the file doesn't say. */
   source: string;
-  /** The other variables that it uses. */
+  /** The other variables that this variable uses. */
   needs: string[];
   json: Json;
 }
@@ -100,7 +100,10 @@ export function definitionsOf(dashboard: Json, sources = sourcesOf(dashboard)): 
   });
 }
 
-/** The variables that use this one, directly or through others. It is among them if it is part of a cycle. */
+/**
+ * Returns the variables that use the variable `name`, directly or through others. The result includes `name`
+ * if that variable is part of a cycle.
+ */
 export function dependentsOf(name: string, definitions: Definition[]): Set<string> {
   const found = new Set<string>();
   const open = [name];
@@ -228,13 +231,14 @@ function savedValues({ json }: Definition): string[] {
 interface Choices {
   valuesOf(name: string): string[];
   /**
-   * The variables whose values must be among their options, because one that they use has just changed. For the others,
-   * a link to a host that is gone shows that host without data, instead of another host.
+   * The variables whose values must be among their options, because a variable that they use has just
+   * changed. Other variables keep any value, so a link to a host that is gone shows that host without data,
+   * and not another host.
    */
   checked: ReadonlySet<string>;
   /**
-   * What each variable had when the URL last selected nothing for it. It stays while it is among the options, so that
-   * a zoom or a new host doesn't change the host that is shown.
+   * The values that each variable had when the URL last selected nothing for it. These values stay selected
+   * while they are among the options, so that a zoom or a new host doesn't change the host that is shown.
    */
   defaults?: ReadonlyMap<string, string[]>;
 }

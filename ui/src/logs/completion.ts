@@ -4,7 +4,7 @@ import { ALL_LINES, codeOf, matchersIn, matcherText, quoted, STAGES, tokensOf, u
 
 export interface Option {
   label: string;
-  /** What is inserted, if it isn't the label. */
+  /** The text to insert, if it differs from the label. */
   apply?: string;
   detail?: string;
 }

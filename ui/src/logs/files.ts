@@ -12,7 +12,7 @@ function textRecord({ timeNs, text }: Line): string {
   return `${rfc3339(timeNs)} ${plain.replaceAll('\n', '\n\t')}\n`;
 }
 
-/** As `quorate logs export` writes it. */
+/** Writes a line as JSON, in the format of `quorate logs export`. */
 const jsonRecord = ({ timeNs, labels, metadata, parsed, text }: Line) =>
   `${JSON.stringify({ time: rfc3339(timeNs), text, labels, metadata, parsed })}\n`;
 

@@ -84,7 +84,7 @@ export function highlightsOf(query: string): RegExp[] {
   return found.slice(0, MAX_HIGHLIGHTS);
 }
 
-/** How much of a value stands before its match. */
+/** The number of a value's characters that are shown before its match. */
 const CONTEXT_LENGTH = 16;
 
 /** The label or metadata by which a search has found a line, if its text doesn't show that. */

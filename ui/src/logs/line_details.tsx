@@ -19,7 +19,7 @@ const SOURCES: Record<Source, string> = {
 };
 
 export interface LineActions {
-  /** Keeps the lines that have this value, or those that lack it. */
+  /** Filters by a field's value: keeps the lines that have it if `isKept` is set, and otherwise those that lack it. */
   onFilter?: (field: Field, isKept: boolean) => void;
   onContext?: (line: Line) => void;
 }

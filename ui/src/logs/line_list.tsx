@@ -199,7 +199,7 @@ export function LineList(props: LineListProps) {
         <div ref={list.drawn} role="list">
           {lines.slice(first, end).map((line, offset) => {
             const isOpen = details && opened.has(line.key);
-            // A drag that selects text ends with a click.
+            // A drag that selects text also ends with a click, which must not toggle the line.
             const onClick = () => getSelection()?.isCollapsed !== false && toggle(line, first + offset);
             return (
               <div

@@ -5,11 +5,11 @@ import { clockText, dayText, pad } from '../time_text';
 import type { Zone } from '../zone';
 
 export interface Line {
-  /** Unique within this page. Lines have no ids, and two lines can be equal. */
+  /** A key that is unique within this page. Lines have no ids, and two lines can be equal. */
   key: number;
   timeNs: bigint;
   text: string;
-  /** The labels of its stream. */
+  /** The labels of the line's stream. */
   labels: Labels;
   /** Structured metadata, such as `trace_id` and `detected_level`. */
   metadata: Labels;
@@ -86,7 +86,7 @@ export const levelNamed = (name: string | undefined): Level =>
 export const levelOf = ({ labels, metadata, parsed }: Line) =>
   levelNamed(parsed[LEVEL_LABEL] ?? metadata[LEVEL_LABEL] ?? labels[LEVEL_LABEL]);
 
-/** Roughly the memory of a line, in characters. The labels of its stream are shared. */
+/** Estimates the memory of a line, in characters. The labels of its stream are shared, so they don't count. */
 export function sizeOf({ text, metadata, parsed }: Line): number {
   let size = text.length;
   for (const labels of [metadata, parsed]) for (const name in labels) size += (labels[name]?.length ?? 0) + 8;

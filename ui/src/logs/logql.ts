@@ -97,7 +97,7 @@ function withEarlyFilter(query: string, filter: string): string {
 /** Adds a filter of the text as it is shown. */
 export function withLineFilter(query: string, filter: string): string {
   if (!changesText(query)) return withEarlyFilter(query, filter);
-  // After `drop name`, a filter such as `!= "text"` would be read as a matcher of that label.
+  // After `drop name`, a filter such as `!= "text"` would be parsed as a matcher of the label `name`.
   const endsInNames = ['drop', 'keep'].includes(stagesOf(codeOf(query)).at(-1)?.name ?? '');
   return withStage(query, endsInNames && /^![=~]/.test(filter) ? `|= "" ${filter}` : filter);
 }
@@ -108,7 +108,7 @@ export const withMetadataFilter = (query: string, filter: string) => withEarlyFi
 export interface Matcher {
   name: string;
   operator: string;
-  /** With its quotes. */
+  /** The value, including its quotes. */
   value: string;
 }
 
@@ -158,7 +158,7 @@ export function withParser(query: string, { source }: Pick<Field, 'source'>): st
   return last?.name === source && last.isBare ? query : withStage(query, `| ${source}`);
 }
 
-/** Keeps the lines in which a field has a value, or those in which it hasn't. */
+/** Adds a filter that keeps the lines in which a field has its value, or without `isKept`, the other lines. */
 export function withFilter(query: string, field: Field, isKept: boolean): string {
   const matcher = { name: field.name, operator: isKept ? '=' : '!=', value: quoted(field.value) };
   if (field.source === 'label') return withMatcher(query, matcher);

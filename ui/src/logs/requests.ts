@@ -47,7 +47,7 @@ export interface LineSearch {
   limit: number;
   /** The default is `newest-first`. */
   order?: Order;
-  /** The `next` of the page before, whose query, span and order were the same. */
+  /** The cursor `next` from the previous page, which must have had the same query, span and order. */
   cursor?: string | undefined;
 }
 
@@ -118,7 +118,7 @@ export const getLabelValues = (
 ): Promise<Names> => names(`label/${encodeURIComponent(name)}/values`, span, selector || undefined, options);
 
 export interface Arrived {
-  /** In the order in which they arrived. */
+  /** The lines, in the order in which they arrived. */
   lines: Line[];
   position: string;
   /** Whether more lines are waiting. */
@@ -146,7 +146,7 @@ export async function followLines(
 export interface Pattern {
   /** `<_>` stands for the parts that vary. */
   pattern: string;
-  /** Unix seconds, and the number of lines. */
+  /** Each sample is a time in Unix seconds and a number of lines. */
   samples: [number, number][];
 }
 

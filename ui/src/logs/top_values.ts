@@ -10,7 +10,7 @@ const MAX_SAMPLED_LENGTH = 1 << 20;
 export interface FieldValues {
   name: string;
   source: Source;
-  /** The number of lines that have it. */
+  /** The number of lines that have the field. */
   lines: number;
   /** The most frequent comes first. */
   values: [value: string, lines: number][];
@@ -18,7 +18,10 @@ export interface FieldValues {
 
 export interface Sample {
   lines: number;
-  /** By name. A name is listed for each of its sources, because each needs another filter. */
+  /**
+   * The fields, sorted by name. A name is listed once for each of its sources, because each source needs a
+   * different filter.
+   */
   fields: FieldValues[];
 }
 

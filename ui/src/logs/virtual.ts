@@ -3,7 +3,7 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { Rows } from './rows';
 
-/** This much is drawn above and below the visible rows, so that scrolling shows no gaps. */
+/** The height that is drawn above and below the visible rows, so that scrolling shows no gaps. */
 const OVERSCAN_PX = 240;
 
 /** The row that stays where it is when rows above it are added, removed or measured. */

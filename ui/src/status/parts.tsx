@@ -9,10 +9,10 @@ import { setParams, useUrlState } from '../url_state';
 
 interface FoldProps {
   summary: ComponentChildren;
-  /** Whether it is open until the user decides. */
+  /** Whether the fold is open until the user opens or closes it. */
   open?: boolean;
   class?: string;
-  /** Called only while it is open, so that thousands of closed ones cost nothing. */
+  /** Renders the content. Only an open fold calls this, so that thousands of closed ones cost nothing. */
   content: () => ComponentChild;
 }
 
@@ -55,7 +55,7 @@ export function Paged<Item>({ items, size, what, render, class: kind }: PagedPro
   );
 }
 
-/** Buttons of which one is pressed, bound to a URL parameter. The first one stands for its absence. */
+/** A row of tabs that is bound to a URL parameter. The first tab stands for an absent parameter. */
 export function Tabs({
   param,
   current,

@@ -9,8 +9,9 @@ const rank = ({ detached }: SpanNode) => [undefined, 'missing parent', 'cycle'].
 const byStart = (a: SpanNode, b: SpanNode) => a.start - b.start || (a.key < b.key ? -1 : 1);
 
 /**
- * As in Jaeger, a span has waited for the child that ends last, before that for the last one that ended before that
- * child began, and so on. A child counts only while its parent runs. `quorate traces show` computes the same.
+ * Finds the critical path as Jaeger does, by walking back from a span's end. The span waited for the child
+ * that ends last, before that for the last child that ended before this one began, and so on. A child counts
+ * only while its parent runs. `quorate traces show` computes the same path.
  */
 export function criticalPathOf({ roots }: Tree): CriticalPath {
   const path: CriticalPath = new Map();

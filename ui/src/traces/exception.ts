@@ -2,7 +2,7 @@
 
 import { type Attributed, type Span, valueText } from './otlp';
 
-/** Either part can be empty. */
+/** An exception may have an empty type or an empty message. */
 export interface Exception {
   type: string;
   message: string;

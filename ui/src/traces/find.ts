@@ -5,7 +5,7 @@ import { type Attributed, type Span, valueText } from './otlp';
 import type { SpanNode } from './tree';
 
 export interface Matches {
-  /** In the order of the tree. */
+  /** The matching spans, in the order of the tree. */
   nodes: Set<SpanNode>;
   /** The spans that have a match below them. */
   ancestors: Set<SpanNode>;

@@ -12,7 +12,7 @@ export const MAX_LISTED = 5;
 
 export interface Marker {
   exemplar: Exemplar;
-  /** Its value, with the unit. */
+  /** The exemplar's value, with its unit. */
   text: string;
   x: number;
   y: number;

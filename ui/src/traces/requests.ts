@@ -14,7 +14,7 @@ export interface MatchedSpan {
   id: string;
   name: string;
   durationNs: number;
-  /** What the query names, selects, groups by or aggregates. */
+  /** The span's values that the query names, selects, groups by or aggregates. */
   values: [key: string, value: string][];
 }
 
@@ -24,7 +24,7 @@ export interface Summary {
   name: string;
   startMs: number;
   durationMs: number;
-  /** Those with the most spans come first. */
+  /** The trace's services. The service with the most spans comes first. */
   services: string[];
   spans: number;
   errors: number;

@@ -8,13 +8,13 @@ export const MIN_FOLDED = 5;
 export interface Row {
   /** The key of its span. A fold has the key of its first span with a prefix. */
   key: string;
-  /** Its span, or the first span of a fold. */
+  /** The row's span, or the first span of a fold. */
   node: SpanNode;
   /** All spans of a fold. */
   folded?: SpanNode[];
   depth: number;
   parent: Row | undefined;
-  /** Undefined if there is nothing below it. */
+  /** Whether the row is open, or undefined if it has no rows below it. */
   isOpen: boolean | undefined;
 }
 
@@ -27,7 +27,7 @@ const foldKey = (first: SpanNode) => `fold-${first.key}`;
 const likeness = ({ span, isFailed, hasFailedDescendant, detached, skewNs }: SpanNode) =>
   JSON.stringify([span.service, span.name, span.kind, isFailed, hasFailedDescendant, detached, !skewNs]);
 
-/** The folds among siblings, by each of their spans. */
+/** Finds the folds among siblings, and maps each folded span to its fold. */
 function foldsOf(siblings: SpanNode[]): Map<SpanNode, SpanNode[]> {
   const folds = new Map<SpanNode, SpanNode[]>();
   if (siblings.length < MIN_FOLDED) return folds;

@@ -3,7 +3,7 @@
 import type { Point } from '../query';
 import type { Edge } from './graph_layout';
 
-/** A map with more can't be read. The busiest are kept. */
+/** A larger map is unreadable, so only the busiest services and calls are kept. */
 export const MAX_SERVICES = 60;
 export const MAX_CALLS = 200;
 
@@ -52,18 +52,21 @@ export type GraphResults = Record<keyof ReturnType<typeof graphQueries>, Point[]
 
 export interface Traffic {
   perSecond: number;
-  /** NaN without requests, as is the latency. */
+  /** The error ratio and the latency are NaN if there are no requests. */
   errorRatio: number;
   p95Seconds: number;
 }
 
 export interface Service {
   name: string;
-  /** False for a peer that is known only from the spans of others. */
+  /** Whether the service sends spans. A peer that is known only from the spans of others sends none. */
   hasSpans: boolean;
-  /** The requests that it handles. Undefined if it receives none. */
+  /** The requests that the service handles, or undefined if it receives none. */
   traffic: Traffic | undefined;
-  /** Its spans that belong to no request or call, such as those of jobs. Without requests, these are all its spans. */
+  /**
+   * The service's spans that belong to no request or call, such as those of jobs. If the service has no
+   * requests, all its spans count.
+   */
   work: Traffic | undefined;
 }
 

@@ -10,18 +10,21 @@ export interface Interval {
 
 export interface SpanNode extends Interval {
   span: Span;
-  /** Unique in the trace: the span's id, with a number if earlier spans have the same id. */
+  /** A key that is unique in the trace: the span's id, with a number if earlier spans have the same id. */
   key: string;
   parent: SpanNode | undefined;
-  /** By start. */
+  /** The children, sorted by their start. */
   children: SpanNode[];
-  /** Why a span that names a parent is a root. */
+  /** The reason why the span is a root although it names a parent. */
   detached?: 'missing parent' | 'cycle';
-  /** Whether it is a server span that has the id of its client span, as in Zipkin. */
+  /** Whether the span is a server span that has the id of its client span, as in Zipkin. */
   isShared?: boolean;
-  /** The least offset of its clock from its parent's that explains its times. It is negative if the clock is behind. */
+  /**
+   * The smallest offset between the span's clock and its parent's that explains the span's times. The offset
+   * is negative if the span's clock is behind.
+   */
   skewNs?: number;
-  /** The time in which none of its children ran. */
+  /** The time in which none of the span's children ran. */
   ownNs: number;
   isFailed: boolean;
   hasFailedDescendant: boolean;
@@ -70,8 +73,9 @@ function nodesOf(spans: Span[], startUnixNs: bigint): Map<string, SpanNode> {
 }
 
 /**
- * Of several spans with one id, the first gets the children. A server that shares its client's id comes between, and
- * of several such the last, as in Jaeger.
+ * Gives each span its parent. If several spans have the same id, the first one gets the children. As in
+ * Jaeger, a server span that shares its client's id goes between the client and the children. If there are
+ * several such server spans, the last one gets the children.
  */
 function linkParents(nodes: SpanNode[], byKey: Map<string, SpanNode>) {
   const withIds = (kind: string) =>
@@ -94,7 +98,10 @@ const MIN_SKEW_NS = 2e6;
 /** A smaller share of the trace's duration doesn't change the picture. */
 const MIN_SKEW_SHARE = 0.01;
 
-/** A span may outlast its parent. It can't begin before it, and a server can't begin after it has answered. */
+/**
+ * Returns the clock skew that a span's times imply. A span may outlast its parent, but can't begin before it,
+ * and a server span can't begin after its client has received the response.
+ */
 function skewOf({ span, start, parent }: SpanNode): number {
   // A consumer may have been waiting before the message was sent.
   if (!parent || span.kind === 'consumer') return 0;

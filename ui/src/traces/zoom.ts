@@ -24,7 +24,7 @@ export const partOf = ({ start, end }: Interval, from: number, to: number): Inte
   end: start + (end - start) * to,
 });
 
-/** Half of a view, around the middle of what it shows of `focus`. */
+/** Returns half of a view, centred on the visible part of `focus`. */
 export function halved(view: Interval, focus: Interval): Interval {
   const [start, end] = [Math.max(view.start, focus.start), Math.min(view.end, focus.end)];
   const quarter = (view.end - view.start) / 4;

@@ -81,7 +81,8 @@ function Findings({ subject, time, children }: FindingsProps) {
   if (data?.key !== key) return <Placeholder height={120}>Comparing…</Placeholder>;
   const { diagnosis } = data;
   const atMs = diagnosis.time * 1e3;
-  // Other subjects have their chart before the diagnosis, because it is where the user picks the time.
+  // Only an alert's chart comes from the diagnosis. Other subjects show their chart earlier, because the user
+  // picks the time in it.
   const query = subject['alert'] && diagnosis.subject?.query;
   // In the default range of hours, the step of the chart would hide a young incident.
   const shown = params.has('from')
@@ -99,7 +100,10 @@ function Findings({ subject, time, children }: FindingsProps) {
   );
 }
 
-/** `alert` is a name or a selector. `atMs` is when it became active, which outlasts the alert in a shared link. */
+/**
+ * `alert` is a name or a selector. `atMs` is the time when the alert became active, so a shared link still
+ * works after the alert has resolved.
+ */
 function OfAlert({ alert, atMs, time }: { alert: string; atMs: number | undefined; time: TimeRange }) {
   const matchers = alert.startsWith('{') ? parseMatchers(alert) : undefined;
   const exact = matchers?.every(({ isEqual, isRegex }) => isEqual && !isRegex) ? matchers : [];

@@ -56,7 +56,7 @@ function Who({ shift: { person, receiver } }: { shift: Shift }) {
 
 interface ScheduleProps {
   schedule: Schedule;
-  /** They go on after those of the schedule. */
+  /** The shifts, which continue beyond those in the schedule. */
   shifts: Shift[];
   people: string[];
   zone: Zone;

@@ -56,9 +56,9 @@ const VIEWS = new Map<string, FunctionComponent<ViewProps>>(
 );
 
 interface PanelProps {
-  /** After `migrate`. */
+  /** The panel, after `migrate` has converted it. */
   panel: Json;
-  /** After the transformations. The series of a range query have a value or null at every step. */
+  /** The frames after the transformations. The series of a range query have a value or null at every step. */
   frames: Frame[];
   span: Span;
   /** Says which log queries have reached their limit of lines. */

@@ -22,7 +22,10 @@ export function linesIn(frame: Frame): Line[] {
   });
 }
 
-/** Takes each line from `before` if it is there too. The list then keeps its details open through a refresh. */
+/**
+ * Replaces each line by the equal line in `before`, if there is one. The list then keeps that line's details
+ * open through a refresh.
+ */
 export function withKnown(lines: Line[], before: Line[]): Line[] {
   const identity = ({ key: _, timeNs, ...rest }: Line) => `${timeNs}${JSON.stringify(rest)}`;
   const known = grouped(before, identity);

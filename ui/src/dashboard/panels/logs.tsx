@@ -12,7 +12,10 @@ import { text } from '../read';
 import { commonLabels, linesIn, withKnown, withoutRepeats } from './log_rows';
 import { NoData, type ViewProps } from './parts';
 
-/** Each is searched in each line in sight, and a panel can have a hundred queries. */
+/**
+ * Highlights are limited, because each is searched for in every visible line, and a panel can have a hundred
+ * queries.
+ */
 const MAX_HIGHLIGHTS = 20;
 
 export function Logs(view: ViewProps) {

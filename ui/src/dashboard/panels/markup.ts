@@ -22,7 +22,7 @@ const KEPT = words(
   'a b blockquote br code del div em h1 h2 h3 h4 h5 h6 hr i li ol p pre s small strong sub sup table tbody td th thead tr u ul',
 );
 const EMPTY = words('br hr');
-/** Their content is no text for the reader. */
+/** The elements whose content is left out, because it isn't text for the reader. */
 const SKIPPED = words('script style iframe svg template noscript object title textarea select');
 const ENTITIES = new Map(
   Object.entries({
@@ -71,7 +71,7 @@ export function markupOf(html: string): Markup[] {
     } else if (SKIPPED.has(tag)) skipping = attributes.endsWith('/') ? '' : tag;
     else if (tag === 'img') add(attribute(attributes, 'alt'));
     else if (KEPT.has(tag) && open.length < MAX_DEPTH) {
-      // These elements end where the next of their kind starts.
+      // HTML closes each of these elements when another of the same kind starts.
       if (/^(p|li|td|th|a)$/.test(tag) && open.at(-1)?.tag === tag) open.pop();
       const element: Element = { tag, children: [] };
       if (tag === 'a') element.href = safeUrl(attribute(attributes, 'href'));

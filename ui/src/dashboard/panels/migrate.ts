@@ -123,7 +123,10 @@ function fromHeatmap(old: Json): Json {
   return { ...old, options };
 }
 
-/** Only the first style that matches a column applies, which `final` says. */
+/**
+ * Converts a column style of an old table into an override. The override is marked `final`, because only the
+ * first style that matches a column applies.
+ */
 function overrideOf(style: Json): Json {
   const { type, colorMode, pattern } = style;
   const date = `time:${text(style['dateFormat']) || 'YYYY-MM-DD HH:mm:ss'}`;

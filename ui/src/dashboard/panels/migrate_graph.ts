@@ -21,7 +21,10 @@ function axisOf(axis: Json, old: Json, side: string): Json {
   };
 }
 
-/** The properties for the settings that a panel and its series overrides share. `own` has those that are set. */
+/**
+ * Converts the settings that both a panel and its series overrides can have into properties. `own` holds the
+ * settings that are set.
+ */
 function styleOf(own: Json, panel: Json): Json {
   const all: Json = { lines: true, fill: 1, ...panel, ...own };
   const { stack, nullPointMode } = all;

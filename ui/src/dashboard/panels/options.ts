@@ -23,7 +23,7 @@ export function expectOneOf(known: string[], what: string, value: unknown) {
 
 export const isFiniteNumber = (value: unknown): value is number => Number.isFinite(value);
 
-/** The note of a panel that leaves something out. */
+/** Returns a note that says how much a panel leaves out, or an empty string if it shows everything. */
 export const cutNote = (shown: number, all: number, things: string) =>
   all > shown
     ? `Only the first ${shown.toLocaleString('en')} of ${all.toLocaleString('en')} ${things} are shown.`

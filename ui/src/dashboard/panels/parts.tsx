@@ -71,7 +71,7 @@ export function Anchor({ url, title, children }: Partial<Link> & { children: Com
   );
 }
 
-/** Links that have no text to stand on. */
+/** Shows each link as an arrow, for places that have no text to link. */
 export const LinkMarks = ({ links }: { links: Link[] }) => (
   <>
     {links.map((link) => (
@@ -84,7 +84,7 @@ export const LinkMarks = ({ links }: { links: Link[] }) => (
   </>
 );
 
-/** The children lead to the first link. */
+/** Makes the children a link to the first of `links`. */
 export const Linked = ({
   links: [first, ...rest],
   children,

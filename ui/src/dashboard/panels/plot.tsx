@@ -16,7 +16,7 @@ import { joined } from './units';
 type Exemplars = (Pick<Marker, 'exemplar' | 'text'> & { position: number; axis: Axis })[];
 
 export interface Picture extends chart.Picture {
-  /** The first ones get the room if there are many. */
+  /** If the exemplars don't all fit, the first ones are shown. */
   exemplars?: Exemplars;
 }
 

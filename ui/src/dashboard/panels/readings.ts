@@ -18,7 +18,7 @@ export interface Reading {
   shown: Shown;
   column: Column;
   links: Link[];
-  /** Whether it sums up the column, rather than being one of its rows. */
+  /** Whether the reading is calculated from the whole column, rather than taken from one row. */
   isReduced: boolean;
 }
 

@@ -18,7 +18,7 @@ export interface Series {
   values: Samples;
 }
 
-/** Its heights are those after its transform and stacking. Without a base, its area ends at zero. */
+/** A series as it is drawn, after its transform and stacking. If the line has no base, its area ends at zero. */
 export interface Line extends Series, Stacked {
   /** Lines with the same key share an axis. */
   scale: string;
@@ -43,7 +43,7 @@ export function aligned(columns: Column[]): { times: number[]; series: Series[] 
   return { times, series };
 }
 
-/** Says if `aligned` has left out rows. */
+/** Returns a note if `aligned` has left out rows, and otherwise an empty string. */
 export const repeatNote = (series: Series[]) =>
   [...new Set(series.map(({ column }) => column.frame))].some(repeatsTimes)
     ? 'Of rows with the same time, only the last is drawn.'

@@ -60,7 +60,10 @@ export function toldApart(rows: State[][], columns: Column[], theme: Theme): Sta
   );
 }
 
-/** Few states are named, together if they share a colour. Many are named by the thresholds that colour them. */
+/**
+ * Returns the entries of the legend. A few states are listed by name, and states of one colour share an
+ * entry. If there are many, the legend lists the thresholds that colour them.
+ */
 export function entriesOf(states: State[], column: Column | undefined): Entry[] {
   const distinct = [...new Map(states.map(({ label, shown }) => [label, shown]))];
   if (distinct.length <= MAX_LEGEND_STATES) {

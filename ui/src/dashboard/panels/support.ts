@@ -8,7 +8,7 @@ import { SUPPORTED } from '../supported';
 import { defaultsOf, expectOneOf, refuse, strings } from './options';
 import { matcherOf } from './overrides';
 
-/** Each of them is applied to each field. */
+/** Rules are limited, because every rule is applied to every field. */
 export const MAX_RULES = SUPPORTED.maxRules;
 
 function expectFew(rules: unknown, what: string) {

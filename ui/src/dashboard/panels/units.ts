@@ -73,7 +73,7 @@ function currency(symbol: string, isAfter = false): Format {
   };
 }
 
-/** The whole amount, in the browser's language. */
+/** Returns a format that writes the whole amount, without scaling, in the browser's language. */
 function financial(symbol: string, isAfter: boolean): Format {
   return (value, decimals) => {
     const digits = {
@@ -84,7 +84,10 @@ function financial(symbol: string, isAfter: boolean): Format {
   };
 }
 
-/** Takes sizes as `name=size` or `name=size@from`. Names of three letters or more have a plural, but for `singular`. */
+/**
+ * Returns a format for durations. `units` lists sizes as `name=size` or `name=size@from`. Names of three
+ * letters or more get a plural, except for the name `singular`.
+ */
 function timed(units: string, singular = ''): Format {
   const sizes = units.split(' ').map((unit): Size => {
     const [name = '', size, from = size] = unit.split(/[=@]/);
@@ -155,7 +158,7 @@ function dated(pattern: string, today = pattern): Format {
   });
 }
 
-/** In the order and with the signs of the browser's language. */
+/** Returns a format that writes dates with the order and the separators of the browser's language. */
 function localDate(hasDateToday: boolean): Format {
   const time = { hour: '2-digit', minute: '2-digit', second: '2-digit', timeZone: 'UTC' } as const;
   const whole = new Intl.DateTimeFormat([], { year: 'numeric', month: '2-digit', day: '2-digit', ...time });

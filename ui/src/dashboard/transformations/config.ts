@@ -11,7 +11,7 @@ import { checkMade } from './reshape';
 interface Source {
   field: Field;
   name: string;
-  /** The `handlerKey`, or nothing. */
+  /** The field's `handlerKey`, or an empty string if the field is not used. */
   use: string;
   /** The step's entry for the field, if it has one. */
   mapping: Json | undefined;
@@ -35,7 +35,7 @@ function sourcesOf(frame: Frame, options: Json): Source[] {
   });
 }
 
-/** Returns a function that gives a field the settings that the sources have by `read`. */
+/** Reads a setting from each source with `read`, and returns a function that gives a field these settings. */
 function configurerOf(sources: Source[], read: (source: Source) => Value, more: Json = {}) {
   const config: Record<string, unknown> = { ...more };
   const steps: Json[] = [];
@@ -62,7 +62,7 @@ function configurerOf(sources: Source[], read: (source: Source) => Value, more: 
   });
 }
 
-/** Value mappings, of which each row has one. */
+/** Builds one value mapping from each row of the sources. */
 function valueMappingsOf(sources: Source[]): Json {
   const [values, texts, colours] = ['value', 'text', 'color'].map(
     (part) => sources.find(({ use }) => use === `mappings.${part}`)?.field.values,

@@ -5,7 +5,7 @@ import { patternOf } from '../patterns';
 import { objects, text, Unsupported } from '../read';
 import { checkSize, fieldNamed, fieldOf, lengthOf } from './columns';
 
-/** A line has at most as many fields. */
+/** The most fields that are extracted from one line. */
 export const MAX_EXTRACTED = 1_000;
 
 type Parser = (source: string) => unknown;
@@ -19,7 +19,7 @@ function json(source: string): unknown {
 }
 
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*"?|'(?:[^'\\]|\\.)*'?`;
-/** A word, and its value if it is a key. */
+/** Matches a word, and the value after it if the word is a key. */
 const PAIR = new RegExp(String.raw`(${QUOTED}|[^\s,;&{}=:"']+)(?:(?:=|:\s*)(${QUOTED}|[^\s,;&{}]*))?`, 'g');
 
 const unquoted = (word: string) =>

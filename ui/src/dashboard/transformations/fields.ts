@@ -20,7 +20,7 @@ import { joinByField } from './joins';
 
 type Test = (field: Field, name: string) => boolean;
 
-/** Undefined if the options name nothing. */
+/** Returns a test for the fields that the options name, or undefined if they name none. */
 function testOf(options: Json): Test | undefined {
   const names = new Set(list(options['names']));
   const source = text(options['pattern']);
@@ -147,7 +147,7 @@ const OPERATORS = new Map<string, (left: number, right: number) => number>([
 
 interface Calculation {
   name: string;
-  /** Undefined if the frame lacks an operand. */
+  /** Returns the calculated values, or undefined if the frame lacks an operand. */
   valuesOf: (frame: Frame) => Value[] | undefined;
 }
 
@@ -178,7 +178,8 @@ function binary(options: Json, frames: Frame[]): Calculation {
 function reduceRow(options: Json, frames: Frame[]): Calculation {
   const id = text(options['reducer']) || 'sum';
   const isIncluded = testOf({ names: options['include'] }) ?? ((field) => field.type === 'number');
-  // Here Grafana counts nulls too, and files count the series of sparse results that way.
+  // In this calculation, Grafana counts nulls too. Dashboards rely on that to count the series of sparse
+  // results.
   const countsNulls = id === 'count' && options['nullValueMode'] !== 'connected';
   const valuesOf = (frame: Frame) => {
     const fields = frame.fields.filter((field) => isIncluded(field, nameOf(field, frame, frames)));

@@ -80,7 +80,8 @@ export function joinByField(frames: Frame[], options: Json): Frame[] {
       .map((field) => ({
         ...field,
         name: field.name === 'Value' && frame.name ? frame.name : field.name,
-        // With labels, even none, time fields are numbered like other fields of equal name.
+        // Every field gets `labels`, even empty ones, so that time fields are numbered like other fields of
+        // equal name.
         labels: { ...(frame.name && field.name !== 'Value' && { name: frame.name }), ...field.labels },
         heldName: undefined,
         isPadded: mode === 'outer' || field.isPadded,

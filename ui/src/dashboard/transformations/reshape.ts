@@ -104,7 +104,7 @@ export function partitionByValues(frames: Frame[], options: Json): Frame[] {
     const name = asLabels !== false ? frame.name : append && frame.name ? `${frame.name} ${title}` : title;
     return withRows({ refId: '', name, fields }, rows);
   });
-  // A field that had a display name would have the same one in every part, so its part is added to it.
+  // A field's display name would be the same in every part, so the part's name is added to it.
   return parts.map((part) => ({
     ...part,
     fields: part.fields.map((field, at) =>

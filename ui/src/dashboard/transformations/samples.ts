@@ -7,7 +7,10 @@ import { checkSize, rowsOf, timeOf, withRows } from './columns';
 /** The time field of a series remembers the query's steps, so that a chart can show the gaps again. */
 type TimeField = Field & { steps?: readonly Value[] };
 
-/** A frame passes this only once, because a null that a transformation made is a row like any other. */
+/**
+ * Removes the rows that have no sample. A frame is filtered only once, because a null that a transformation
+ * made is a row like any other.
+ */
 export function samplesOnly(frame: Frame): Frame {
   const [time, ...others]: TimeField[] = frame.fields;
   if (time?.type !== 'time' || time.steps) return frame;

@@ -64,7 +64,7 @@ function deliveryText({ state, detail, time }: Delivery): string {
 }
 
 function Deliveries({ routing, zone }: { routing: Routing; zone: Zone }) {
-  // Without a configuration, alerts go to a receiver of this name, which has no integration.
+  // Without a configuration, alerts go to the receiver `nobody`, which has no integration.
   const isConfigured =
     routing.receivers.some((name) => name !== 'nobody') ||
     routing.deliveries.some(({ integration }) => integration);

@@ -33,7 +33,7 @@ interface SectionProps {
   title: string;
   /** The address of the whole view. */
   all: string;
-  /** What the rows were selected by, so that the reader sees whose they are. */
+  /** Says how the rows were selected, so that the reader sees what they belong to. */
   selection?: string;
   notes?: string[];
   children: ComponentChildren;

@@ -20,7 +20,7 @@ const STATES = {
   pending: 'Pending',
 };
 
-/** Named as the API's parameters are. */
+/** The filters have the names of the API's parameters. */
 export type Filters = Record<'search' | 'filter' | 'state' | 'receiver', string | undefined>;
 
 export function filtersOf(params: URLSearchParams): Filters {

@@ -18,7 +18,7 @@ import { Status } from './status';
 const POLL_MS = 10_000;
 /** How many groups or ungrouped alerts are listed at first. */
 const PAGE = 50;
-/** More would let the storm of one rule push the others out of sight. */
+/** With more rows, a storm of alerts from one rule would push the other groups out of sight. */
 const ROWS_PER_GROUP = 3;
 /** With more groups, the node would list no alerts for the last ones. */
 const MAX_GROUPS = 300;
@@ -84,7 +84,7 @@ function AlertRow({ alert, isOnly }: { alert: api.Alert; isOnly: boolean }) {
 
 interface GroupProps {
   title: string;
-  /** They select the group's alerts. */
+  /** The filters that select the group's alerts. */
   filters: Filters;
   group: Pick<api.Group, 'matched' | 'alerts'> & Partial<api.Group>;
   isOnly: boolean;
@@ -200,7 +200,8 @@ export function AlertList({ hasRules }: { hasRules: boolean }) {
   const { data, error } = usePolled(POLL_MS, JSON.stringify(asked), async (signal): Promise<Result> => {
     return { summary: await api.fetchSummary(asked, signal), filters, by };
   });
-  // After a refused filter, the last result would pass for its result.
+  // If the node refuses a filter, the previous result is hidden, because it would look like that filter's
+  // result.
   const summary = error?.status === 400 ? undefined : data?.summary;
   const alerts = summary?.groups?.flatMap((group) => group.alerts) ?? summary?.alerts ?? [];
   const labelNames = new Set(alerts.flatMap(({ labels }) => Object.keys(labels)));

@@ -195,7 +195,10 @@ function Existing({ id }: { id: string }) {
   );
 }
 
-/** It is open while the URL has `silence`, with the matchers of a new silence, or `silence_id`. */
+/**
+ * The dialog for a silence. It is open while the URL has the parameter `silence_id`, or `silence` with the
+ * matchers of a new silence.
+ */
 export function SilenceEditor() {
   const { params } = useUrlState();
   const [id, matchers] = [params.get('silence_id'), params.get('silence')];

@@ -10,9 +10,9 @@ export interface TypedSpan {
 
 interface SpanProps {
   typed: TypedSpan;
-  /** What the texts mean, or why they are invalid. */
+  /** The span that the typed texts describe, or the reason why they are invalid. */
   span: Span | string;
-  /** By their titles. */
+  /** The presets, keyed by their titles. */
   presets: Record<string, Partial<TypedSpan>>;
   presetsLabel: string;
   onChange: (typed: Partial<TypedSpan>) => void;

@@ -115,7 +115,10 @@ function KindFilter({ changes, chosen }: { changes: Change[]; chosen: string | u
   );
 }
 
-/** The doubts come first. The warnings repeat them for clients that know no doubts. */
+/**
+ * Returns the doubts, and then the other warnings. The node repeats each doubt as a warning for clients that
+ * don't read doubts.
+ */
 function notesOf({ doubts = [], warnings }: Diagnosis): string[] {
   const messages = doubts.map(({ message }) => message);
   return [

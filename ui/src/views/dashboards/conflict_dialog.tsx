@@ -16,7 +16,7 @@ import { savedText } from './versions';
 interface ConflictProps {
   uid: string;
   model: Model;
-  /** It is undefined if the dashboard was deleted. */
+  /** The stored dashboard, or undefined if it was deleted. */
   stored: Stored | undefined;
   /** Saves the model in place of this revision. */
   onReplace: (revision: number) => Promise<void>;

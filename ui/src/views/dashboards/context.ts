@@ -29,15 +29,18 @@ import { zoneNamed } from '../../zone';
 const MIN_REFRESH_MS = 5_000;
 const MAX_REFRESH_MS = 86_400e3;
 
-/** The variables with the range for which they were found, so that a change of both queries each panel once. */
+/**
+ * The variables, together with the time range for which they were resolved. When both change, each panel is
+ * therefore queried only once.
+ */
 export interface Context extends Resolved {
   time: DashboardTime;
   sources: Sources;
-  /** Changes when the user asks for a refresh. */
+  /** A number that changes when the user asks for a refresh. */
   round: number;
   /** The time of the last refresh. */
   clockMs: number;
-  /** Changes with what the user chooses, but not with the clock. */
+  /** A key that changes with the user's choices, but not with the clock. */
   selection: string;
   /** The meaning of some transformations depends on it. */
   schemaVersion: number | undefined;
@@ -201,7 +204,7 @@ export function useDashboardContext(uid: string, dashboard: Json) {
     };
   });
   const choose = (name: string, values: string[]) => {
-    // An earlier choice may still be loading.
+    // The variables that were already marked stay marked, because an earlier choice may still be loading.
     checked.current = new Set([...checked.current, ...dependentsOf(name, definitions)]);
     setParams({ [`var-${name}`]: values.length > 0 ? values : '' });
   };

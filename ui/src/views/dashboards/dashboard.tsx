@@ -34,7 +34,7 @@ function useDocumentTitle(title: string) {
   }, [title]);
 }
 
-/** The URL has a variable only once it was changed, so these links add the others. */
+/** Offers links to the dashboard. The URL has only the variables that were changed, so these links add the others. */
 function Share({ uid, variables }: { uid: string; variables: Variable[] }) {
   const { params } = useUrlState();
   const { from, to, fromMs, toMs } = useTimeRange();

@@ -10,7 +10,7 @@ import { Drafts } from '../../drafts';
 const MAX_UNDO = 100;
 const NO_FINDINGS: Pick<Report, 'problems' | 'warnings'> = { problems: [], warnings: [] };
 
-/** A dashboard, and for the id of each panel that can't be shown, what is missing. */
+/** A dashboard that the node has checked. `missing` says, by panel id, what each panel that can't be shown needs. */
 export interface Checked {
   model: Model;
   missing: ReadonlyMap<number, string[]>;
@@ -51,7 +51,7 @@ interface KeptState {
   warnings: string[];
 }
 
-/** Of the states that Undo returns to, only the first is kept. */
+/** A draft as it is stored in the browser. Only the first of the states that Undo returns to is kept. */
 interface KeptDraft extends Pick<Draft, 'revision' | 'hasLostSteps' | 'form'> {
   current: KeptState;
   earlier: KeptState[];
@@ -111,7 +111,7 @@ export function setForm(key: string, form: Draft['form']) {
   if (draft && draft.form !== form) drafts.put(key, { ...draft, form });
 }
 
-/** What a page shows as the stored dashboard, if only a draft is left of it. */
+/** Returns a stand-in for the stored dashboard, for a page that has only a draft of it left. */
 export const standInFor = (uid: string, { revision, current }: Draft) =>
   ({ uid, revision, title: uid, json: sourceOf(current.model), report: NO_FINDINGS }) as Stored;
 

@@ -85,7 +85,7 @@ const OF_CELLS: Setting[] = [
   { label: 'Column width', path: 'custom.width', kind: 'number' },
   { label: 'Footer', path: 'custom.footer.reducers', kind: 'words', choices: CALCULATIONS },
 ];
-/** These make sense only for some of the fields. */
+/** The settings that only an override offers, because they make no sense for all fields at once. */
 export const ONLY_OVERRIDDEN: Setting[] = [
   { label: 'Colour', path: 'color.fixedColor', choices: COLOURS },
   { label: 'Hidden', path: 'custom.hideFrom.viz', kind: 'switch' },

@@ -10,18 +10,18 @@ import { NumberField, SelectField, SwitchField, TextField } from './fields';
 
 export interface Setting {
   label: string;
-  /** The keys that lead to its value, with dots between them. */
+  /** The keys that lead to the setting's value, with dots between them. */
   path: string;
   /** `words` is a list of texts, which are typed with commas. Without a kind or choices, it is a text. */
   kind?: 'number' | 'switch' | 'words';
   /** The text of each value to choose from. With `words`, several can be chosen. */
   choices?: Record<string, string>;
-  /** What applies while the key is absent. */
+  /** The default, which applies while the key is absent. */
   usual?: unknown;
   placeholder?: string;
   required?: boolean;
   suggestions?: string[];
-  /** For a long text, such as a query. */
+  /** Whether the input is wide enough for a long text, such as a query. */
   isWide?: boolean;
 }
 
@@ -32,7 +32,7 @@ export interface FormProps {
 
 export const choicesOf = (...names: string[]) => Object.fromEntries(names.map((name) => [name, name]));
 
-/** It keeps what is typed, because a comma at the end isn't in the list yet. */
+/** An input for a list of words. The input keeps the typed text, because the list can't represent a trailing comma. */
 function Words({
   label,
   placeholder,
@@ -116,7 +116,7 @@ interface ItemsProps<T> {
 
 /** A list whose items can be added, moved and removed. */
 export function Items<T>({ name, items, onChange, create, children }: ItemsProps<T>) {
-  // Some fields keep what was typed, so they start again when an item gets another place.
+  // Some fields keep the text that was typed, so they are mounted again when an item moves.
   const [moves, setMoves] = useState(0);
   const rearrange = (changed: T[]) => {
     setMoves(moves + 1);

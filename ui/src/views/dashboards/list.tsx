@@ -18,7 +18,7 @@ import { ImportDialog } from './import';
 import { FormDialog, Star } from './parts';
 import { savedText } from './versions';
 
-/** With more, a round would take hours, and the address of the playlist would be too long. */
+/** With more dashboards, a round would take hours, and the address of the playlist would be too long. */
 const MAX_PLAYED = 50;
 
 function NewDialog({ onClose }: { onClose: () => void }) {
@@ -95,7 +95,7 @@ function Entry({ summary, onDelete }: { summary: Summary; onDelete: () => void }
 interface Group {
   title: string;
   entries: Summary[];
-  /** The parameters of a playlist that shows them. */
+  /** The parameters of a playlist that shows the group's dashboards. */
   chosen: Record<string, string | string[] | undefined>;
 }
 

@@ -67,7 +67,7 @@ function ExemplarLinks({ data, zone }: { data: Loaded; zone: Zone }) {
   );
 }
 
-/** Takes the place of the content. */
+/** A message that takes the place of the panel's content. */
 function Notice({ state, lines, queries }: { state: 'bad' | 'unknown'; lines: string[]; queries: Query[] }) {
   return (
     <div class="dash-notice" tabIndex={0}>
@@ -116,7 +116,7 @@ function Content({ queries, ...props }: ContentProps & { queries: Query[] }) {
   return error ? <Notice state="bad" lines={[messageOf(error)]} queries={queries} /> : content;
 }
 
-/** What a panel asks for, or why it can't. It is empty until the panel has been in sight. */
+/** What a panel requests, or the error that prevents it. The plan is empty until the panel has been in sight. */
 interface Plan {
   panel?: Json;
   scope?: Scope;
@@ -182,14 +182,14 @@ function useOverdueMs(isCurrent: boolean, askedMs = 0): number | undefined {
 }
 
 interface PanelViewProps {
-  /** Annotations name a panel by it. */
+  /** The id by which annotations name the panel. */
   id?: number | undefined;
   json: Json;
   scope: Scope;
   context: Context;
-  /** What the node's check says that it needs. */
+  /** The unsupported features that the panel needs, according to the node's check. */
   missing?: string[] | undefined;
-  /** Precedes the title. */
+  /** The handle is shown before the title. */
   handle?: ComponentChildren;
   /** The first entries of its menu. */
   menu?: (close: () => void) => ComponentChildren;
@@ -208,7 +208,7 @@ export function PanelView({ id = 0, json, scope, context, missing, handle, menu,
     [json, scope, context, width, isInSight],
   );
   planned.current = plan;
-  // A copy stands for another value if the options of its variable change.
+  // A repeated panel's copy stands for another value if the options of its variable change.
   const copy = JSON.stringify([...scope].filter(([name, binding]) => binding !== context.scope.get(name)));
   const intent = useMemo(() => ({}), [json, context.selection, copy, width]);
   const { data, isCurrent } = usePanelData(

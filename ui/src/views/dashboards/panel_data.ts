@@ -49,15 +49,16 @@ export interface Loaded extends PanelData {
   key: string;
   intent: object;
   span: Span;
-  /** The view's time when it was asked for. */
+  /** The view's time when the data was requested. */
   clockMs: number;
   /** A metric without series, if the panel is empty. */
   absent?: string | undefined;
 }
 
 /**
- * Returns the last data. Leaving the viewport aborts the requests, and so does a new `intent`, which stands for what
- * the user has chosen. The clock alone doesn't, or a query that is slower than the auto-refresh would never finish.
+ * Returns the panel's latest data. The requests are aborted when the panel leaves the viewport, or when
+ * `intent` changes, which stands for the user's choices. A change of the clock alone aborts nothing, because
+ * a query that is slower than the auto-refresh would never finish.
  */
 export function usePanelData(
   wanted: Wanted | undefined,

@@ -37,7 +37,10 @@ const NEW_PANEL: Json = {
   },
 };
 
-/** The names of the fields after some transformations. The preview shows why one of these fails. */
+/**
+ * Returns the names of the fields after some transformations. An error is not reported here, because the
+ * preview shows it.
+ */
 function namesAfter(frames: Frame[], steps: Json[], { scope, schemaVersion, time }: Context): string[] {
   try {
     const all = transform(
@@ -58,11 +61,11 @@ function namesAfter(frames: Frame[], steps: Json[], { scope, schemaVersion, time
 
 interface EditorProps {
   model: Model;
-  /** Absent for a new panel. */
+  /** The panel that is edited, or undefined for a new panel. */
   edited: Panel | undefined;
   missing: string[] | undefined;
   context: Context;
-  /** `section` is the index of the one that the user has chosen for it. */
+  /** `section` is the index of the section that the user has chosen for the panel. */
   onApply: (json: Json, section: number | undefined) => Promise<void>;
   /** What was entered before the page was left. */
   kept: PanelForm | undefined;
@@ -81,7 +84,7 @@ export function PanelEditor({
   onClose,
 }: EditorProps) {
   const json = edited?.json;
-  // The grid decides these, whatever the JSON says.
+  // The grid decides `id` and `gridPos`, so they are left out of the JSON that is edited.
   const original = useMemo(() => {
     const { id: _, gridPos: __, ...rest } = json ?? NEW_PANEL;
     return rest;
@@ -114,7 +117,7 @@ export function PanelEditor({
     if (changed !== original || !json || section !== undefined) await onApply(tidied(changed), section);
     onClose();
   };
-  // The fields are those of today's panels.
+  // The form has the fields of current panel types, so a panel of an old type is converted first.
   const converted = useMemo(() => migrate(panel), [panel]);
   const form = {
     json: converted,

@@ -83,7 +83,7 @@ export function FormDialog(props: DialogProps) {
 }
 
 interface PopupProps {
-  /** The content of the button that opens it. */
+  /** The content of the button that opens the popup. */
   button: ComponentChildren;
   label?: string;
   class?: string;

@@ -24,19 +24,20 @@ export function Playlist() {
     if (!isValid) return;
     let waits = 0;
     const timer = setInterval(() => {
-      // With a slow node, no dashboard would ever be seen.
+      // The playlist waits for the values, because with a slow node it would otherwise never show any.
       if (isAnyAwaited() && ++waits <= MAX_WAITS) return;
       waits = 0;
       setTurn((before) => before + 1);
     }, everyMs);
     return () => clearInterval(timer);
   }, [everyMs]);
-  // Each turn lists them again, so a screen that nobody touches follows the tags. While that fails, the dashboard stays.
+  // Each turn lists the dashboards again, so that an unattended screen follows changes of tags. While listing
+  // fails, the current dashboard stays.
   const { data, error, loading } = useRequest(`dashboards ${turn}`, async (signal) => ({
     all: await listDashboards(signal),
     turn,
   }));
-  // The next turn would abort the request.
+  // The playlist waits for this request too, because the next turn would abort it.
   useAwaited(loading);
   if (!isValid) return <Empty>The interval “{params.get('play')}” must be a duration from 5s to 1d.</Empty>;
   if (!data) return error ? <ErrorMessage error={error} /> : <Placeholder height={300} />;

@@ -140,7 +140,8 @@ interface TargetProps {
 
 function Target({ target, isLogQl, isForLines, onLanguage, onChange, onRun }: TargetProps) {
   const [refId, query] = [text(target['refId']), queryTextOf(target)];
-  // A chosen language needs a new editor. One that follows from typing must not take the focus away.
+  // Choosing a language mounts a new editor. A language that is detected during typing doesn't, because the
+  // editor would lose the focus.
   const [chosen, choose] = useState('');
   const language = useLogQl();
   const hasLines = query.trim() ? !isMetricQuery(query) : isForLines;

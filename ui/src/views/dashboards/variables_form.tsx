@@ -123,7 +123,7 @@ export function VariablesForm({ json: dashboard, onChange }: FormProps) {
       const changed = withFormerName(edited, json);
       const isSameType = changed['type'] === json['type'];
       const isSame = chosen === language && changed['query'] === query && isSameType;
-      // What Grafana has saved of the old query would contradict the new one.
+      // The `options` and `definition` that Grafana saved for the old query would contradict the new one.
       const { options: _, definition: __, current, ...rest } = changed;
       // A selection can still be among the new values, but a saved text would hide the new default.
       const selection = isSameType &&

@@ -10,7 +10,7 @@ import type { Version } from './drafts';
 interface ConflictProps {
   /** What happened, as a sentence. */
   reason: string;
-  /** It is undefined if the document was deleted. */
+  /** The stored document, or undefined if it was deleted. */
   stored: Version | undefined;
   /** The user's version. */
   own: string;

@@ -22,7 +22,7 @@ export interface RuleDraft {
 
 export interface StoredConfig extends Version {
   templates: Record<string, string>;
-  /** Otherwise it comes from a file, and is read-only here. */
+  /** Whether the configuration was saved in the web UI. If not, it comes from a file and is read-only here. */
   isFromWebUi: boolean;
 }
 
@@ -50,7 +50,7 @@ const FORGOTTEN_SECRET = /<secret>#0\b/;
 
 const isChecked = ({ text, entered = text, checked }: ConfigDraft) => checked?.text === entered;
 
-/** By tenant. */
+/** The drafts of notification configurations, keyed by tenant. */
 export const configDrafts = new Drafts<ConfigDraft>('notifications', {
   hasWork: () => true,
   kept: (draft) => ({

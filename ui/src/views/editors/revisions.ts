@@ -19,7 +19,10 @@ export async function fetchVersion(url: string, options: RequestOptions): Promis
   }
 }
 
-/** Changes a document only if it is still `base`, or without one, still absent. Returns whether it was. */
+/**
+ * Changes a document if it is still at the version `base`, or if `base` is undefined and the document is
+ * still absent. Returns whether the change was made.
+ */
 export async function changeAt(base: Version | undefined, url: string, options: RequestOptions) {
   try {
     await request(url, { ...options, headers: base ? { 'If-Match': base.etag } : { 'If-None-Match': '*' } });

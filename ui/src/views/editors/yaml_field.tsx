@@ -9,10 +9,10 @@ import { useRequest } from '../../query';
 interface YamlFieldProps {
   label: string;
   text: string;
-  /** Without it, the text is read-only. */
+  /** If `onChange` is undefined, the text is read-only. */
   onChange: ((text: string) => void) | undefined;
   checked: Checked | undefined;
-  /** The cursor goes there whenever this is another object. */
+  /** The cursor moves to this finding whenever the property is a different object. */
   place: Diagnostic | undefined;
 }
 

@@ -33,7 +33,8 @@ function useBand(query: string, labels: Labels | undefined, grid: Grid) {
       queryRange(restricted(`anomaly_${edge}(${query})`, [labels ?? {}]), grid, { signal, with: { read } });
     const edges = await Promise.all([request('lower'), request('expected'), request('upper')]);
     const [lower, expected, upper] = edges.map(({ lines }) => lines[0]?.values);
-    // These notes repeat those of the explanation, except for the function's name and a position in our own query.
+    // The notes are rewritten to equal those of the explanation. They differ only in the function's name and
+    // in a position within our own query.
     const notes = edges[1].notes.map((note) =>
       note.replace(/ \(\d+:\d+\)$/, '').replace('anomaly_expected', 'anomaly_score'),
     );

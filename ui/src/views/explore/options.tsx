@@ -13,7 +13,7 @@ import type { Plan, Query } from './plan';
 const STEPS = ['1s', '5s', '15s', '30s', '1m', '5m', '15m', '1h', '6h', '1d'];
 
 interface OptionsProps {
-  /** As they were typed, with their variables. */
+  /** The queries as they were typed, before their variables are filled in. */
   queries: Query[];
   plan: Plan;
   index: number;

@@ -73,7 +73,10 @@ function nonFiniteNote(matrix: Matrix): string | undefined {
   return `Some values are not finite: ${signs.filter(Boolean).join(', ')}.`;
 }
 
-/** The table of series also has the last value with all its digits, because a finger can't open a tooltip. */
+/**
+ * Returns the columns of the table of series. One column has the last value with all its digits, because a
+ * finger can't open a tooltip.
+ */
 function columnsOf(unit: Unit, zone: Zone, isAlone: boolean): Column<Row>[] {
   // A narrow screen has room for one value: the exact one if there is no graph.
   const columns: Column<Row>[] = seriesColumns(unit).map((column, at) =>
@@ -97,7 +100,7 @@ interface ResultProps {
 }
 
 interface DrawnProps extends Omit<ResultProps, 'queries'> {
-  /** Missing in a chart of several queries. */
+  /** The query, or undefined in a chart of several queries. */
   expression: string | undefined;
   matrix: Matrix;
   shape: Shape;

@@ -22,7 +22,10 @@ export const rowUrl = ({ id, by }: Dashboard, labels: Labels) =>
   urlOf('hosts', { kind: id, ...Object.fromEntries(by.map((label) => [`l.${label}`, labels[label] ?? ''])) });
 
 interface OddOnes {
-  /** By `rowKey`, the highest score first. Each row lists the columns in which it is unlike the others. */
+  /**
+   * The odd rows by `rowKey`, with the highest score first. Each row lists the columns in which it is unlike
+   * the others.
+   */
   rows: Map<string, { labels: Labels; columns: { title: string; score: number }[] }>;
   compared: number;
   /** The titles of the columns whose series have no score. */

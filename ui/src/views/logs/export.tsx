@@ -13,7 +13,7 @@ import { MAX_LINES, type PagedLines } from './paging';
 
 interface ExportProps {
   lines: Line[];
-  /** Absent if there are no further lines to load. */
+  /** The paged result, which is absent if there are no further lines to load. */
   paged?: PagedLines;
 }
 

@@ -15,7 +15,7 @@ import { setParams, toggled, useUrlState } from '../../url_state';
 import { filterBy } from './state';
 
 const MAX_VALUES = 10;
-/** The other fields are found by their names. */
+/** The most fields that are listed. The user finds the others by their names. */
 const MAX_LISTED = 100;
 
 interface FieldListProps {

@@ -42,7 +42,10 @@ interface Counts {
   grid: Grid;
   /** The most severe comes first. */
   bars: Bars[];
-  /** The node counts whole bars, and the first and the last may reach beyond the time range. */
+  /**
+   * Whether the counts cover exactly the time range. The node counts whole bars, so the first and the last
+   * bar may reach beyond it.
+   */
   isExact: boolean;
 }
 

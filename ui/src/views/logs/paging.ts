@@ -25,7 +25,7 @@ interface Pages extends Page {
 export interface PagedLines {
   /** The lines of the last search stay while the next is running, and are absent after an error. */
   lines: Line[] | undefined;
-  /** It changes with each result, but not with its further pages. */
+  /** An object whose identity changes with each new result, but not when further pages load. */
   result: object | undefined;
   warnings: string[];
   error: ApiError | undefined;

@@ -26,7 +26,7 @@ import { MAX_TAIL_LINES, useTail } from './tail';
 const SAMPLE_EVERY_MS = 3_000;
 
 export interface ResultsProps {
-  /** With the filters of the search field. */
+  /** The query, including the filters of the search field. */
   query: string;
   time: TimeRange;
   /** Gets the fields of the lines, for the editor's completions. */
@@ -95,7 +95,7 @@ function ListEnd({ paged: { rest, lines = [], loadMore } }: { paged: PagedLines 
   return <p class="list-end faint">{texts[rest]}</p>;
 }
 
-/** A number that changes with a value. */
+/** Returns a number that increases whenever `value` changes. */
 function useVersion(value: unknown): number {
   const last = useRef({ value, version: 0 });
   if (last.current.value !== value) last.current = { value, version: last.current.version + 1 };

@@ -20,7 +20,7 @@ interface Tail {
   lines?: Line[];
   position?: string | undefined;
   responsesBehind: number;
-  /** When and why it last started again. */
+  /** When and why the tail last started again. */
   gap?: { atMs: number; reason: string };
 }
 

@@ -54,14 +54,14 @@ async function assertNoNewErrors(before: ConfigDraft, after: ConfigDraft) {
     throw new Error(`This would make the configuration invalid: ${added.slice(0, 5).join('; ')}`);
 }
 
-/** Puts what was entered in a dialog into the draft, or takes it out again. */
+/** Stores the text of an open dialog in the draft, or removes it if `entered` is undefined. */
 function setEntered(tenant: string, first: ConfigDraft, entered: string | undefined) {
   const draft = configDrafts.get().get(tenant) ?? first;
   const isChanged = entered !== undefined || draft.text !== (draft.base?.text ?? '');
   configDrafts.put(tenant, isChanged ? { ...draft, entered } : undefined);
 }
 
-/** Lets a draft outlive its dialog, and the page. `ofText` is the node's check of its text. */
+/** Keeps a draft beyond its dialog and beyond a reload. `ofText` is the node's check of the draft's text. */
 function useKeeping(tenant: string, unsaved: ConfigDraft | undefined, ofText: Checked | undefined) {
   const templates = unsaved?.templates ?? {};
   const ofEntered = useCheck(unsaved?.entered, (text, signal) =>

@@ -27,7 +27,7 @@ export interface DialogProps {
   config: Json;
   /** Makes a configuration the draft. Throws if it has new errors. */
   onApply: (config: Json) => Promise<void>;
-  /** Gets the configuration that applying the dialog would make, after each change. */
+  /** Called after each change, with the configuration that would result from applying the dialog. */
   onInput: (config: Json) => void;
   onClose: () => void;
 }
@@ -208,7 +208,7 @@ function RouteFields({ json, onChange, names, isRoot }: FormProps & { names: str
   );
 }
 
-/** Without `route`, it adds one at `path`. */
+/** The dialog that edits a route. If `route` is absent, the dialog adds a route at `path`. */
 export function RouteDialog({
   config,
   path,

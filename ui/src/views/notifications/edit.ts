@@ -10,7 +10,7 @@ const SUFFIX = '_configs';
 const FIRST_ROUTE = { group_by: ['alertname'], group_wait: '10s' };
 
 export interface Integration {
-  /** Such as `slack`. */
+  /** The kind of integration, such as `slack`. */
   kind: string;
   json: Json;
 }
@@ -80,7 +80,10 @@ function withReceiverRenamed(config: Json, from: unknown, to: unknown): Json {
   return isObject(config['route']) ? { ...others, route: route(config['route']) } : others;
 }
 
-/** Whatever named the receiver follows a new name. The first receiver gets all alerts. */
+/**
+ * Adds or replaces a receiver. If it is renamed, so are the references to it. The first receiver of a
+ * configuration gets all alerts.
+ */
 export function withReceiver(config: Json, at: number, receiver: Json): Json {
   const old = objects(config['receivers'])[at];
   const route = config['route'] ?? { receiver: receiver['name'], ...FIRST_ROUTE };
@@ -88,7 +91,7 @@ export function withReceiver(config: Json, at: number, receiver: Json): Json {
   return old ? withReceiverRenamed(changed, old['name'], receiver['name']) : changed;
 }
 
-/** The layers follow a new name. */
+/** Adds or replaces a person. If the person is renamed, so are the references in the layers of schedules. */
 export function withPerson(config: Json, at: number, person: Json): Json {
   const from = objects(config['people'])[at]?.['name'];
   const layer = (json: Json) =>

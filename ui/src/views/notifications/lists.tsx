@@ -24,17 +24,20 @@ export interface Editing {
 
 interface ListProps {
   config: Json;
-  /** It is absent if the configuration is read-only. */
+  /** `editing` is undefined if the configuration is read-only. */
   editing: Editing | undefined;
 }
 
 interface RowProps extends Pick<ListProps, 'editing'> {
-  /** What the buttons call it, such as `the receiver ops`. */
+  /** The item's name in the labels of the buttons, such as `the receiver ops`. */
   name: string;
   title: ComponentChildren;
   facts: string[];
   dialog: (props: DialogProps) => ComponentChild;
-  /** The configuration after each of these buttons. Without one, there is no such button. */
+  /**
+   * Each of these functions returns the configuration after its button is pressed. A button without a
+   * function is not shown.
+   */
   up?: (() => Json) | false;
   down?: (() => Json) | false;
   remove?: (() => Json) | false;
@@ -75,7 +78,10 @@ function Row({ editing, name, title, facts, dialog, up, down, remove, buttons, c
   );
 }
 
-/** The changes of an item's place in the list `key`. `within` applies a change to the list's owner. */
+/**
+ * Returns the functions that move or remove an item of the list `key`. `within` applies a change to the
+ * list's owner.
+ */
 function movesOf(key: string, at: number, length: number, within: (change: (owner: Json) => Json) => Json) {
   return {
     up: at > 0 && (() => within((owner) => raised(owner, key, at))),
@@ -232,7 +238,7 @@ interface RouteProps extends ListProps {
   route: Json;
   path: number[];
   siblings: number;
-  /** The parent's receiver. */
+  /** The receiver that the route inherits from its parent. */
   inherited: string;
 }
 

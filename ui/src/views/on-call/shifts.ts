@@ -24,7 +24,7 @@ export function whenText(time: string, zone: Zone): string {
 export const atHour = (ms: number, days: number, hour: number, zone: Zone) =>
   fromWallMs((Math.floor(wallMs(ms, zone) / DAY_MS) + days) * DAY_MS + hour * HOUR_MS, zone);
 
-/** The first shift of somebody else than the person of the first one. A gap counts as somebody else's. */
+/** Returns the first shift that doesn't belong to the person of the first shift. A gap counts as such a shift. */
 export const nextOf = (shifts: Shift[]) => shifts.find(({ person }) => person !== shifts[0]?.person);
 
 /** The start and the end of common overrides, as a user would type them. `shifts` begin now. */
@@ -37,7 +37,7 @@ export function presetsOf(shifts: Shift[], nowMs: number, zone: Zone) {
   const isBefore = (hour: number) => nowMs < atHour(nowMs, 0, hour, zone);
   const sinceFriday = (new Date(wallMs(nowMs, zone)).getUTCDay() + 2) % 7;
   const isWeekend = sinceFriday < 3 || (sinceFriday === 3 && isBefore(DAWN_HOUR));
-  // A single shift ends only because the list does.
+  // If the list has a single shift, its end is only the end of the list, and not a hand-over.
   const handOver = shifts[1]?.start;
   return {
     Tonight: nights(isBefore(DAWN_HOUR) ? -1 : 0, 1),

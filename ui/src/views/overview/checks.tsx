@@ -22,7 +22,7 @@ interface Finding {
   state: State;
   /** A few words for the tile. */
   value: string;
-  /** A sentence, if this needs attention. */
+  /** A sentence that describes the problem, if there is one. */
   problem?: string;
 }
 
@@ -30,7 +30,7 @@ interface Check extends Finding {
   title: string;
   href: string;
   isLoading?: boolean;
-  /** Why it could not be checked. */
+  /** The reason why the check could not be made. */
   error?: string;
 }
 
@@ -45,7 +45,7 @@ function check<T>(
   return { title, href, ...(data ? judge(data) : { state: 'unknown', value: '…', isLoading: true }) };
 }
 
-/** Judges `all` things, of which `failed` are as `word` says. */
+/** Returns the finding for `all` things, of which `failed` are in the bad state that `word` names. */
 function share(
   failed: number,
   all: number,

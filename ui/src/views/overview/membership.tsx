@@ -35,7 +35,7 @@ function noticesOf({ id, state, maintenanceUntilMs, replicas }: Member): Notice[
   return found;
 }
 
-/** Groups of spans come before these. */
+/** The id of the first group of log lines. Groups of spans have lower ids. */
 const FIRST_LINE_GROUP = 0x2_0040;
 
 const nameOf = (group: number) =>

@@ -4,7 +4,7 @@ import { withoutStrings } from '../../analysis/promql';
 
 export interface Condition {
   query: string;
-  /** It is empty if the query alone is the expression. */
+  /** The comparison operator, or an empty string if the query alone is the expression. */
   operator: string;
   threshold: string;
 }
@@ -30,10 +30,16 @@ function outline(expression: string, keepsGroups: boolean): string {
   return kept;
 }
 
-/** Stands for a group in parentheses that filters by a comparison. No outline has a quote. */
+/**
+ * In an outline, this character replaces a group in parentheses that filters by a comparison. Outlines have
+ * no other quotes.
+ */
 const FILTERING = '"';
 
-/** Whether an outline without groups compares, or has an operand of a set operator that is just a filtering group. */
+/**
+ * Returns whether an outline without groups filters: it has a comparison, or an operand of a set operator is
+ * just a filtering group.
+ */
 const filters = (flat: string) =>
   COMPARISON.test(flat) || flat.split(SET_OPERATOR).some((operand) => operand.trim() === FILTERING);
 

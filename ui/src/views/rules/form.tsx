@@ -58,13 +58,13 @@ export function newRule(query: string, language: Language): Json {
 
 interface RuleProps extends FormProps {
   language: Language;
-  /** Whether its group is stored. */
+  /** Whether the rule's group is stored. */
   isStored: boolean;
 }
 
 function ConditionFields({ json, onChange, language, isStored }: RuleProps) {
   const expression = text(json['expr']);
-  // Only a comparison that nobody has chosen gives way to one in the query.
+  // A suggested comparison is dropped when the query gets its own. A comparison that the user chose stays.
   const [isSuggested, setSuggested] = useState(() => {
     const { query } = conditionOf(expression);
     return (
@@ -132,7 +132,10 @@ function ConditionFields({ json, onChange, language, isStored }: RuleProps) {
   );
 }
 
-/** The labels apart from those with a field of their own. The rows are kept here, because a name may be half typed. */
+/**
+ * The inputs for a rule's labels, except for those in `apart`, which have their own fields. The rows are kept
+ * as state, because a name may be half typed.
+ */
 function LabelFields({ json, onChange, apart }: FormProps & { apart: string[] }) {
   const labels = object(json['labels']);
   const [rows, setRows] = useState(() =>

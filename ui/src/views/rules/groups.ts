@@ -10,7 +10,7 @@ export interface ListedRule extends Rule {
 
 export interface Group extends RuleGroup {
   rules: ListedRule[];
-  /** Of all its rules, whatever the filters. */
+  /** The counts cover all rules of the group, whatever the filters. */
   counts: { rules: number; err: number; firing: number; pending: number };
   /** The evaluations that were due since the last one. */
   missed: number;

@@ -109,7 +109,10 @@ interface PreviewProps {
   onLeave: () => void;
 }
 
-/** Mount it anew for each text. Unmounting aborts its request, which stops the node's work. */
+/**
+ * Previews a rule group. Mount the component anew for each text. Unmounting aborts its request, which stops
+ * the node's work.
+ */
 export function Preview({ language, text, onLeave }: PreviewProps) {
   const { data, error } = useRequest('preview', async (signal) => {
     const [response, external] = await Promise.all([

@@ -8,7 +8,7 @@ import { changeAt, fetchVersion } from '../editors/revisions';
 export type Language = 'promql' | 'logql';
 
 export interface GroupId {
-  /** It is fixed when an action begins, because the URL may name another tenant before the action ends. */
+  /** The tenant is fixed when an action begins, because the URL may name another one before the action ends. */
   tenant: string;
   language: Language;
   namespace: string;

@@ -12,7 +12,7 @@ import { count, exactValue, formatValue } from '../../units';
 import { urlOf } from '../../url_state';
 import type { Group, ListedRule } from './groups';
 
-/** The Alerts view has the others. */
+/** The most alerts that are listed for a rule. The Alerts view has the others. */
 const MAX_ALERTS = 20;
 
 const HEALTH: Record<ListedRule['health'], [State, string]> = {

@@ -11,7 +11,7 @@ export type Counts = Record<Health | 'erring' | 'dropped', number>;
 
 export interface Pool {
   name: string;
-  /** Of all its targets, whatever the filters. */
+  /** The counts cover all targets of the pool, whatever the filters. */
   counts: Counts;
   targets: Target[];
   dropped: DroppedTarget[];

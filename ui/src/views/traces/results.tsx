@@ -16,10 +16,13 @@ import { Scatter } from './scatter';
 
 const LIMITS = [50, 200, 1_000] as const;
 const MAX_NAMED_SERVICES = 3;
-/** A row has no room for more. */
+/** The most values that fit into a row. */
 const MAX_VALUES = 12;
 
-/** A trace, or one of its matched spans. A span has the fields of its trace, so that sorting keeps it below that. */
+/**
+ * A trace, or one of its matched spans. A span has the fields of its trace, so that sorting keeps the span
+ * below the trace.
+ */
 type Listed = Summary & { span?: MatchedSpan };
 
 function listedOf(traces: Summary[]): Listed[] {
@@ -77,7 +80,7 @@ function columnsOf(traces: Summary[], zone: Zone): Column<Listed>[] {
       title: 'Trace',
       by: ({ service, name }) => `${service} ${name}`,
       cell: ({ id, service, name }) => (
-        // The keyboard reaches the row instead.
+        // Tab skips this link, because the keyboard selects the whole row.
         <a href={withSearch({ trace: id })} tabIndex={-1}>
           <b>
             <Name text={service} />

@@ -18,7 +18,10 @@ const MIN_AXIS_MS = 20e3;
 
 interface ScatterProps {
   traces: Summary[];
-  /** The range in which `traces` are all that match. Without it, older ones are missing. */
+  /**
+   * The time range in which `traces` holds all matching traces. If the range is undefined, older traces are
+   * missing.
+   */
   range: Span | undefined;
   zone: Zone;
 }

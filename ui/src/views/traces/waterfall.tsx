@@ -14,7 +14,10 @@ import { useDrag, type Zoom, zoomAction } from './zoom';
 
 /** Must match the row height in the styles. */
 const ROW_PX = 28;
-/** The styles limit the waterfall to fewer rows, so that scrolling shows no gaps. */
+/**
+ * The number of rendered rows. The styles limit the waterfall's height to fewer rows, so that scrolling shows
+ * no gaps.
+ */
 const RENDERED_ROWS = 56;
 const OVERSCAN_ROWS = 8;
 const PAGE_ROWS = 15;
@@ -33,7 +36,7 @@ interface WaterfallProps extends Timeline {
   rows: Row[];
   /** The selected row, or -1. */
   index: number;
-  /** A change scrolls to the selected row. */
+  /** Whenever this number changes, the waterfall scrolls to the selected row. */
   jumps: number;
   matches: Matches;
   onSelect: (key: string) => void;
