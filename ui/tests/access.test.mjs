@@ -154,7 +154,7 @@ test('a token logs in, and a foreign page reads and changes nothing', async () =
       }
     }
     await changesNothing(foreign, cluster.url());
-    // It can't read the web UI through a frame either.
+    // The foreign page can't read the web UI through a frame either.
     assert.equal(await framed(foreign, cluster.url()), '');
   }
   assert.ok(await kept({ authorization: `Bearer ${token}` })());

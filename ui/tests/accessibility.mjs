@@ -35,7 +35,7 @@ export async function assertAccessible(page, name) {
   for (const width of WIDTHS) {
     await page.setViewportSize({ width, height: 900 });
     await settled(page);
-    // That ends by scrolling to the top, where a dashboard's panels then load for the new width.
+    // The first wait ends by scrolling to the top, where a dashboard's panels then load for the new width.
     await settled(page);
     const sideways = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
     for (const [colorScheme, rules] of Object.entries(RULES)) {

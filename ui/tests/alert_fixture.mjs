@@ -46,7 +46,7 @@ export async function postAlerts(cluster, tenant, alerts) {
   assert.ok(sent.ok, await sent.text());
 }
 
-/** Of `count` alerts, all are older or less severe than the last one, `DatabaseDown`. */
+/** Raises `count` alerts. The last one is `DatabaseDown`, and all others are older or less severe. */
 export async function raiseStorm(cluster, tenant, count) {
   const older = Array.from({ length: count - 1 }, (_, n) => ({
     labels: {

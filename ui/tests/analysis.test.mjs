@@ -44,7 +44,10 @@ const checkbox = (name) => page.getByRole('checkbox', { name });
 const applyRule = (name, rule) =>
   cluster.apply('rules', `${name}.yml`, `groups:\n- name: ${name}\n  interval: 1s\n  rules:\n  ${rule}\n`);
 
-/** Where the graph has pixels of the band, and of unusual points: the first and last, as shares of the time range. */
+/**
+ * Returns where the graph has pixels of the band and of unusual points. For each kind, it gives the first and
+ * the last position as shares of the time range.
+ */
 function painted() {
   return page.locator('.chart canvas').evaluate((canvas) => {
     const { offsetLeft, clientWidth } = document.querySelector('.u-over');
@@ -238,10 +241,10 @@ test('an alert is diagnosed by its labels, and its link outlasts it', async () =
   assert.match(await ranked(), /checkout_errors_total/);
 });
 
-// It comes last, because the lines add a list to every diagnosis.
+// This test comes last, because its lines add a list to every diagnosis.
 test('new patterns of log lines are listed as text, with their echoes and a link to the lines', async () => {
   const path = '/api/v1/import/logs?labels=service_name&message=text';
-  // The first write founds the groups, and gets 503 if that takes long. A repeated request is stored once.
+  // The first write creates the groups, and gets 503 if that takes long. A repeated request is stored once.
   await until('the groups of lines', async () => {
     const { status } = await fetch(cluster.url() + path, { method: 'POST', body: incidentLines(endMs) });
     assert.ok([204, 503].includes(status), `status ${status}`);

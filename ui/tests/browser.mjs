@@ -12,7 +12,7 @@ function onPath(...names) {
         accessSync(join(folder, name), constants.X_OK);
         return join(folder, name);
       } catch {
-        // Elsewhere, perhaps.
+        // The program may be in another directory.
       }
     }
   }
@@ -67,7 +67,8 @@ async function fromDist(context) {
     async (route) => {
       const name = new URL(route.request().url()).pathname.slice(1);
       let answer = await route.fetch();
-      // The binary may be older than a chunk or a view. Another one has the same headers.
+      // The binary may be too old to have this chunk or view. Another file of the same kind has the same
+      // headers.
       if (answer.status() === 404)
         answer = await route.fetch({
           url: new URL(name.endsWith('.js') ? '/app.js' : '/explore', answer.url()).href,
@@ -101,7 +102,7 @@ export async function open(browser, { width = 1_024, height = 900, scheme = 'lig
 export async function settled(page) {
   await page.evaluate(async (timeoutMs) => {
     const deadline = performance.now() + timeoutMs;
-    // Two frames in a row, since a new width is known only after the first.
+    // The page must be calm for two frames in a row, because a new width is known only after the first.
     for (let calm = 0; calm < 2;) {
       await new Promise(requestAnimationFrame);
       const waiting = document.querySelector('#page:empty, main:empty, .placeholder, .loading');

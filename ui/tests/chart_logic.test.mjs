@@ -61,7 +61,7 @@ test('the ticks of a time axis are round on the clocks of its zone', () => {
       200,
       '29T00:00 01:00, 29T01:00 03:00, 29T02:00 04:00',
     ],
-    // They show 02:00 twice.
+    // The clocks show 02:00 twice.
     [
       'Europe/Berlin',
       '2026-10-24T23:30',

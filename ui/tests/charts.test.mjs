@@ -76,7 +76,7 @@ test('charts that are refreshed or replaced leave no canvas and no listener behi
   const countOf = async (type) => {
     const { result } = await devtools.send('Runtime.evaluate', { expression: `${type}.prototype` });
     const objectGroup = 'counted';
-    // This collects the garbage first.
+    // `queryObjects` collects the garbage first.
     const { objects } = await devtools.send('Runtime.queryObjects', {
       prototypeObjectId: result.objectId,
       objectGroup,

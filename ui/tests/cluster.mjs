@@ -112,7 +112,7 @@ export class Cluster {
 
   async stop() {
     const ended = new Promise((resolve) => this.child.once('exit', resolve));
-    // Nodes die with it.
+    // Killing `quorate dev` also ends its nodes.
     this.child.kill('SIGKILL');
     await ended;
     await rm(this.dir, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });

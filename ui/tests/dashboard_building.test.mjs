@@ -31,7 +31,7 @@ const item = (name) => dialog.getByRole('group', { name, exact: true });
 const panelNamed = (name) => page.getByRole('region', { name, exact: true });
 const shows = (title, value) => panelNamed(title).locator(`[data-value="${value}"]`).first().waitFor();
 const stored = async (uid) => (await cluster.json(`/api/v1/dashboards/${uid}`)).data;
-/** What each chart marks, once that is something. */
+/** Waits until a chart has marks, and returns the marks of each such chart. */
 const marks = async () => {
   const found = () => {
     const all = [...document.querySelectorAll('.dash-body *')].flatMap((element) =>

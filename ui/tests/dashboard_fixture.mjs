@@ -78,7 +78,7 @@ export async function holdRequests(page, query) {
   return {
     /** Waits until a request is held. */
     arrival: oldest,
-    /** Lets the oldest one go on. */
+    /** Lets the oldest held request continue. */
     async passOne() {
       await oldest();
       await held.shift().continue();

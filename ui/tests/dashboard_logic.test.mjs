@@ -374,7 +374,7 @@ test('a panel can have its own range', () => {
   };
   assert.deepEqual(span(NOW, '6h', '1d'), [30, 24, 'last 6h, 1d earlier']);
   assert.deepEqual(span(undefined, '6h', ''), [1, 0, '']);
-  // It ends now, wherever the dashboard's range ends.
+  // A panel's own range ends now, wherever the dashboard's range ends.
   assert.deepEqual(span(NOW, 'now/d', ''), [12, 0, 'now/d']);
   assert.deepEqual(span(NOW, 'now-5d/d', ''), [132, 0, 'now-5d/d']);
   assert.deepEqual(span(NOW - 3 * HOUR, '1h', ''), [4, 3, 'last 1h']);

@@ -181,7 +181,7 @@ test('only panels in sight are queried, and each explains its own trouble', asyn
   const asked = () => queries.map(({ query }) => query).filter((query) => query.startsWith('vector'));
   assert.deepEqual(asked(), []);
 
-  // A refresh keeps the picture, and scrolling away aborts it.
+  // A refresh keeps the picture, and scrolling away aborts the refresh.
   const isHeld = (url) => url.searchParams.get('query') === 'sum(heat)';
   await page.route(isHeld, () => {});
   await Promise.all([
@@ -312,7 +312,7 @@ test('panels are added, edited, moved, resized and removed, and unknown keys sur
     panel(1, 'stat', 'A', [0, 0, 6, 4], 'sum(heat)', { plugin: { own: 1 } }),
     panel(2, 'stat', 'B', [6, 0, 6, 4], 'max(heat)'),
   ];
-  // Without a uid, the title identifies it.
+  // A dashboard without a uid is identified by its title.
   await show({ title: 'Edited', unknown: [1], panels });
   const uid = new URL(page.url()).searchParams.get('uid');
   await button('Edit').click();

@@ -31,7 +31,7 @@ const groupsOf = (file) =>
   (file.groups ?? file.spec?.groups ?? []).filter((group) => Array.isArray(group?.rules));
 const ruleFiles = textsOf(/\.ya?ml$/).filter((text) => groupsOf(readYaml(text)).length > 0);
 const groups = ruleFiles.map(readYaml).flatMap(groupsOf);
-/** The same groups, as another library reads them. */
+/** The groups of the rule files, as another YAML library reads them. */
 const references = ruleFiles.map(meaningOf).flatMap(groupsOf);
 const dashboards = textsOf(/\.json$/).filter((text) => /"schemaVersion"/.test(text));
 const withoutSpaces = (text) => text.replace(/\s+/g, '');

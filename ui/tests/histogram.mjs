@@ -9,7 +9,8 @@ const bytes = (field, content) => [field * 8 + 2, ...varint(content.length), ...
 /** `native_seconds`: six observations, of which one is up to 1, two are up to 2, and three up to 4. */
 export async function writeNativeHistogram(url, atMs) {
   const name = [...bytes(1, Buffer.from('__name__')), ...bytes(2, Buffer.from('native_seconds'))];
-  // Count, one span of three buckets, their differences in zigzag, time.
+  // The fields are the count, one span of three buckets, the buckets' differences in zigzag encoding, and the
+  // time.
   const histogram = [
     ...number(1, 6),
     ...bytes(11, number(2, 3)),
@@ -17,7 +18,7 @@ export async function writeNativeHistogram(url, atMs) {
     ...number(15, atMs),
   ];
   const request = bytes(1, [...bytes(1, name), ...bytes(4, histogram)]);
-  // Snappy, as one literal.
+  // The body is in Snappy's format, as a single uncompressed literal.
   const body = Buffer.from([...varint(request.length), 60 << 2, request.length - 1, ...request]);
   const headers = { 'content-encoding': 'snappy', 'content-type': 'application/x-protobuf' };
   const answer = await fetch(`${url}/api/v1/write`, { method: 'POST', headers, body });

@@ -22,7 +22,7 @@ function drawnValues() {
   };
 }
 
-/** Counts the drawn series and figures that are no series of the API, or the last value of none. */
+/** Counts the drawn series that equal no series of the API, and the figures that equal no series' last value. */
 async function compareWithApi(page, cluster, queries, report) {
   const [series, lasts] = [new Set(), new Set()];
   for (const params of queries) {

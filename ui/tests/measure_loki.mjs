@@ -106,7 +106,7 @@ async function countQueries(cluster, file, queries) {
   }
 }
 
-/** A panel can lack something else than its query. */
+/** Counts the panels that can be shown. A panel may be unsupported even if its query runs. */
 async function countPanels(cluster, file, body) {
   const headers = { 'Content-Type': 'application/json' };
   const response = await fetch(`${cluster.url()}/api/v1/dashboard_check`, { method: 'POST', headers, body });

@@ -12,7 +12,7 @@ import { serve, until } from './cluster.mjs';
 import { startSession } from './session.mjs';
 
 const [HOUR_MS, DAY_MS] = [3_600e3, 86_400e3];
-/** A link names these by their group, and not one by one. */
+/** A link names this many hosts by their group, and not one by one. */
 const MANY_HOSTS = Array.from({ length: 25 }, (_, at) => `h${at + 10}`);
 const PHONE = { width: 390, height: 700 };
 

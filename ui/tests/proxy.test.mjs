@@ -24,7 +24,10 @@ const { cluster, browser } = await startSession(
 );
 let nginx;
 
-/** It keeps `/kept` and strips `/stripped`. A cookie makes it fail, or ask for a login. */
+/**
+ * Returns a configuration of nginx that keeps the prefix `/kept` and strips `/stripped`. A cookie makes nginx
+ * fail, or ask for a login.
+ */
 const configuration = (address, node, nobody) => `
 daemon off; master_process off; pid nginx.pid; events {}
 http {

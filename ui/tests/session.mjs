@@ -4,7 +4,10 @@ import { after } from 'node:test';
 import { launch, open, settled } from './browser.mjs';
 import { Cluster, QUIET } from './cluster.mjs';
 
-/** They end after the file's last test. One tab serves all tests, because a new one takes longer than most of them. */
+/**
+ * Starts a cluster and a browser, which end after the file's last test. One tab serves all tests, because
+ * opening a new one takes longer than most tests.
+ */
 export async function startSession(nodes, settings = QUIET, browserFlags = []) {
   const [cluster, browser] = await Promise.all([Cluster.start(nodes, settings), launch(browserFlags)]);
   const tab = await open(browser);

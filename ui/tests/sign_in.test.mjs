@@ -262,12 +262,12 @@ test('a replayed code is refused, even if the provider accepts it', async () => 
     await other.context.addCookies(cookies);
     await assertRefused(await other.page.goto(callback), reason);
   };
-  // In another browser, and then with a copy of the cookie.
+  // The code is replayed in another browser, first without and then with a copy of the cookie.
   await replay(/no such sign-in/, []);
   provider.faults = {};
   await replay(/invalid_grant/, [flow]);
 
-  // In another sign-in, for which the provider returns the first tokens again.
+  // The code is replayed in another sign-in, for which the provider returns the first tokens again.
   const code = new URL(callback).searchParams.get('code');
   provider.faults = { redirect: (params) => params.set('code', code), tokens: () => first };
   await begin(other);

@@ -59,7 +59,7 @@ async function unfold(hasText) {
   await settled(page);
 }
 
-/** Repeats what the node has, because it would take minutes to load and evaluate so much. */
+/** Multiplies the items in the node's response, because really loading and evaluating so many would take minutes. */
 async function withMultiplied(path, multiply, check) {
   const { data } = await cluster.json(`/api/v1/${path}`);
   const isPath = ({ pathname }) => pathname === `/api/v1/${path}`;

@@ -177,7 +177,7 @@ test('Enter completes the value of a label that begins with digits', async () =>
   assert.equal(await page.locator('.cm-content').innerText(), 'responses{code="503"}');
 });
 
-/** Where notifications have gone. */
+/** The paths to which notifications were sent. */
 const paths = [];
 
 test('a renamed receiver keeps its secret, and a typed secret stays out of the browser’s storage', async () => {

@@ -105,7 +105,7 @@ test('a playlist waits for slow values, but not for ever, and stays during an ou
     for (let done = 0; done < intervals; done++) await own.page.clock.fastForward('01:00:00');
   };
   const isList = ({ pathname }) => pathname === '/api/v1/dashboards';
-  // A view that comes back from a jump of the clock may load itself again, which is no turn.
+  // After a jump of the clock, a view may load itself again. That doesn't count as a turn of the playlist.
   const shown = [];
   own.page.on('request', (request) => {
     const uid = new URL(request.url()).pathname.match(/^\/api\/v1\/dashboards\/(one|two)$/)?.[1];
@@ -181,7 +181,7 @@ test('a panel shows the age of its values while the node is slow', async () => {
   const panels = [panel(1, 'stat', 'Clock', [0, 0, 8, 6], instant('time()'))];
   const { arrival, passOne, release } = await holdRequests(page, 'time()');
   await page.goto(`${await store(cluster, { uid: 'clock', title: 'Clock', panels })}&refresh=1s`);
-  /** The value is the time for which it was asked, so it tells the true age. */
+  /** The panel's value is the time of its query, so it tells the true age. */
   const shown = () =>
     page.evaluate(() => ({
       ageS: Number(/(\d+)s old/.exec(document.querySelector('.dash-overdue')?.textContent)?.[1]),
