@@ -43,7 +43,7 @@ export class ApiError extends Error {
 /** The reason why a login is required. The login dialog is open while this is set. */
 export const loginPrompt = new Store<string | undefined>(undefined);
 
-/** Whether the node has stopped accepting the login. `caller` then describes a login of the past. */
+/** Whether the node has stopped accepting the login. `caller` then still describes the old login. */
 export const isLoginRefused = new Store(false);
 
 /** The tenant that the node has named as that of the login. */

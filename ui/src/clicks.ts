@@ -1,7 +1,7 @@
 // One gesture changes one item. A list that is sorted again puts another item's button under the pointer, and a button can
 // change its meaning between the halves of a double click.
 
-/** Nobody can see a new button and decide to click it in less time. */
+/** The shortest time in which a person can see a new button and decide to click it. */
 const REACTION_MS = 400;
 /** Matches the elements that stand for one of several items, each with its own buttons. */
 const ITEM = 'li, tr, fieldset, .alert-group, .dash-menu';

@@ -21,8 +21,9 @@ export function placeAt(stops: number[], x: number): Place {
 }
 
 /**
- * Moves by a number of stops, to the left if it is negative, but halts at the first of `halts` on the way or beyond the
- * last stop. What lies within `reach` of the cursor is read from there, and needs no halt.
+ * Moves the cursor by a number of stops, to the left if the number is negative. The cursor halts at the first
+ * of `halts` on its way, also beyond the last stop. A halt within `reach` of the cursor is skipped, because
+ * the tooltip already shows it.
  */
 export function moved(from: Place, by: number, stops: number[], halts: number[], reach: number): Place {
   const ahead = (x: number) => Math.sign(by) * (x - from.x);

@@ -37,7 +37,7 @@ export function expectReturn() {
   isComingBack = true;
 }
 
-/** Leaves nothing to the next user of this tab. */
+/** Discards all drafts, so that the next user of this tab finds none. */
 export function discardAllDrafts() {
   for (const editor of editors) editor.clear();
   for (const key of Object.keys(sessionStorage))
@@ -79,7 +79,7 @@ export class Drafts<T, K = T> extends Store<ReadonlyMap<string, T>> {
   private keep() {
     const withWork = [...this.get()].filter(([, draft]) => this.keeping.hasWork(draft));
     const kept = withWork.map(([key, draft]) => [key, this.keeping.kept(draft)]);
-    // An older state must not come back if this one doesn't fit.
+    // The old value is removed first, so that it can't come back if the new one doesn't fit.
     sessionStorage.removeItem(this.storageKey);
     try {
       if (kept.length > 0) sessionStorage.setItem(this.storageKey, JSON.stringify(kept));

@@ -1,6 +1,6 @@
 // The range of numbers.
 
-/** The least and the greatest finite number. Without any, the least is the greater one. */
+/** Returns the least and the greatest finite number, or `[Infinity, -Infinity]` if there is none. */
 export function extent(lists: Iterable<Iterable<unknown>>): [number, number] {
   let [min, max] = [Infinity, -Infinity];
   for (const values of lists) {

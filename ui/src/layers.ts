@@ -33,7 +33,7 @@ export type Extend = (lines: Layer[], rest: Layer[]) => Drawing;
 /** Above this, lines are one device pixel wide, which browsers draw much faster. */
 const MANY_POINTS = 10_000;
 
-/** The least and the greatest height. Without any, the least is the greater one. */
+/** Returns the least and the greatest height, or `[Infinity, -Infinity]` if there is none. */
 export const extentOf = (layers: Pick<Layer, 'top' | 'base'>[]) =>
   extent(layers.flatMap(({ top, base }) => [top, base ?? []]));
 

@@ -20,7 +20,8 @@ const MIN_ANNOUNCED_OFFSET_MS = 60_000;
 export function ClockWarning() {
   const offsetMs = useStore(clockOffsetMs);
   if (Math.abs(offsetMs) < MIN_ANNOUNCED_OFFSET_MS) return null;
-  // The offset is measured a little too small, and 2 hours and 59 minutes would be written as 2 hours.
+  // Half a minute is added, because the offset is measured a little too small, and 2 hours and 59 minutes
+  // would be written as 2 hours.
   const length = lengthText(Math.abs(offsetMs) + 30_000);
   const how = `${length} ${offsetMs > 0 ? 'behind' : 'ahead of'}`;
   return <Notes notes={[`This device’s clock is ${how} the node’s. The web UI uses the node’s time.`]} />;

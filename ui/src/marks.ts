@@ -57,7 +57,7 @@ export function paintMarks({ ctx, box, x }: Canvas, marks: Mark[], ink: Ink) {
     ctx.fillStyle = ctx.strokeStyle = ink(colour);
     ctx.globalAlpha = 0.12;
     ctx.fill(bands);
-    // Many lines are fainter, for the same reason.
+    // The more lines there are, the fainter they are drawn, so that they don't hide the series either.
     ctx.globalAlpha = clamp(box.width / px / (20 * count), 0.12, 1);
     ctx.stroke(lines);
     ctx.globalAlpha = 1;

@@ -145,7 +145,7 @@ async function leave({ hasSession }: Partial<Caller> = {}) {
   if (hasSession) {
     const response = await request('./api/v1/access/sign_out', { method: 'POST' });
     const { warnings }: ApiResponse<null> = await response.json();
-    // The reload would remove a note before it is read.
+    // Warnings are shown in an alert, because the reload would remove a note before it is read.
     if (warnings?.length) alert(`Warning: ${warnings.join('; ')}`);
   }
   discardAllDrafts();

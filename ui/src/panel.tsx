@@ -131,7 +131,6 @@ interface PanelProps {
   instances?: [string, string][] | undefined;
   /** Shows only the series that don't contradict these labels. */
   like?: Labels;
-  /** Hides the legend. */
   noLegend?: boolean;
   /** Shown below the chart once it has loaded. */
   children?: ComponentChildren;

@@ -54,7 +54,10 @@ interface Live {
   props: PlotProps;
   frame?: Frame;
   area?: Area;
-  /** The chart only follows the cursor of another while this is undefined. */
+  /**
+   * The device that controls this chart's cursor. The chart follows another chart's cursor only while this is
+   * undefined.
+   */
   input?: 'pointer' | 'keys' | undefined;
   cursor?: Cursor | undefined;
   /** Where a selection by keyboard began. */

@@ -79,7 +79,7 @@ export interface RangeOptions extends RequestOptions {
   tag?: string | undefined;
 }
 
-/** More lines can't be told apart. */
+/** The most lines in a chart. More lines can't be told apart. */
 export const MAX_LINES = 100;
 
 export function requestRange(query: string, grid: Grid, options: RangeOptions): Promise<Response> {

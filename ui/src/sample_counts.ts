@@ -12,7 +12,10 @@ interface Gap {
   samples: number;
 }
 
-/** An interval is estimated from about this many gaps, so that a series whose interval has changed gives both. */
+/**
+ * The approximate number of gaps behind each estimate. A series whose interval has changed then yields both
+ * intervals.
+ */
 const GAPS_PER_ESTIMATE = 12;
 /** A single gap that is longer than this is more likely an outage than an interval. */
 const MAX_SINGLE_GAP_S = 300;

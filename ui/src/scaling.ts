@@ -27,7 +27,7 @@ export function bySizes(value: number, sizes: Size[]): Scaled {
 /** The exponent of the first digit. */
 export const magnitude = (value: number) => Math.floor(Math.log10(Math.abs(value)));
 
-/** Rounds to at most so many decimals. */
+/** Rounds to at most `decimals` decimals. */
 export function rounded(value: number, decimals: number): number {
   const result = Math.round(value * 10 ** decimals) / 10 ** decimals;
   return Number.isFinite(result) ? result : value;

@@ -28,7 +28,10 @@ const TIMEOUT = '5s';
 
 const MAX_CACHED = 1_000;
 const KEPT_MS = 600_000;
-/** A selector without a result may get its first samples soon, and a failure may pass. */
+/**
+ * How long an empty or failed measurement is cached. The selector may get its first samples soon, and a
+ * failure may pass.
+ */
 const KEPT_UNKNOWN_MS = 120_000;
 /** Ranges share a result unless their lengths or their ends differ by about this many windows. */
 const TOLERANCE_WINDOWS = 40;

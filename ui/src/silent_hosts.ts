@@ -6,7 +6,10 @@ import { query, type RangeOptions } from './query';
 export const hostSeries = (metric = 'node_cpu_seconds_total|windows_cpu_time_total') =>
   `{__name__=~"${metric}", mode="idle", cpu=~"0|", core=~"0,0|"}`;
 
-/** A host that died at night is still reported in the morning, and one that was retired is forgotten a day later. */
+/**
+ * How long a silent host is reported. A host that died at night is still reported in the morning, and one
+ * that was retired is forgotten a day later.
+ */
 const REMEMBERED = '1d';
 
 export interface SilentHost {

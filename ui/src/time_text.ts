@@ -91,7 +91,7 @@ function moved(ms: number, amount: string, direction: number, zone: Zone): numbe
   );
 }
 
-/** `timeMs` calls itself for each operation in a text. */
+/** The length of a text is limited, because `timeMs` calls itself for each operation in it. */
 const MAX_TIME_LENGTH = 100;
 /** The year 9999. Later times can't be written in RFC 3339. */
 const MAX_TIME_MS = 253_402e9;

@@ -15,7 +15,10 @@ import { traceIdOf } from './traces/ids';
 export const BUCKET = '__bucket';
 /** The label of a series of `quantile_over_time`. */
 const QUANTILE = 'p';
-/** A step counts the spans in it, so shorter ones than Tempo's default would show mostly noise. */
+/**
+ * The number of steps of a TraceQL query. Each step counts the spans in it, so steps shorter than Tempo's
+ * default would show mostly noise.
+ */
 export const TRACE_STEPS = 240;
 
 export type TraceMetrics = TempoRangeSeriesResponse | TempoInstantSeriesResponse;

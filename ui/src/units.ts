@@ -50,7 +50,7 @@ function shown(value: number, unit: Unit, precision: number): string {
     case 'seconds':
       return written(bySizes(value, SECONDS), precision);
     case 'ratio': {
-      // A tiny share is shown as none.
+      // A tiny share is rounded to 0 %.
       const percent = Math.abs(value) < 0.01 ? rounded(value * 100, precision - 1) : value * 100;
       return written([percent, ' %'], precision, 0);
     }

@@ -8,7 +8,7 @@ import { settled } from './browser.mjs';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const WIDTHS = [390, 1_920, 1_024];
-/** The theme changes colours alone. */
+/** The rules to check in each theme. The dark theme changes only colours, so it needs only the rules about colours. */
 const RULES = {
   dark: ['color-contrast', 'link-in-text-block'],
   light: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa'],

@@ -81,7 +81,8 @@ export function incidentLines(endMs) {
     log('checkout', `info: served ${at} bytes`);
     if (isFailing && at % 3 === 0) log('bank', `error: the key ${at} of ${ODD_SHOP} is revoked`);
     if (isFailing) log('checkout', `error: call ${at} to bank failed`);
-    // A warning would be folded into the errors whenever the steps put its onset near theirs.
+    // This line has the level `info`, because a warning would be folded into the errors whenever the steps
+    // put its onset near theirs.
     if (time >= endMs - INCIDENT_MS + 180e3 || at % 20 === 0) log('web', `info: client ${at} hung up`);
   }
   return lines.join('\n');

@@ -43,7 +43,7 @@ test('a time axis has at least two labels, which do not overlap', () => {
 });
 
 test('the ticks of a time axis are round on the clocks of its zone', () => {
-  // Each tick is written as its time in UTC, from the day on, and its label.
+  // Each tick is written as its time in UTC, without the year and the month, followed by its label.
   for (const [zone, from, to, width, expected] of [
     [
       'Asia/Kolkata',
@@ -120,7 +120,7 @@ test('arrow keys halt at marks between stops and beyond them', () => {
     return visited;
   };
   assert.deepEqual(walk(400, -1, []), [400, 300, 200, 100]);
-  // The marks at 252 and 203 are read from their neighbours.
+  // The cursor doesn't halt at 252 and 203, because those marks are within reach of their neighbours.
   assert.deepEqual(walk(400, -1, [20, 203, 252, 255, 500]), [400, 300, 255, 200, 100, 20]);
   assert.deepEqual(walk(20, 2, [20, 500]), [20, 100, 300, 400, 500]);
   assert.deepEqual(moved(placeAt([], 9), -1, [], [2], 5), { x: 2, stop: 0 });

@@ -85,7 +85,7 @@ async function firstLoads(browser, cluster) {
 async function largeResult(browser, cluster, endMs) {
   const { page, context } = await open(browser, { width: 1_920 });
   await page.addInitScript(() => {
-    // Browsers don't report shorter tasks.
+    // Browsers don't report tasks that are shorter than 50 ms.
     window.longest = 50;
     new PerformanceObserver((list) => {
       for (const { duration } of list.getEntries()) window.longest = Math.max(window.longest, duration);
@@ -152,7 +152,7 @@ async function watching(browser, cluster) {
   report('the overview says that two of three nodes are killed', performance.now() - begun, 5_000);
 }
 
-/** Without rules, which would run in one of the two times that are compared and not in the other. */
+/** The cluster has no rules, because they might run during only one of the two periods that are compared. */
 const start = () => Cluster.start(3, { QUORATE_ALERTING_RULE_FILES: '' });
 
 let cluster = await start();

@@ -7,7 +7,7 @@ import { serve } from './cluster.mjs';
 
 export const CLIENT = { client_id: 'quorate', client_secret: 'a secret of this test' };
 
-/** The provider's own pages load a font from the internet. */
+/** The test has its own login page, because the provider's pages load a font from the internet. */
 const LOGIN_PAGE = `<!doctype html><title>Provider</title>
 <form method="post"><input name="account" aria-label="Account"><button>Continue</button></form>`;
 

@@ -4,7 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { StatusIcon } from '../components';
 import { count } from '../units';
 
-/** More outliers than this are only counted. */
+/** The most outliers that are listed. Further ones are only counted. */
 export const MAX_OUTLIERS = 10;
 
 /** Rounds away from the threshold, so that a score above 1 never reads as 1. */

@@ -20,7 +20,7 @@ const MAX_LAYERS = 20;
 const MAX_MARKS = 1_000;
 /** Grafana's default for posted annotations. */
 const DEFAULT_LIMIT = 100;
-/** A query has about this many steps. */
+/** The approximate number of steps in a query for annotations. */
 const STEPS = 1_000;
 
 export const OWN_SOURCE = { type: 'grafana', uid: '-- Grafana --' };

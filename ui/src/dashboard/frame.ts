@@ -68,7 +68,10 @@ interface Naming {
   namesDiffer: boolean;
 }
 
-/** Each field is named, so looking at all frames each time would be quadratic. */
+/**
+ * Caches what naming needs to know about the frames. Examining all frames again for each field would take
+ * quadratic time.
+ */
 const namings = new WeakMap<readonly Frame[], Naming>();
 
 function namingOf(frames: readonly Frame[]): Naming {

@@ -6,7 +6,10 @@ import { dateText } from './panels/dates';
 /** The value by which files and URLs select all values of a variable. */
 export const ALL = '$__all';
 
-/** Variables can contain each other, so a small file could otherwise make a huge text. */
+/**
+ * The longest text after variables are filled in. Variables can contain each other, so a small file could
+ * otherwise make a huge text.
+ */
 const MAX_LENGTH = 1_000_000;
 
 export interface Option {

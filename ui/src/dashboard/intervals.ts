@@ -69,7 +69,8 @@ export function intervalsOf({ fromMs, toMs }: Span, resolution: Resolution) {
   const leastMs = givenMs || ofPanelMs;
   const safeMs = Math.ceil(rangeMs / (MAX_STEPS - 2) / SECOND) * SECOND;
   const plainMs = Math.max(exactMs < leastMs ? leastMs : roundInterval(exactMs), safeMs);
-  // A file's author can't know how often these series get a sample, so a query's interval never shortens that.
+  // A query's interval never makes the scrape interval shorter than the measured one, because a file's author
+  // can't know how often these series get a sample.
   const scrapeMs = Math.round(Math.max(givenMs || DEFAULT_SCRAPE_MS, slowestMs));
   const rateStepMs = Math.round(queryMs === 'rate' ? plainMs : ofPanelMs);
   const stepMs = queryMs === 'rate' ? rateIntervalMs(rateStepMs, scrapeMs) : Math.round(plainMs * factor);

@@ -3,7 +3,10 @@
 import { Unsupported } from './read';
 import { type Budget, compile, type Program, Refused, search } from './regex';
 
-/** What one expression may do before the page handles events again. It is about a fifth of a second. */
+/**
+ * The most steps that one expression may take before the page handles events again. They take about a fifth
+ * of a second.
+ */
 const MAX_STEPS = 10_000_000;
 /** The most steps that all expressions together may take before the page handles events again. */
 const MAX_STEPS_OF_ALL = 3 * MAX_STEPS;

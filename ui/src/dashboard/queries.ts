@@ -112,7 +112,7 @@ export function targetsOf(panel: Json): Json[] {
   });
 }
 
-/** A built-in variable as the least interval sets no limit, except for `$__rate_interval`. */
+/** Parses a query's least interval. A built-in variable sets no limit there, except for `$__rate_interval`. */
 function leastInterval(given: unknown, scope: Scope): Resolution['queryMs'] {
   const filled = interpolate(text(given), without(scope, STEP_VARIABLE)).trim();
   if (/^\$\{?__rate_interval\}?$/.test(filled)) return 'rate';
@@ -214,7 +214,8 @@ function sampleQueriesOf(
     ...(isTraced && { traced: { fromMs: span.fromMs, exemplars: number(target['exemplars']) } }),
     ...(usesStep && { usesStep: { unfilled, resolution } }),
   } as const;
-  // A count of spans depends on the step, so Tempo's `step` is no mere minimum. Its steps know no time zone.
+  // A count of spans depends on the step, so Tempo's `step` is exact and not a minimum. Tempo's steps ignore
+  // the time zone.
   const fixedMs = isTraced ? number(leastInterval(target['step'], scope)) : undefined;
   const steps = stepsOf(span, fixedMs || intervalsOf(span, resolution).stepMs, isTraced ? 'UTC' : zone);
   return [

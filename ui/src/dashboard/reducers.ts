@@ -11,7 +11,7 @@ const notNull = (values: Values) => values.filter((value) => value !== null);
 const numbersOf = (values: Values) =>
   values.filter((value): value is number => typeof value === 'number' && !Number.isNaN(value));
 
-/** A calculation that has no result without numbers. */
+/** Wraps a calculation so that it returns null if there are no numbers. */
 function numeric(calculate: (numbers: number[]) => number | null): Reducer {
   return (values) => {
     const numbers = numbersOf(values);

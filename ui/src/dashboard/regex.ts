@@ -5,7 +5,7 @@
 // most twice at each position. Without lookarounds, a match therefore takes time proportional to the length of the
 // expression times that of the text.
 
-/** Counted repetitions are written out, so `(a{1000}){1000}` would be huge. */
+/** The size of a program is limited, because counted repetitions are written out: `(a{1000}){1000}` would be huge. */
 const MAX_INSTRUCTIONS = 50_000;
 const MAX_DEPTH = 50;
 /** The most entries of `tried` for one match. */
@@ -266,7 +266,7 @@ export function search(program: Program, text: string, from: number, budget: Bud
   if (tried.length < states) tried = new Float64Array(Math.min(MAX_STATES, states * 2));
   const slots: number[] = new Array(program.names.length * 2 + 2).fill(-1);
   budget.steps -= slots.length;
-  // What failed from one start fails from the next too, so all starts are one attempt.
+  // A choice that failed from one start fails from the next too, so all starts share one attempt.
   const attempt = ++attempts;
   for (let index = from; index <= text.length; index++) {
     const end = run(program.code, text, index, slots, attempt, budget);

@@ -79,7 +79,8 @@ function applied(frames: Frame[], step: Json, interpolate: (text: string) => str
   if (kind && kind !== 'byRefId') throw new Unsupported(`the frame filter "${kind}"`);
   const chosen = new Set(fields.filterByRefId(frames, { include: filter['options'] }));
   const changed = apply([...chosen], object(interpolated(step['options'], interpolate)), zone);
-  // A later join numbers fields by the order of the frames, so those that the filter leaves out go where Grafana puts them.
+  // The frames that the filter leaves out go where Grafana puts them, because a later join numbers fields by
+  // the order of the frames.
   const others = frames.filter((frame) => !chosen.has(frame));
   const place = Math.max(
     0,

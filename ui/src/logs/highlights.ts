@@ -4,7 +4,7 @@ import type { Line } from './lines';
 import { codeOf, literal, unquoted } from './logql';
 
 const MAX_HIGHLIGHTS = 20;
-/** How many ways an expression may try at each character. */
+/** The most ways in which an expression may try to match at each character. */
 const MAX_TRIES = 2_000;
 
 const PART =

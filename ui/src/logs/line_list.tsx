@@ -15,7 +15,7 @@ import { useVirtual } from './virtual';
 
 /** The height of a row that isn't wrapped. It must match the styles. */
 const ROW_PX = 24;
-/** A row has this much of a text. The details have the rest. */
+/** The most characters of a text that a row shows. The details show the rest. */
 const MAX_ROW_LENGTH = 2_000;
 const MAX_EXCERPT_LENGTH = 120;
 const MAX_ROW_LABELS = 6;
@@ -65,7 +65,7 @@ interface RowProps {
 const labelsOf = ({ labels }: Line, names: string[]) =>
   names
     .filter((name) => Object.hasOwn(labels, name))
-    // The service often repeats another label, and only the values are shown.
+    // Only values are shown, so a label that repeats the service's name is left out.
     .filter((name) => name === SERVICE || !names.includes(SERVICE) || labels[name] !== labels[SERVICE])
     .slice(0, MAX_ROW_LABELS)
     .map((name) => [name, visible(shortened(labels[name] ?? '', 32))] as const);

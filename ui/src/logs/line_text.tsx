@@ -4,7 +4,7 @@ import { useMemo } from 'preact/hooks';
 import { count } from '../units';
 import { type Piece, piecesOf } from './text';
 
-/** Each piece is an element. The text after this many has no colours or highlights. */
+/** The most pieces of a text, each of which is an element. The rest of the text has no colours or highlights. */
 const MAX_PIECES = 2_000;
 
 function Part({ piece: { text, colour, isBold, isControl, isMatch } }: { piece: Piece }) {
@@ -18,7 +18,7 @@ function Part({ piece: { text, colour, isBold, isControl, isMatch } }: { piece: 
 
 interface LineTextProps {
   text: string;
-  /** The characters after this many are only counted. */
+  /** The most characters that are shown. Further ones are only counted. */
   max?: number;
   /** Global regular expressions. */
   highlights?: RegExp[] | undefined;

@@ -3,7 +3,7 @@
 import type { Span } from '../time_text';
 import { urlOf } from '../url_state';
 
-/** Lines are written a little before and after a span, and clocks differ. */
+/** The margin around a span, because lines are written a little before and after it, and clocks differ. */
 const AROUND_SPAN_MS = 60_000;
 
 /** A time range as the URL has it, such as `now-1h`. */

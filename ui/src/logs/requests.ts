@@ -18,7 +18,7 @@ export interface ExactSpan {
 
 type Params = Record<string, string | number | undefined>;
 
-/** The API takes a number of up to 10 digits for seconds. */
+/** Formats a time for the API, which would read a number of up to 10 digits as seconds. Such times are sent as 0. */
 const timeParam = (ns: bigint) => (ns < 10_000_000_000n ? '0' : String(ns));
 
 function rangeOf(span: Span | ExactSpan): Params {

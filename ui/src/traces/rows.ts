@@ -2,7 +2,7 @@
 
 import type { SpanNode } from './tree';
 
-/** Fewer alike siblings keep their own rows. */
+/** The fewest alike siblings that are folded into one row. */
 export const MIN_FOLDED = 5;
 
 export interface Row {

@@ -95,7 +95,7 @@ function linkParents(nodes: SpanNode[], byKey: Map<string, SpanNode>) {
 
 /** Some SDKs read the clock in whole milliseconds. */
 const MIN_SKEW_NS = 2e6;
-/** A smaller share of the trace's duration doesn't change the picture. */
+/** Skew below this share of the trace's duration is ignored, because it doesn't change the picture. */
 const MIN_SKEW_SHARE = 0.01;
 
 /**

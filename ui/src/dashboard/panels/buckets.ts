@@ -21,7 +21,7 @@ export const MAX_BUCKETS = 500;
 export function bucketsOf([min, max]: [number, number], wanted: number, offset = 0) {
   const least = Math.max((max - min) / (MAX_BUCKETS - 2), Math.abs(max) * 1e-12);
   const size = wanted > 0 && wanted >= least ? wanted : roundStep(least || 1);
-  // The addend keeps 0.3 out of the bucket that ends at 0.30000000000000004.
+  // Adding 1e-9 keeps 0.3 out of the bucket that ends at 0.30000000000000004.
   const indexOf = (value: number) => Math.floor((value - offset) / size + 1e-9);
   const first = indexOf(min);
   return {
@@ -54,7 +54,7 @@ export function cellsOfRows(
   const isNumeric = bounded.every(({ bound }) => !Number.isNaN(bound));
   if (isNumeric) bounded.sort((a, b) => a.bound - b.bound || 0);
   const written = boundText(options, '', zone);
-  // Several histograms have a series each for one bucket.
+  // If there are several histograms, their series for the same bucket share a row.
   const isBucket = ({ column }: Series) => isNumeric && column.field.labels?.['le'] !== undefined;
   const all = [...grouped(bounded, (each) => (isBucket(each) ? each.bound : each)).values()];
   const groups = all.slice(0, MAX_BUCKETS);

@@ -59,7 +59,7 @@ type Configured = Pick<Column, 'field' | 'frame' | 'name' | 'config' | 'custom'>
 
 const PALETTE_TYPES = ['timeseries', 'piechart', 'barchart', 'histogram'];
 const FIGURE_TYPES = ['stat', 'gauge', 'bargauge', 'piechart'];
-/** An override adds to these lists, and its own items come first. */
+/** The settings that an override adds to, instead of replacing them. The override's items come first. */
 const LISTS = ['mappings', 'links'];
 export const DEFAULT_THRESHOLDS = { steps: [{ color: 'green' }, { color: 'red', value: 80 }] };
 

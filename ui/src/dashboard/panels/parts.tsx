@@ -84,7 +84,7 @@ export const LinkMarks = ({ links }: { links: Link[] }) => (
   </>
 );
 
-/** Makes the children a link to the first of `links`. */
+/** Makes the children a link to the first of `links`, and shows the other links as arrows. */
 export const Linked = ({
   links: [first, ...rest],
   children,

@@ -12,7 +12,10 @@ interface Scope {
   text?: string;
 }
 
-/** A name or a link is made for each series or cell, so a huge template would be multiplied. */
+/**
+ * The longest template that is expanded. A name or a link is made for each series or cell, so a huge template
+ * would be multiplied.
+ */
 export const MAX_EXPANDED = 10_000;
 
 const VARIABLE = /\$\{(__(?:field|series|value|data|cell)[^}:]{0,200})(?::(\w+))?\}|\$(__cell(?:_\d+)?)/g;
@@ -48,7 +51,10 @@ function lookUp(path: string, { field, frame, name, row, value, text }: Scope): 
   }
 }
 
-/** The data is never searched for variables itself. `encode` is applied to it, unless the format is `raw`. */
+/**
+ * Fills in the variables of a field and a value. The inserted data is never searched for further variables.
+ * `encode` is applied to the data, unless the format is `raw`.
+ */
 export function expand(
   whole: string,
   scope: Scope,

@@ -116,7 +116,7 @@ const LENGTHS_MS = Object.entries({
   millisecond: 1,
 });
 
-/** `2 days, 3 hours`. Each decimal adds a unit. */
+/** Returns a format that writes durations such as `2 days, 3 hours`. Each decimal adds a unit. */
 function duration(unitMs: number, unit: string): Format {
   return (value, decimals = 0) => {
     let left = Math.abs(value) * unitMs;
@@ -136,7 +136,7 @@ function duration(unitMs: number, unit: string): Format {
 const ago = (value: number) => (value < 0 ? ' ago' : '');
 const hms = (s: number) => [s / 3_600, (s / 60) % 60, s % 60].map((part) => pad(Math.floor(part))).join(':');
 
-/** `1h:02m:03s:004ms`. Each decimal adds a unit. */
+/** Returns a format that writes durations such as `1h:02m:03s:004ms`. Each decimal adds a unit. */
 function clock(unitMs: number): Format {
   return (value, decimals = 3) => {
     const ms = Math.abs(value) * unitMs;

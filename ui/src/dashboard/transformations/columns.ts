@@ -29,7 +29,10 @@ export function fieldNamed(name: string, frame: Frame, frames: readonly Frame[])
   );
 }
 
-/** The field under its present name, such as `pod 2`, which would change when other fields are removed. */
+/**
+ * Returns the field with its present name, such as `pod 2`, held fixed. The name would otherwise change when
+ * other fields are removed.
+ */
 export function keepingName(field: Field, frame: Frame, frames: readonly Frame[]): Field {
   return { ...field, heldName: nameOf(field, frame, frames) };
 }

@@ -102,7 +102,8 @@ export function merge(given: Frame[]): Frame[] {
       ({ name }) => name,
     ),
   ];
-  // The result of a query without data has no label fields, which must not keep them out of the key.
+  // Only frames with rows decide the key. The result of a query without data has no label fields, and would
+  // keep the labels out of the key.
   const namesOfFilled = frames.filter(lengthOf).map(({ fields }) => new Set(fields.map(({ name }) => name)));
   const shared = columns.map(([name]) => name).filter((name) => namesOfFilled.every((own) => own.has(name)));
   if (shared.length === 0) return given;
@@ -135,7 +136,8 @@ export function merge(given: Frame[]): Frame[] {
   }
   const fields = columns.map(([name, namesakes]): Field => {
     const [first = fieldOf(name, [])] = namesakes;
-    // The name from a query's legend stays if it is true of the whole column. One from a transformation is lost.
+    // A name from a query's legend stays if it applies to the whole column. A name from a transformation is
+    // lost.
     const isNamed =
       first.labels &&
       !first.isRenamed &&

@@ -4,7 +4,7 @@ import { type Field, type Frame, type Json, nameOf, type Value } from '../frame'
 import { list, object, text } from '../read';
 import { checkSize, fieldNamed, grouped, hasRawName, refIdOf, renamed, rowsOf, withRows } from './columns';
 
-/** Each field and each frame costs far more than a cell. */
+/** The most fields or frames that a step makes. Each of them costs far more than a cell. */
 const MAX_MADE = 10_000;
 
 export function checkMade(count: number, things: string) {

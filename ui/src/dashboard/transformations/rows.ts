@@ -100,7 +100,10 @@ export function filterByValue(frames: Frame[], options: Json): Frame[] {
   });
 }
 
-/** A field by which rows are grouped can only be counted. Files keep its other calculations from before it was chosen. */
+/**
+ * Returns the calculations for a field. A field by which rows are grouped can only be counted, although files
+ * still list the calculations that it had before.
+ */
 function aggregationsOf({ operation, aggregations }: Json): unknown[] {
   const ids = [...new Set(list(aggregations))];
   return operation === 'aggregate' || (operation === 'groupby' && ids.join() === 'count') ? ids : [];

@@ -16,7 +16,8 @@ export function acknowledge(isOn: boolean, change: () => Promise<api.Changed>) {
     ];
     const undo = () =>
       api.setAcknowledged(fingerprints, false).then(() => ({ text: done('Unacknowledged') }));
-    // Undoing would also remove the acknowledgements of others.
+    // Undo is not offered if other people acknowledged some of the alerts, because it would remove their
+    // acknowledgements too.
     return { text: text.filter(Boolean).join(' '), ...(isOn && changed > 0 && others === 0 && { undo }) };
   });
 }

@@ -49,7 +49,7 @@ export function showProgress(progress: string) {
 
 /** A dialog with a form that runs an action. */
 export function ActionDialog(props: { title: string; onCancel: () => void; children: ComponentChildren }) {
-  // The error of an earlier action would pass for one of this form.
+  // The error of an earlier action is cleared, because it would look like an error of this form.
   useEffect(() => outcome.set(undefined), []);
   return (
     <dialog ref={useModal()} class="silence-editor" aria-labelledby="action-title" onClose={props.onCancel}>

@@ -23,7 +23,7 @@ import { LineEvidence, TraceEvidence } from './evidence';
 import { AlertHistory } from './history';
 import { escalationText } from './status';
 
-/** Whoever sends an alert chooses its annotations, so no other scheme becomes a link. */
+/** Only http and https URLs become links, because whoever sends an alert chooses its annotations. */
 export const isWebUrl = (text: string | undefined): text is string => /^https?:\/\/\S+$/i.test(text ?? '');
 
 const MINUTE_MS = 60e3;

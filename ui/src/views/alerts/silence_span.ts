@@ -15,7 +15,7 @@ function comingMs(text: string, afterMs: number, nowMs: number, zone: Zone): num
 
 /** `end` is a time or a duration. A silence can't start in the past. Returns a sentence if the texts are invalid. */
 export function silenceSpan(start: string, end: string, nowMs: number, zone: Zone): Span | string {
-  // The current minute still means today.
+  // A start within the current minute still means today, and not tomorrow.
   const startMs = comingMs(start.trim(), nowMs - 60e3, nowMs, zone);
   if (startMs === undefined) return 'The start must be a time, such as “now”, “22:00” or “2027-01-31 22:00”.';
   const fromMs = Math.max(startMs, nowMs);

@@ -57,7 +57,7 @@ export function useEditing(
     onForm(undefined);
     setDialog(undefined);
   };
-  // The end of a save would close the dialog, with what was typed into it.
+  // No dialog opens during a save, because the end of the save would close it and lose what was typed.
   const open = (wanted: typeof dialog) => isBusy || setDialog(wanted);
   const change = async (changed: Model) => changeDraft(key, await check(sourceWithUid(changed, uid)));
   // Moving or removing a panel changes nothing that the check looks at.

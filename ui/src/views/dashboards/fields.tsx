@@ -9,7 +9,7 @@ interface FieldProps {
   onInput: (value: string) => void;
 }
 
-/** A browser lists more suggestions only slowly. */
+/** The most suggestions of an input. Browsers are slow to list more. */
 const MAX_SUGGESTIONS = 500;
 
 interface TextProps extends FieldProps {

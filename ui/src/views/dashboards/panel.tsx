@@ -28,11 +28,11 @@ import { Links } from './links';
 import { type Loaded, usePanelData, useSight, type Wanted } from './panel_data';
 import { Glyph, Popup } from './parts';
 
-/** Variables can make these texts much longer than the file. */
+/** Titles and descriptions are cut, because variables can make them much longer than the file. */
 const MAX_TITLE_LENGTH = 300;
 const MAX_DESCRIPTION_LENGTH = 5_000;
 
-/** Explore takes several queries, and the Logs view one. */
+/** Links to a panel's queries. Explore takes several queries in one link, but the Logs view takes only one. */
 function QueryLinks({ queries }: { queries: Query[] }) {
   const { from, to } = useTimeRange();
   const q = [...new Set(queries.filter(({ isLogQl }) => !isLogQl).map(({ expr }) => expr))];

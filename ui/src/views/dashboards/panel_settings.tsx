@@ -49,7 +49,8 @@ function Thresholds({ json: panel, onChange }: FormProps) {
     <fieldset>
       <legend>Thresholds</legend>
       {steps.map((step, index) => (
-        // The fields start again from the steps when one is added or removed.
+        // The inputs are mounted again when a threshold is added or removed, so that they show the new
+        // values.
         <div class="dash-line" key={`${index} of ${steps.length}`}>
           {index > 0 && (
             <NumberField
@@ -92,7 +93,7 @@ function overriding(setting: Setting): [id: string, Setting] {
   return [id, { ...setting, path: ['value', ...keys].join('.') }];
 }
 
-/** What a new property needs besides the value of its field. */
+/** The initial values of new properties that need more than the value of their field. */
 const BEGINNINGS = new Map<string, unknown>([
   ['color', { mode: 'fixed', fixedColor: 'red' }],
   ['custom.hideFrom', { viz: true, legend: false, tooltip: false }],

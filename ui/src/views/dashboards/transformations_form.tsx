@@ -124,7 +124,10 @@ function sortBy({ json, onChange, names }: OptionsProps) {
   );
 }
 
-/** Newer files have an object for each operand, which the form would replace by a name. */
+/**
+ * Returns the form for a binary calculation. There is no form if an operand is an object, as in newer files,
+ * because the form would replace the object by a name.
+ */
 function calculateField({ json, onChange, names }: OptionsProps) {
   const { left = '', right = '' } = object(json['binary']);
   if (json['mode'] !== 'binary' || typeof left !== 'string' || typeof right !== 'string') return undefined;

@@ -20,7 +20,10 @@ import {
 import type { Json } from '../../dashboard/frame';
 import { isObject, list, messageOf, objects } from '../../dashboard/read';
 
-/** The key of the node that an object was read from. Spreading copies it, so a changed or moved object still has it. */
+/**
+ * The key under which an object keeps the YAML node that it was read from. Spreading copies the key, so a
+ * changed or moved object still has its node.
+ */
 const SOURCE = Symbol('source');
 
 const SCHEMA = { schema: 'failsafe', customTags: ['null' as const] };

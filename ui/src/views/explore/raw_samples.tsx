@@ -17,7 +17,10 @@ import { paramOf } from './choices';
 import { saveCsv } from './download';
 import { bucketsOf, type Sample, samplesCsv, samplesOf } from './samples';
 
-/** About a million samples. Unlike a chart, a range vector has no step that would bound it. */
+/**
+ * The largest response that is read, which holds about a million samples. Unlike a chart, a range vector has
+ * no step that would bound it.
+ */
 const MAX_BYTES = 32 << 20;
 /** Browsers limit the height of a table. */
 const MAX_ROWS = 100_000;

@@ -26,7 +26,10 @@ interface FieldListProps {
   isLoading: boolean;
 }
 
-/** Counting the values of a field such as an id costs much memory, and says little. */
+/**
+ * Returns whether a field's values are mostly unique, like ids. Counting such values costs much memory, and
+ * says little.
+ */
 const isUnique = ({ lines, values, source }: FieldValues) =>
   source !== 'label' && lines > 20 && values.length > lines / 2;
 

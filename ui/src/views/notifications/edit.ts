@@ -6,7 +6,10 @@ import { isObject, list, object, objects, text } from '../../dashboard/read';
 
 const SUFFIX = '_configs';
 
-/** Alertmanager's default of 30 s would make a new user wonder whether anything works. */
+/**
+ * The first route waits less than Alertmanager's default of 30 s, which would make a new user wonder whether
+ * anything works.
+ */
 const FIRST_ROUTE = { group_by: ['alertname'], group_wait: '10s' };
 
 export interface Integration {

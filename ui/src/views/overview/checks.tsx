@@ -15,7 +15,7 @@ import { count, plural } from '../../units';
 import { urlOf } from '../../url_state';
 
 const POLL_TARGETS_MS = 15_000;
-/** Finding silent hosts reads a day of samples. */
+/** Silent hosts are polled seldom, because finding them reads a day of samples. */
 const POLL_HOSTS_MS = 60_000;
 
 interface Finding {

@@ -64,7 +64,8 @@ interface RuleProps extends FormProps {
 
 function ConditionFields({ json, onChange, language, isStored }: RuleProps) {
   const expression = text(json['expr']);
-  // A suggested comparison is dropped when the query gets its own. A comparison that the user chose stays.
+  // A suggested comparison is chosen again whenever the query changes. A comparison that the user chose
+  // stays.
   const [isSuggested, setSuggested] = useState(() => {
     const { query } = conditionOf(expression);
     return (

@@ -14,7 +14,7 @@ import { navigate, now, setParams, urlOf, useUrlState } from '../../url_state';
 import { withSearch } from './parts';
 import { Results } from './results';
 
-/** Further names can be searched for with TraceQL. */
+/** The most names that are offered. Further names can be searched for with TraceQL. */
 const MAX_OPTIONS = 2_000;
 
 const formOf = (value: (field: string) => string | null) =>

@@ -83,7 +83,7 @@ export function useDrag({ showPart }: Zoom) {
     // The button was released outside before the pointer was captured.
     if (event.buttons === 0) return onPointerCancel();
     const [part, box] = [dragged(event), event.currentTarget as Element];
-    // With the capture, the end of a drag is no click on a row.
+    // Capturing the pointer keeps the end of a drag from being a click on a row.
     if (part) box.setPointerCapture(event.pointerId);
     setSelection(
       part && { left: `${part.left - box.getBoundingClientRect().left}px`, width: `${part.width}px` },
