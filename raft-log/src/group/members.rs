@@ -5,12 +5,12 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::ClientWriteResponse;
-use openraft::{AsyncRuntime, Instant};
+use openraft::{AsyncRuntime, Instant, RaftMetrics, ServerState};
 use thiserror::Error;
 
 use super::{Group, GroupStatus, Role};
 use crate::position::ReplicaId;
-use crate::type_config::TypeConfig;
+use crate::type_config::{TypeConfig, position};
 
 /// Why a membership did not change.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -112,6 +112,7 @@ impl<R: AsyncRuntime> Group<R> {
         timeout: Duration,
     ) -> Result<(), MembershipChangeError> {
         let made_and_shown = async {
+            self.wait_for_first_commit().await;
             self.inner.renew_lease().await;
             let written = change.await.map_err(change_error::<R>)?;
             let mut metrics = self.inner.raft.metrics();
@@ -125,6 +126,17 @@ impl<R: AsyncRuntime> Group<R> {
             Ok(result) => result,
             Err(_) => Err(MembershipChangeError::Timeout(timeout)),
         }
+    }
+
+    /// Waits while this replica leads and has committed no entry of its own term. Until then, openraft refuses to change
+    /// the membership.
+    async fn wait_for_first_commit(&self) {
+        let is_ready = |metrics: &RaftMetrics<TypeConfig<R>>| {
+            let committed_term = metrics.cluster_committed.as_ref().map(|id| position(id).term);
+            metrics.state != ServerState::Leader || committed_term == Some(metrics.current_term)
+        };
+        // If the group has stopped, the change itself reports that.
+        let _ = self.inner.raft.metrics().wait_until(is_ready).await;
     }
 
     /// Hands leadership to `to`. The target must have the whole log first, because openraft's leader steps down
