@@ -108,7 +108,8 @@ fn derive_json(mut builder: Builder, message: &DescriptorProto) -> Builder {
     };
     builder = builder.message_attribute(&path, derive("camelCase", shown));
     for nested in &message.enum_type {
-        let (path, zero) = (format!("{path}.{}", nested.name()), nested.value[0].name());
+        let path = format!("{path}.{}", nested.name());
+        let zero = nested.value[0].name();
         let undocumented = format!("#[serde(rename = {:?})] #[schemars(skip)]", zero.to_lowercase());
         builder = builder
             .enum_attribute(&path, derive("snake_case", &format!("{shown}{}", nested.name())))
@@ -117,7 +118,8 @@ fn derive_json(mut builder: Builder, message: &DescriptorProto) -> Builder {
     for field in message.field.iter().filter(|field| field.r#type() == Type::Enum) {
         // `.quorate.v1.ReplicaMove.Step` is `replica_move::Step`.
         let mut names = field.type_name().rsplit('.');
-        let (inner, outer) = (names.next().unwrap_or_default(), names.next().unwrap_or_default());
+        let inner = names.next().unwrap_or_default();
+        let outer = names.next().unwrap_or_default();
         let module = outer
             .chars()
             .flat_map(|sign| [sign.is_uppercase().then_some('_'), Some(sign)]);

@@ -60,7 +60,10 @@ pub(crate) fn humanize_duration(seconds: f64) -> String {
     }
     let sign = if seconds < 0.0 { "-" } else { "" };
     let all = seconds.abs() as u64;
-    let (days, hours, minutes, rest) = (all / 86_400, all / 3_600 % 24, all / 60 % 60, all % 60);
+    let days = all / 86_400;
+    let hours = all / 3_600 % 24;
+    let minutes = all / 60 % 60;
+    let rest = all % 60;
     match (days, hours, minutes) {
         (0, 0, 0) => format!("{sign}{}s", format_significant(seconds.abs(), 4)),
         (0, 0, _) => format!("{sign}{minutes}m {rest}s"),

@@ -44,12 +44,12 @@ pub struct Measured {
 /// Writes at a steady rate while `work` runs. Returns the 99th percentile of the write latency, measured from when each
 /// write was due.
 pub(crate) fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -> Result<f64> {
-    let (is_done, url) = (
-        AtomicBool::new(false),
-        format!("http://{}/api/v1/write", node.http),
-    );
+    let is_done = AtomicBool::new(false);
+    let url = format!("http://{}/api/v1/write", node.http);
     let write = || {
-        let (agent, began, mut seconds) = (ureq::agent(), Instant::now(), Vec::new());
+        let agent = ureq::agent();
+        let began = Instant::now();
+        let mut seconds = Vec::new();
         while seconds.is_empty() || !is_done.load(Ordering::Relaxed) {
             let due = began + WRITE_INTERVAL * seconds.len() as u32;
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
@@ -65,7 +65,8 @@ pub(crate) fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -
         Ok(seconds[seconds.len() * 99 / 100])
     };
     std::thread::scope(|scope| {
-        let (writer, worked) = (scope.spawn(write), work());
+        let writer = scope.spawn(write);
+        let worked = work();
         is_done.store(true, Ordering::Relaxed);
         worked.and(writer.join().map_err(|_| anyhow!("the writer has panicked"))?)
     })
@@ -112,9 +113,11 @@ pub fn measure_hours(program: &Path, directory: &Path, hours: u32) -> Result<Vec
     let _running = start(&node, directory, "--store-url")?;
     // Compaction treats a day that is over differently, so the samples are tomorrow's.
     let mut scrape_ms = (now_ms() / DAY_MS + 1) * DAY_MS;
-    let (agent, url) = (ureq::agent(), format!("http://{}/api/v1/write", node.http));
+    let agent = ureq::agent();
+    let url = format!("http://{}/api/v1/write", node.http);
     let mut hosts = Hosts::new(0..HOSTS, SCRAPE_INTERVAL_MS, Stamps::Target);
-    let (mut body, mut totals) = (Vec::new(), Vec::new());
+    let mut body = Vec::new();
+    let mut totals = Vec::new();
     for flush in 1..=hours * FLUSHES_PER_HOUR {
         for first in (0..hosts.len()).step_by(SERIES_PER_HOST) {
             hosts.scrape(
@@ -146,21 +149,25 @@ pub fn measure(program: &Path, directory: &Path, store: &Path, bytes: u64) -> Re
     create_store(store)?;
     let source = Node::new(program, directory, 1)?;
     let running = start(&source, store, "--store-url")?;
-    let (pid, end_ms) = (running.pid(), (now_ms() / DAY_MS - 2) * DAY_MS);
+    let pid = running.pid();
+    let end_ms = (now_ms() / DAY_MS - 2) * DAY_MS;
     source.fill(bytes, end_ms - DAYS * DAY_MS, DAYS * DAY_MS)?;
     source.await_rest(&running)?;
     let samples = source.metric(SAMPLES)?;
     let quiet_p99 = quiet_write_p99(&source)?;
-    let (at_rest, began) = (memory_bytes(pid)?, Instant::now());
+    let at_rest = memory_bytes(pid)?;
+    let began = Instant::now();
     reset_peak_memory(pid)?;
     let busy_p99 = write_p99_during(&source, || source.run("backup create").map(drop))?;
-    let (backup_seconds, size_bytes) = (began.elapsed().as_secs_f64(), source.metric(UPLOADED)?);
+    let backup_seconds = began.elapsed().as_secs_f64();
+    let size_bytes = source.metric(UPLOADED)?;
     let backup_extra_bytes = peak_memory_bytes(pid)?.saturating_sub(at_rest);
 
-    let (copy, began) = (Node::new(program, directory, 2)?, Instant::now());
+    let copy = Node::new(program, directory, 2)?;
+    let began = Instant::now();
     let restored = start(&copy, store, "--restore-from")?;
-    let (restore_seconds, restore_peak_bytes) =
-        (began.elapsed().as_secs_f64(), peak_memory_bytes(restored.pid())?);
+    let restore_seconds = began.elapsed().as_secs_f64();
+    let restore_peak_bytes = peak_memory_bytes(restored.pid())?;
     copy.await_metric(SAMPLES, samples, QUIET_WRITES)?;
     Ok(Measured {
         size_bytes,

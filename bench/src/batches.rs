@@ -45,7 +45,9 @@ pub(crate) fn send<'a>(
     urls: &[String],
     rate: Option<f64>,
 ) -> Result<usize> {
-    let (next, taken_bytes, began) = (AtomicUsize::new(0), AtomicUsize::new(0), Instant::now());
+    let next = AtomicUsize::new(0);
+    let taken_bytes = AtomicUsize::new(0);
+    let began = Instant::now();
     let connection = |url: &str| {
         let config = ureq::Agent::config_builder().timeout_global(Some(REQUEST_TIMEOUT));
         let agent: ureq::Agent = config.http_status_as_error(false).build().into();

@@ -139,7 +139,8 @@ impl Player {
             .timeout_global(Some(REQUEST_TIMEOUT))
             .http_status_as_error(false);
         let agent: ureq::Agent = config.build().into();
-        let (mut encoder, mut body) = (snap::raw::Encoder::new(), Vec::new());
+        let mut encoder = snap::raw::Encoder::new();
+        let mut body = Vec::new();
         while self.next_scrape < until {
             let scrapes = self.next_scrape..until.min(self.next_scrape + self.churn.scrapes_per_request);
             for first in (0..self.churn.pods).step_by(PODS_PER_REQUEST) {
@@ -160,7 +161,8 @@ impl Player {
 
     /// Appends the samples of the pods that occupy this slot during these scrapes.
     fn put_place(&mut self, place: usize, mut scrapes: Range<u32>, body: &mut Vec<u8>) {
-        let (churn, pod) = (&self.churn, &mut self.pods[place]);
+        let churn = &self.churn;
+        let pod = &mut self.pods[place];
         while !scrapes.is_empty() {
             let generation = (scrapes.start + churn.lead(place)) / churn.life_scrapes;
             if generation != pod.generation {

@@ -240,7 +240,8 @@ impl Hosts {
 
     /// Replaces about `percent` of the series by new ones, as if they were of hosts numbered `step` higher.
     pub fn churn(&mut self, percent: u32, step: usize) {
-        let (random, shapes) = (&mut self.random, &self.shapes);
+        let random = &mut self.random;
+        let shapes = &self.shapes;
         for series in &mut self.series {
             if random.bits() % 100 < u64::from(percent)
                 && let Some(shape) = shapes.get(series.shape)
@@ -261,7 +262,8 @@ impl Hosts {
         body: &mut Vec<u8>,
     ) {
         body.clear();
-        let (random, interval_ms) = (&mut self.random, self.interval_ms);
+        let random = &mut self.random;
+        let interval_ms = self.interval_ms;
         let mut samples = Vec::new();
         for series in self.series.get_mut(range).unwrap_or_default() {
             samples.clear();
@@ -457,7 +459,8 @@ mod tests {
     fn the_same_arguments_give_the_same_bytes() {
         let bytes = || {
             let mut hosts = Hosts::new(3..5, 15_000, Stamps::Target);
-            let (mut all, mut body) = (Vec::new(), Vec::new());
+            let mut all = Vec::new();
+            let mut body = Vec::new();
             for scrape in 0..3 {
                 hosts.scrape(100..900, 1_000_000 + scrape * 15_000, 1, &mut body);
                 all.extend_from_slice(&body);
@@ -472,7 +475,8 @@ mod tests {
     fn scrapes_in_one_request_are_those_of_many() {
         let sent = |scrapes: u32| {
             let mut hosts = Hosts::new(0..1, 15_000, Stamps::Target);
-            let (mut all, mut body) = (Vec::new(), Vec::new());
+            let mut all = Vec::new();
+            let mut body = Vec::new();
             for scrape in (0..6).step_by(scrapes as usize) {
                 hosts.scrape(7..8, scrape * 15_000, scrapes, &mut body);
                 // These bytes all belong to the last sample, whose tag, length, value and time take more than that.
@@ -480,7 +484,8 @@ mod tests {
             }
             all
         };
-        let (alone, together) = (sent(1), sent(3));
+        let alone = sent(1);
+        let together = sent(3);
         assert_eq!(together, [alone[2].clone(), alone[5].clone()]);
     }
 

@@ -117,11 +117,10 @@ impl<'a> Node<'a> {
         let step_ms = span_ms / (rounds * per_request) as i64;
         let stored = self.metric(SAMPLES)?;
         let config = ureq::Agent::config_builder().http_status_as_error(false);
-        let (agent, url): (ureq::Agent, _) = (
-            config.build().into(),
-            format!("http://{}/api/v1/write", self.http),
-        );
-        let (mut random, mut encoder) = (Random::new(1), snap::raw::Encoder::new());
+        let agent: ureq::Agent = config.build().into();
+        let url: _ = format!("http://{}/api/v1/write", self.http);
+        let mut random = Random::new(1);
+        let mut encoder = snap::raw::Encoder::new();
         for request in 0..rounds * SERIES {
             let labels = encode_labels([("__name__", "noise"), ("series", &(request % SERIES).to_string())]);
             let first = request / SERIES * per_request;

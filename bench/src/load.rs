@@ -189,7 +189,8 @@ impl LoadOptions {
         let agent: ureq::Agent = config.build().into();
         let url = format!("{scheme}://{target}/api/v1/write");
         let mut encoder = snap::raw::Encoder::new();
-        let (mut body, mut compressed) = (Vec::new(), Vec::new());
+        let mut body = Vec::new();
+        let mut compressed = Vec::new();
         let mut sent = Sent::new()?;
         let begun = Instant::now();
         for scrape in (0..self.scrapes).step_by(self.scrapes_per_request as usize) {

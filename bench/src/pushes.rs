@@ -94,7 +94,8 @@ fn resource_metrics(host: u64, time_s: u64) -> Vec<u8> {
     let devices: Vec<_> = (0..DEVICES)
         .map(|device| attribute(7, "device", &format!("device{device}")))
         .collect();
-    let (time_ns, mut metrics) = ((time_s * 1_000_000_000).to_le_bytes(), Vec::new());
+    let time_ns = (time_s * 1_000_000_000).to_le_bytes();
+    let mut metrics = Vec::new();
     for (part, field) in pairs(MEASUREMENTS, FIELDS) {
         let mut points = Vec::new();
         for (device, attribute) in (0..).zip(&devices) {

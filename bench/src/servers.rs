@@ -237,7 +237,8 @@ impl Product {
     ) -> Result<Running> {
         let data = directory.join(self.name());
         std::fs::create_dir_all(&data)?;
-        let (mut command, address) = (Command::new(program), ports::free_address()?);
+        let mut command = Command::new(program);
+        let address = ports::free_address()?;
         let mut otlp = address.clone();
         match self {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {

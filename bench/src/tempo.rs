@@ -17,7 +17,8 @@ const NO_LIMIT: u64 = 1 << 40;
 /// Makes `command` a Tempo that keeps its files in `data` and serves its API at `address`. Returns the address at which it takes OTLP.
 pub(crate) fn configure(command: &mut Command, data: &Path, address: &str) -> Result<String> {
     let port: u16 = address.rsplit(':').next().unwrap_or_default().parse()?;
-    let (otlp, in_memory) = (ports::free_address()?, json!({"store": "inmemory"}));
+    let otlp = ports::free_address()?;
+    let in_memory = json!({"store": "inmemory"});
     let wal = |name| json!({"path": data.join(name), "ingestion_time_range_slack": MAX_AGE});
     let config = json!({
         "usage_report": {"reporting_enabled": false},

@@ -128,7 +128,8 @@ impl Tenant {
 /// The body that makes a silence. A matcher is a label's name, an operator such as `=~`, and a value.
 pub fn silence(matchers: &[(&str, &str, String)]) -> String {
     let matchers = matchers.iter().map(|(name, operator, value)| {
-        let (is_regex, is_equal) = (operator.ends_with('~'), operator.starts_with('='));
+        let is_regex = operator.ends_with('~');
+        let is_equal = operator.starts_with('=');
         json!({"name": name, "value": value, "isRegex": is_regex, "isEqual": is_equal})
     });
     let silence = json!({

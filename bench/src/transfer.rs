@@ -71,12 +71,11 @@ pub fn measure(
     // In one day that is over, compaction puts nearly all samples into one generation.
     sender.fill(bytes, (now_ms() / DAY_MS - 2) * DAY_MS, DAY_MS)?;
     sender.await_rest(&sending)?;
-    let (size_bytes, generations) = (
-        sender.metric(STORED)?,
-        sender.metric("quorate_group_generations")?,
-    );
+    let size_bytes = sender.metric(STORED)?;
+    let generations = sender.metric("quorate_group_generations")?;
 
-    let (receiver, join) = (Node::new(program, directory, 2)?, sender.invite()?);
+    let receiver = Node::new(program, directory, 2)?;
+    let join = sender.invite()?;
     let receiving = receiver.start(&join, "/-/ready")?;
     let quiet_p99 = has_writes.then(|| quiet_write_p99(&sender)).transpose()?;
     let at_rest = [memory_bytes(sending.pid())?, memory_bytes(receiving.pid())?];

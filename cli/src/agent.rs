@@ -92,7 +92,9 @@ pub struct AgentArgs {
 
 impl AgentArgs {
     fn instance(&self) -> String {
-        (self.instance.clone()).unwrap_or_else(|| format!("{}:9100", hostname()))
+        self.instance
+            .clone()
+            .unwrap_or_else(|| format!("{}:9100", hostname()))
     }
 
     fn host(&self) -> anyhow::Result<Host> {
@@ -204,11 +206,9 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
     };
     let read = || args.scrape.as_deref().map(scrape::read_jobs).transpose();
     let config = read()?.unwrap_or_default();
-    let (mut hangup, mut interrupt, mut terminate) = (
-        signal(SignalKind::hangup())?,
-        signal(SignalKind::interrupt())?,
-        signal(SignalKind::terminate())?,
-    );
+    let mut hangup = signal(SignalKind::hangup())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     // Each target needs a file descriptor for its connection.
     let defaults = Config::default();
     quorate_access::raise_limit(&defaults);
@@ -221,7 +221,8 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
         gathers_host: !args.no_host,
         scrape: ScrapeOptions::new(&defaults, Descriptors::of(&defaults).tables),
     };
-    let (mut logs, remote_write) = (args.logs()?, remote_write(&args)?);
+    let mut logs = args.logs()?;
+    let remote_write = remote_write(&args)?;
     if let Some(node) = args.kubernetes_node.as_ref().filter(|_| !logs.config.is_empty()) {
         let api = ApiServer::of_pod().map_err(|_| anyhow!("--kubernetes-node works only in a pod"))?;
         logs.pods = Some(Pods::follow(api, node).await);
@@ -247,7 +248,8 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
 }
 
 fn remote_write(args: &AgentArgs) -> anyhow::Result<RemoteWrite> {
-    let (file, tenant) = (args.http_config.as_deref(), args.tenant.as_deref());
+    let file = args.http_config.as_deref();
+    let tenant = args.tenant.as_deref();
     let mut config = match file {
         Some(file) => HttpConfig::from_yaml(&quorate_config::read_file(file)?)
             .map_err(anyhow::Error::msg)

@@ -89,7 +89,8 @@ pub(crate) async fn store_missing<R: Record, T: Send + 'static>(
         }
         outcome
     });
-    let (mut total, mut progress) = (Stored::default(), Progress::default());
+    let mut total = Stored::default();
+    let mut progress = Progress::default();
     while let Some(batch) = batches.recv().await {
         let response = store(client, batch, dry_run).await;
         let response = response.inspect_err(|_| progress.end())?;

@@ -47,10 +47,8 @@ pub(super) fn draw(all: &[SeriesData], frame: Frame) -> String {
         text.push_str(&format!("{label:>margin$} ┤{}\n", canvas.row(row, frame.color)));
     }
     let with_date = frame.end_ms - frame.start_ms >= 86_400_000;
-    let (left, right) = (
-        show_time(frame.start_ms, with_date),
-        show_time(frame.end_ms, with_date),
-    );
+    let left = show_time(frame.start_ms, with_date);
+    let right = show_time(frame.end_ms, with_date);
     let gap = canvas.columns.saturating_sub(left.len() + right.len()).max(1);
     text.push_str(&format!("{:>margin$} └{}\n", "", "─".repeat(canvas.columns)));
     text.push_str(&format!("{:>margin$}  {left}{}{right}\n", "", " ".repeat(gap)));
@@ -100,7 +98,8 @@ fn axis_label(row: usize, low: f64, high: f64) -> String {
 
 fn draw_series(canvas: &mut Canvas, series: &SeriesData, at: usize, frame: Frame, low: f64, high: f64) {
     let span_ms = (frame.end_ms - frame.start_ms).max(1) as f64;
-    let (wide, tall) = (canvas.columns * DOTS_PER_COLUMN, ROWS * DOTS_PER_ROW);
+    let wide = canvas.columns * DOTS_PER_COLUMN;
+    let tall = ROWS * DOTS_PER_ROW;
     let mut before: Option<(i64, (i64, i64))> = None;
     for sample in series.samples() {
         if !sample.value.is_finite() {
@@ -143,7 +142,8 @@ impl Canvas {
         let (Ok(x), Ok(y)) = (usize::try_from(x), usize::try_from(y)) else {
             return;
         };
-        let (column, row) = (x / DOTS_PER_COLUMN, y / DOTS_PER_ROW);
+        let column = x / DOTS_PER_COLUMN;
+        let row = y / DOTS_PER_ROW;
         if column < self.columns && row < ROWS {
             let cell = &mut self.cells[row * self.columns + column];
             *cell = (cell.0 | BITS[x % DOTS_PER_COLUMN][y % DOTS_PER_ROW], series);

@@ -306,7 +306,8 @@ mod tests {
     }
 
     fn kinds() -> Kinds {
-        let (name, records) = ("span group".to_owned(), "spans".to_owned());
+        let name = "span group".to_owned();
+        let records = "spans".to_owned();
         Kinds::from([(0x2_0000, RecordKind { name, records })])
     }
 

@@ -271,7 +271,8 @@ async fn probe_endpoints(client: &Client) -> Result<(), Unreachable> {
         .endpoints()
         .map(async |address| (address, probe(client, address).await));
     let mut probes: FuturesUnordered<_> = probes.collect();
-    let (mut reasons, mut needs_tls) = (Vec::new(), false);
+    let mut reasons = Vec::new();
+    let mut needs_tls = false;
     while let Some((address, failure)) = probes.next().await {
         let Some(failure) = failure else { return Ok(()) };
         needs_tls |= matches!(failure, ProbeError::NeedsTls);

@@ -30,7 +30,9 @@ pub(super) fn print_instant(response: Answer) -> anyhow::Result<()> {
             .collect(),
         Value::Matrix(matrix) => matrix,
         Value::String(time_ms, text) => {
-            let (time, text, end) = (timestamp(time_ms), field(&text), line_end());
+            let time = timestamp(time_ms);
+            let text = field(&text);
+            let end = line_end();
             return print::text(format_args!("{TIMESTAMP},{VALUE}{end}{time},{text}{end}"));
         }
     };

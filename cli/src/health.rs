@@ -94,7 +94,8 @@ fn line(problem: &Problem, now_ms: i64) -> String {
         let age = show_seconds(now_ms.saturating_sub(since_ms).max(0).unsigned_abs());
         format!(" (since {}, for {age})", show_second(since_ms))
     });
-    let (summary, since) = (problem.summary.trim_end_matches('.'), since.unwrap_or_default());
+    let summary = problem.summary.trim_end_matches('.');
+    let since = since.unwrap_or_default();
     let text = format!("{severity}: {summary}{since}. {}", problem.detail);
     print::one_line(text.trim_end()) + "\n"
 }

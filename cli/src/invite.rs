@@ -69,7 +69,8 @@ pub(super) async fn run(args: InviteArgs) -> anyhow::Result<()> {
 /// Returns the shell command to run on the new machine. The cluster has checked that `host` needs no quoting.
 fn command(invitation: &InviteResponse, host: &str) -> String {
     let defaults = Config::default();
-    let (join, token) = (invitation.join.join(","), &invitation.token);
+    let join = invitation.join.join(",");
+    let token = &invitation.token;
     let quote = if join.contains('[') { "'" } else { "" };
     let mut command = format!("quorate server --join {quote}{join}{quote} --join-token {token}");
     if !invitation.is_loopback {

@@ -73,7 +73,11 @@ pub(crate) fn divide(mut lines: Vec<LogLine>, store: &mut dyn FnMut(Together) ->
             let lines = lines.iter_mut().map(std::mem::take).collect();
             return store(Together { lines, left_out: 0 });
         }
-        lines.order_by(|a, b| (a.text.cmp(&b.text)).then_with(|| pairs(&a.metadata).cmp(pairs(&b.metadata))));
+        lines.order_by(|a, b| {
+            a.text
+                .cmp(&b.text)
+                .then_with(|| pairs(&a.metadata).cmp(pairs(&b.metadata)))
+        });
         lines.chunk_by(PartialEq::eq).all(|equal| store(fitting(equal)))
     })
 }

@@ -90,7 +90,9 @@ pub async fn run(args: QueryArgs) -> anyhow::Result<()> {
 impl QueryArgs {
     /// Returns the steps of a range query, or `None` for an instant query.
     fn window(&self, now_ms: i64) -> anyhow::Result<Option<RangeWindow>> {
-        let (start, end, since) = (self.start, self.end, self.since);
+        let start = self.start;
+        let end = self.end;
+        let since = self.since;
         let window = range_window(&RangeArgs { start, end, since }, self.step, now_ms)?;
         ensure!(
             window.is_some() || end.is_none() && self.step.is_none(),
@@ -176,10 +178,8 @@ fn show_samples(series: &SeriesData) -> String {
         text += &format!("  … {skipped} earlier\n");
     }
     for sample in series.samples().skip(skipped) {
-        let (time, value) = (
-            show_time(sample.timestamp_ms, true),
-            table::show_value(sample.value),
-        );
+        let time = show_time(sample.timestamp_ms, true);
+        let value = table::show_value(sample.value);
         text += &format!("  {time}  {value}\n");
     }
     let skipped = series.histograms.len().saturating_sub(MAX_LISTED_SAMPLES);

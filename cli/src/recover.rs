@@ -54,7 +54,9 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
         "node {} still answers, so it isn't lost",
         first.node
     );
-    let (mut survivors, mut surveys, mut origins) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
+    let mut survivors = BTreeMap::new();
+    let mut surveys = Vec::new();
+    let mut origins = BTreeMap::new();
     for (node, address) in first
         .members
         .into_iter()

@@ -347,7 +347,9 @@ mod tests {
         };
         let mut failed = new.clone();
         let last = failed.last.get_or_insert_default();
-        (last.node, last.duration_seconds, last.error) = (2, 0.25, "HTTP status 401".into());
+        last.node = 2;
+        last.duration_seconds = 0.25;
+        last.error = "HTTP status 401".into();
         let jobs = [ScrapeJob {
             name: "node".into(),
             targets: vec![failed, new],

@@ -113,7 +113,9 @@ mod tests {
             ("now+90s", 90_000),
             ("-1m", -60_000),
         ] {
-            let (before, parsed, after) = (now_ms(), parse_time(text).unwrap(), now_ms());
+            let before = now_ms();
+            let parsed = parse_time(text).unwrap();
+            let after = now_ms();
             assert!((before..=after).contains(&(parsed - offset_ms)), "{text}");
         }
     }

@@ -75,8 +75,10 @@ pub async fn run(args: WriteArgs) -> anyhow::Result<()> {
 
 /// Splits the samples into requests of bounded size, grouped by series within each request.
 fn requests(input: &str, default_ts_ms: i64, families: &mut Families) -> anyhow::Result<Vec<Vec<Series>>> {
-    let (mut requests, mut errors) = (Vec::new(), Vec::new());
-    let (mut batch, mut samples) = (BTreeMap::<Vec<(String, String)>, Series>::new(), 0);
+    let mut requests = Vec::new();
+    let mut errors = Vec::new();
+    let mut batch = BTreeMap::<Vec<(String, String)>, Series>::new();
+    let mut samples = 0;
     for entry in TextEntries::new(input, default_ts_ms) {
         let sample = match entry {
             Ok(TextEntry::Sample(sample)) => sample,

@@ -183,7 +183,8 @@ impl Client {
                 .await
                 .map_err(failed)?
                 .into_inner();
-            let (mut alerts, mut counts) = (Vec::new(), None);
+            let mut alerts = Vec::new();
+            let mut counts = None;
             while let Some(message) = stream.message().await.map_err(failed)? {
                 alerts.extend(message.alerts);
                 counts = counts.or(message.counts);

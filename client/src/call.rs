@@ -372,7 +372,8 @@ impl Client {
             }
             tokio::time::sleep(pause).await;
         }
-        let (timeout, attempts) = (self.options.timeout, self.options.max_attempts);
+        let timeout = self.options.timeout;
+        let attempts = self.options.max_attempts;
         Err(ClientError::DeadlineExceeded {
             timeout,
             attempts,

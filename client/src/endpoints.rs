@@ -213,10 +213,8 @@ async fn await_recovery(channel: Channel, is_unresponsive: Weak<AtomicBool>) {
     while is_unresponsive.strong_count() > 0 {
         let check = async {
             grpc.ready().await.ok()?;
-            let (request, path) = (
-                tonic::Request::new(Bytes::new()),
-                PathAndQuery::from_static(HEALTH_CHECK),
-            );
+            let request = tonic::Request::new(Bytes::new());
+            let path = PathAndQuery::from_static(HEALTH_CHECK);
             let response = grpc.unary(request, path, EncodedCodec::<()>::default()).await;
             // Only a status from a failed connection has a source. Any other status is a response.
             response

@@ -221,7 +221,8 @@ impl ClientBuilder {
             max_attempts: self.max_attempts,
             backoff: self.backoff,
         };
-        let (endpoints, max_response_bytes) = (Arc::new(endpoints), self.max_response_bytes);
+        let endpoints = Arc::new(endpoints);
+        let max_response_bytes = self.max_response_bytes;
         let client = move |endpoints| Client::new(endpoints, options.clone(), max_response_bytes);
         if let Some(interval) = self.follow_interval {
             tokio::spawn(follow_membership(

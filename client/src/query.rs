@@ -231,7 +231,8 @@ impl Client {
         };
         let send = async |at: Attempt, request| at.query().label_names(request).await;
         let response = self.unary_with(AttemptLimit::WholeCall, message, send).await?;
-        let (strings, warnings) = (response.names, response.warnings);
+        let strings = response.names;
+        let warnings = response.warnings;
         Ok(Strings {
             strings,
             warnings,
@@ -251,7 +252,8 @@ impl Client {
         };
         let send = async |at: Attempt, request| at.query().label_values(request).await;
         let response = self.unary_with(AttemptLimit::WholeCall, message, send).await?;
-        let (strings, warnings) = (response.values, response.warnings);
+        let strings = response.values;
+        let warnings = response.warnings;
         Ok(Strings {
             strings,
             warnings,
@@ -347,7 +349,8 @@ pub(crate) fn decode_instant(
         }
         v1::instant_response::Value::String(string) => Value::String(string.timestamp, string.value),
     };
-    let (warnings, infos) = (response.warnings, response.infos);
+    let warnings = response.warnings;
+    let infos = response.infos;
     Ok(Answer {
         value,
         histograms,

@@ -132,7 +132,8 @@ impl Message {
     }
 
     fn expire(mut self, timeout: Duration) {
-        let (attempts, last) = (self.attempts, self.last.take().map(Box::new));
+        let attempts = self.attempts;
+        let last = self.last.take().map(Box::new);
         self.finish(Err(ClientError::DeadlineExceeded {
             timeout,
             attempts,

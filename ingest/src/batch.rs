@@ -261,7 +261,8 @@ impl Batch {
         limits: &DecodeLimits,
     ) -> Result<(), DecodeError> {
         self.forget_stale_bytes();
-        let (bytes_before, samples_before) = (self.bytes.len(), self.timestamps.len());
+        let bytes_before = self.bytes.len();
+        let samples_before = self.timestamps.len();
         let result = self.push_parts(labels, samples, limits);
         if result.is_err() {
             self.bytes.truncate(bytes_before);
@@ -284,7 +285,8 @@ impl Batch {
         let values = self.values.clone();
         for ((at, entry), value) in (0..).zip(&mut self.entries).zip(&mut self.values) {
             *value = values[entry.samples_start as usize];
-            (entry.samples_start, entry.samples_end) = (at, at + 1);
+            entry.samples_start = at;
+            entry.samples_end = at + 1;
         }
     }
 
@@ -322,7 +324,8 @@ impl Batch {
             self.values.push(value);
         }
         let labels = labels_start..self.bytes.len();
-        let (exemplars, histograms) = (self.exemplars.len(), self.histograms.len());
+        let exemplars = self.exemplars.len();
+        let histograms = self.histograms.len();
         self.entries.push(Entry::new(
             labels,
             samples_start..self.timestamps.len(),
@@ -390,7 +393,8 @@ impl Batch {
         metadata: &MetadataRef<'_>,
         limits: &DecodeLimits,
     ) -> Result<(), DecodeError> {
-        let (max_families, max_bytes) = (limits.max_series_per_request, limits.request_bytes());
+        let max_families = limits.max_series_per_request;
+        let max_bytes = limits.request_bytes();
         if self.metadata.len() >= max_families {
             return Err(DecodeError::too_large(
                 "max_series_per_request",

@@ -22,7 +22,8 @@ pub struct CacheHasher {
 impl CacheHasher {
     /// Derives the secret from `seed`, which should be random.
     pub fn new(seed: u128) -> Self {
-        let (low, high) = (seed as u64, (seed >> 64) as u64);
+        let low = seed as u64;
+        let high = (seed >> 64) as u64;
         let mut secret = [0; SECRET_BYTES];
         for (index, word) in secret.as_chunks_mut::<8>().0.iter_mut().enumerate() {
             // The hashes are nested, because a single XXH3 of (high, index) under `low` would give related secrets for

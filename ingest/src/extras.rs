@@ -52,8 +52,10 @@ impl ExemplarEntry {
 
     /// Reads the `Exemplar` at `at` in `raw`.
     pub(crate) fn read(raw: &[u8], at: Range<usize>) -> Result<Self, DecodeError> {
-        let (msg, mut pos) = (&raw[..at.end], at.start);
-        let (mut timestamp_ms, mut value) = (0, 0f64);
+        let msg = &raw[..at.end];
+        let mut pos = at.start;
+        let mut timestamp_ms = 0;
+        let mut value = 0f64;
         while pos < msg.len() {
             match wire::key(msg, &mut pos)? {
                 LABELS => {
@@ -88,7 +90,8 @@ impl<'a> ExemplarRef<'a> {
 
     /// Returns the names and values of the exemplar's labels, in the order sent.
     pub fn labels(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
-        let (msg, mut pos) = (self.message, 0);
+        let msg = self.message;
+        let mut pos = 0;
         // The message was already read without an error, so iteration only stops at its end.
         std::iter::from_fn(move || {
             while pos < msg.len() {
@@ -161,7 +164,8 @@ impl MetadataEntry {
 
     /// Reads the `MetricMetadata` at `at` in `raw`.
     pub(crate) fn read(raw: &[u8], at: Range<usize>) -> Result<Self, DecodeError> {
-        let (msg, mut pos) = (&raw[..at.end], at.start);
+        let msg = &raw[..at.end];
+        let mut pos = at.start;
         let mut entry = Self {
             kind: 0,
             family: (0, 0),
@@ -206,7 +210,10 @@ mod tests {
 
     #[test]
     fn series_of_a_family() {
-        let (counter, histogram, gauge_histogram, summary) = (1, 3, 4, 5);
+        let counter = 1;
+        let histogram = 3;
+        let gauge_histogram = 4;
+        let summary = 5;
         for (metric, kind, family) in [
             ("took_seconds_bucket", histogram, "took_seconds"),
             ("took_seconds_sum", histogram, "took_seconds"),

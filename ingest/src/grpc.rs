@@ -41,7 +41,8 @@ pub fn decode(raw: &[u8], limits: &DecodeLimits, batch: &mut Batch) -> Result<()
 /// # Errors
 /// If the request is malformed outside of its series and its metadata.
 pub fn outline(raw: &[u8], mut each: impl FnMut(EncodedSeries<'_>)) -> Result<u64, DecodeError> {
-    let (mut pos, mut sequence) = (0, 0);
+    let mut pos = 0;
+    let mut sequence = 0;
     while pos < raw.len() {
         match wire::key(raw, &mut pos)? {
             SEQUENCE => sequence = wire::varint(raw, &mut pos)?,
@@ -66,7 +67,9 @@ impl EncodedSeries<'_> {
     /// # Errors
     /// If the series is malformed.
     pub fn hash_labels(self) -> Result<u64, DecodeError> {
-        let (series, mut pos, mut hash) = (self.0, 0, 0_u64);
+        let series = self.0;
+        let mut pos = 0;
+        let mut hash = 0_u64;
         while pos < series.len() {
             match wire::key(series, &mut pos)? {
                 LABELS => {

@@ -183,7 +183,8 @@ impl Histograms {
     /// The histogram at `index`, which is below [`Self::len`].
     pub(crate) fn get(&self, index: usize) -> HistogramRef<'_> {
         let entry = &self.entries[index];
-        let (from, to) = (&entry.from, &entry.to);
+        let from = &entry.from;
+        let to = &entry.to;
         HistogramRef {
             timestamp_ms: entry.timestamp_ms,
             count: entry.count,
@@ -244,7 +245,8 @@ impl Histograms {
     /// Reads the `Histogram` at `at` in `raw`; returns its time and its start timestamp, 0 for none. On an error
     /// the columns may hold parts of it.
     pub(crate) fn read(&mut self, raw: &[u8], at: Range<usize>) -> Result<(i64, i64), DecodeError> {
-        let (msg, mut pos) = (&raw[..at.end], at.start);
+        let msg = &raw[..at.end];
+        let mut pos = at.start;
         let from = self.ends();
         let mut start_ms = 0;
         let mut fixed = Fixed {

@@ -44,7 +44,8 @@ impl<'a> Message<'a> {
     /// Reads the next field, and returns its number and value.
     #[inline(always)]
     pub(crate) fn field(&mut self) -> Result<Option<(u32, Field<'a>)>, DecodeError> {
-        let (request, at) = (self.request, &mut self.at);
+        let request = self.request;
+        let at = &mut self.at;
         if *at >= request.len() {
             return Ok(None);
         }

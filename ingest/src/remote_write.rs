@@ -124,7 +124,8 @@ fn walk_series(
     max_samples: usize,
     batch: &mut Batch,
 ) -> Result<(), DecodeError> {
-    let (msg, mut pos) = (&raw[..series.end], series.start);
+    let msg = &raw[..series.end];
+    let mut pos = series.start;
     let mut labels = LabelRun::default();
     let first_sample = batch.timestamps.len();
     let first_exemplar = batch.exemplars.len();
@@ -253,7 +254,8 @@ pub(crate) fn plain_sample(raw: &[u8], at: Range<usize>) -> Option<(i64, f64)> {
 /// Reads a `Sample` that starts at `pos` and ends with `msg`. Fields left out are zero.
 #[inline(never)]
 fn read_any_sample(msg: &[u8], mut pos: usize) -> Result<(i64, f64), DecodeError> {
-    let (mut timestamp_ms, mut value) = (0, 0f64);
+    let mut timestamp_ms = 0;
+    let mut value = 0f64;
     while pos < msg.len() {
         match wire::key(msg, &mut pos)? {
             // Convert from the exact bits, because NaN payloads carry meaning, such as the staleness marker.

@@ -94,7 +94,8 @@ impl Request2 {
             limits,
             batch,
         };
-        let (mut pos, mut series) = (0, 0);
+        let mut pos = 0;
+        let mut series = 0;
         while pos < raw.len() {
             let key = wire::key(raw, &mut pos)?;
             if key != TIMESERIES {
@@ -185,8 +186,10 @@ impl Walk<'_> {
 
     /// Reads the fields of a series: references to labels into `self`, samples and the like into the batch.
     fn fields(&mut self, at: Range<usize>, firsts: FirstIndexes) -> Result<Description, DecodeError> {
-        let (msg, mut pos) = (&self.raw[..at.end], at.start);
-        let (mut description, mut created_ms) = (Description::default(), 0);
+        let msg = &self.raw[..at.end];
+        let mut pos = at.start;
+        let mut description = Description::default();
+        let mut created_ms = 0;
         self.labels.clear();
         while pos < msg.len() {
             match wire::key(msg, &mut pos)? {
@@ -263,7 +266,8 @@ impl Walk<'_> {
     /// Reads the `Exemplar` that starts at `pos` and ends with `msg`. If its labels are invalid, only the exemplar is
     /// refused.
     fn exemplar(&mut self, msg: &[u8], mut pos: usize) -> Result<(), DecodeError> {
-        let (mut timestamp_ms, mut value) = (0, 0f64);
+        let mut timestamp_ms = 0;
+        let mut value = 0f64;
         self.exemplar_labels.clear();
         while pos < msg.len() {
             match wire::key(msg, &mut pos)? {
@@ -309,14 +313,16 @@ impl Walk<'_> {
 
     /// Adds the metadata of a series, unless a series of the same name has added it.
     fn describe(&mut self, description: &Description, has_histograms: bool) -> Result<(), ErrorScope> {
-        let (raw, symbols) = (self.raw, self.symbols);
+        let raw = self.raw;
+        let symbols = self.symbols;
         let text = |reference: u32| symbols.get(raw, reference).map(|symbol| &raw[symbol.text]);
         // An absent reference is 0, whether or not there is such a symbol.
         let text_or_none = |reference: u32| match reference {
             0 => Ok(&[][..]),
             _ => text(reference),
         };
-        let (help, unit) = (text_or_none(description.help)?, text_or_none(description.unit)?);
+        let help = text_or_none(description.help)?;
+        let unit = text_or_none(description.unit)?;
         if description.kind == 0 && help.is_empty() && unit.is_empty() {
             // The sender has no metadata for the metric.
             return Ok(());
@@ -385,8 +391,11 @@ fn read_sample(raw: &[u8], at: Range<usize>) -> Result<(i64, f64, i64), DecodeEr
     if let Some((timestamp_ms, value)) = plain_sample(raw, at.clone()) {
         return Ok((timestamp_ms, value, 0));
     }
-    let (msg, mut pos) = (&raw[..at.end], at.start);
-    let (mut timestamp_ms, mut value, mut start_ms) = (0, 0f64, 0);
+    let msg = &raw[..at.end];
+    let mut pos = at.start;
+    let mut timestamp_ms = 0;
+    let mut value = 0f64;
+    let mut start_ms = 0;
     while pos < msg.len() {
         match wire::key(msg, &mut pos)? {
             // Convert from the exact bits, because NaN payloads carry meaning, such as the staleness marker.

@@ -141,7 +141,8 @@ impl Symbols {
         }
         let start = bytes.len();
         for [name, value] in labels {
-            let (name, value) = (self.get(raw, *name)?.field, self.get(raw, *value)?.field);
+            let name = self.get(raw, *name)?.field;
+            let value = self.get(raw, *value)?.field;
             let label = 2 + name.len() + value.len();
             let field = 1 + varint_len(label as u64) + label;
             check_room(bytes, field, limits)?;
@@ -196,7 +197,8 @@ impl Symbols {
 /// Refuses the request if `more` bytes of text would exceed its size limit.
 #[inline]
 pub(crate) fn check_room(bytes: &[u8], more: usize, limits: &DecodeLimits) -> Result<(), DecodeError> {
-    let (total, max) = (bytes.len() + more, limits.request_bytes());
+    let total = bytes.len() + more;
+    let max = limits.request_bytes();
     if total > max {
         Err(DecodeError::too_large("max_decompressed_bytes", total, max))
     } else {

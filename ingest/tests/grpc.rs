@@ -71,7 +71,10 @@ fn only_labels_count_for_the_limit_of_bytes() {
 proptest! {
     #[test]
     fn series_are_those_of_remote_write(request in request()) {
-        let (raw, mut ours, mut remote, mut count) = (request.encode_to_vec(), Batch::new(), Batch::new(), 0);
+        let raw = request.encode_to_vec();
+        let mut ours = Batch::new();
+        let mut remote = Batch::new();
+        let mut count = 0;
         prop_assert_eq!(grpc::outline(&raw, |_| count += 1).unwrap(), request.sequence);
         grpc::decode(&raw, &DecodeLimits::DEFAULT, &mut ours).unwrap();
         let same = WriteRequest { timeseries: request.timeseries, metadata: Vec::new() };
@@ -86,7 +89,9 @@ proptest! {
     /// A write stream needs the hash of each series to keep its samples in order.
     #[test]
     fn no_damaged_request_is_stored_with_a_series_that_has_no_hash(request in request(), at: usize, byte: u8) {
-        let (mut raw, mut hashed, mut batch) = (request.encode_to_vec(), 0, Batch::new());
+        let mut raw = request.encode_to_vec();
+        let mut hashed = 0;
+        let mut batch = Batch::new();
         if let Some(at) = at.checked_rem(raw.len()) {
             raw[at] = byte;
         }

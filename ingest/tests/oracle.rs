@@ -380,7 +380,8 @@ fn the_cache_key_is_the_same_on_both_ways_in() {
         metadata: vec![],
     };
     let limits = DecodeLimits::DEFAULT;
-    let (mut received, mut pushed) = (Batch::new(), Batch::new());
+    let mut received = Batch::new();
+    let mut pushed = Batch::new();
     decode_write_request(&request.encode_to_vec(), &limits, &mut received).unwrap();
     let labels = [("__name__", "up"), ("job", "node"), ("long", &*"x".repeat(500))];
     pushed.push_series(labels, [], &limits).unwrap();

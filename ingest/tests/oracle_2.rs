@@ -169,7 +169,9 @@ fn contents(batch: &Batch) -> Vec<String> {
         };
         let exemplars: Vec<_> = series.exemplars().map(exemplar).collect();
         let histograms: Vec<_> = series.histograms().collect();
-        let (labels, times, values) = (series.raw_labels(), series.timestamps(), bits(series.values()));
+        let labels = series.raw_labels();
+        let times = series.timestamps();
+        let values = bits(series.values());
         format!("{labels:?} {times:?} {values:?} {exemplars:?} {histograms:?}")
     });
     series.collect()
@@ -189,7 +191,8 @@ proptest! {
         turn: bool,
     ) {
         // Reuse the batches, to check that nothing of one request shows in the next.
-        let (mut first, mut second) = (Batch::new(), Batch::new());
+        let mut first = Batch::new();
+        let mut second = Batch::new();
         for (request, starts) in &requests {
             decode_write_request(&request.encode_to_vec(), &DecodeLimits::DEFAULT, &mut first).unwrap();
             let Request2 { symbols, timeseries } = translated(request, starts);

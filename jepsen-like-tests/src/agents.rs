@@ -67,7 +67,9 @@ impl Agents {
     pub fn start(nodes: &[Node], recorder: &Recorder) -> Agents {
         let stop = Arc::new(AtomicBool::new(false));
         let threads = nodes.iter().map(|node| {
-            let (node, stop, recorder) = (node.clone(), stop.clone(), recorder.clone());
+            let node = node.clone();
+            let stop = stop.clone();
+            let recorder = recorder.clone();
             std::thread::spawn(move || run(&node, &stop, &recorder))
         });
         let threads = threads.collect();
@@ -117,7 +119,8 @@ fn run(node: &Node, stop: &AtomicBool, recorder: &Recorder) -> Result<Seen> {
 fn deliver(http: &Http, batch: Batch, recorder: &Recorder, seen: &mut Seen) -> Result<()> {
     let body = remote_write::encode(remote_series_of(batch))?;
     let note = |stage: Stage, error: Option<String>| {
-        let (receipts, counts) = (Vec::new(), None);
+        let receipts = Vec::new();
+        let counts = None;
         recorder.record(
             stage,
             Action::Write {

@@ -148,7 +148,8 @@ impl Cluster {
     pub fn stop_and_start(&mut self) -> Result<()> {
         self.dev.supervisor.terminate(STOP)?;
         let (dev, nodes) = launch(self.directory.path(), self.nodes.len())?;
-        (self.dev, self.nodes) = (dev, nodes);
+        self.dev = dev;
+        self.nodes = nodes;
         Ok(())
     }
 

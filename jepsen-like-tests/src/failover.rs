@@ -339,7 +339,9 @@ mod tests {
     }
 
     fn query(began_ms: u64, ms: u64, node: u64, error: Option<&str>) -> (u64, Stage, Action) {
-        let (level, newest, error) = (Level::Linearizable, Default::default(), error.map(str::to_owned));
+        let level = Level::Linearizable;
+        let newest = Default::default();
+        let error = error.map(str::to_owned);
         (
             ms,
             Stage::Ok,
@@ -406,7 +408,10 @@ mod tests {
             Phase::Begin => vec![Orphan { shard: 1, term: 4 }, Orphan { shard: 2, term: 7 }],
             Phase::End => Vec::new(),
         };
-        let (id, kind, victims, detail) = (3, FaultKind::Pause, vec![1], String::new());
+        let id = 3;
+        let kind = FaultKind::Pause;
+        let victims = vec![1];
+        let detail = String::new();
         let action = Action::Fault {
             id,
             kind,

@@ -151,7 +151,8 @@ fn read_response(mut response: ureq::http::Response<ureq::Body>) -> Result<Respo
             String::from_utf8_lossy(value.as_bytes()).into_owned(),
         )
     });
-    let (status, headers) = (response.status().as_u16(), headers.collect());
+    let status = response.status().as_u16();
+    let headers = headers.collect();
     let body = response
         .body_mut()
         .with_config()

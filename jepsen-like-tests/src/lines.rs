@@ -146,7 +146,8 @@ struct Timestamp {
 
 impl From<Line> for Entry {
     fn from(line: Line) -> Entry {
-        let (name, value) = (line.metadata.0.to_owned(), line.metadata.1);
+        let name = line.metadata.0.to_owned();
+        let value = line.metadata.1;
         Entry {
             time: Timestamp {
                 seconds: line.time_ns / 1_000_000_000,
@@ -171,7 +172,8 @@ mod tests {
         };
         for trace in request.traces() {
             for index in 0..SPANS {
-                let (sent, equal) = (line(trace, index), equal_to(trace, index));
+                let sent = line(trace, index);
+                let equal = equal_to(trace, index);
                 assert_eq!(key_of(&sent.text), Some((trace, equal.start)));
                 assert!((0..SPANS).filter(|other| line(trace, *other) == sent).eq(equal));
             }

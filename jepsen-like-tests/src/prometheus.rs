@@ -122,12 +122,11 @@ impl Prometheus {
             let figure = |name: &str| self.http.figure(&format!("prometheus_remote_storage_{name}"));
             let pending = figure("samples_pending")?;
             ensure!(pending == 0.0, "{pending} samples are pending");
-            let (scraped, sent) = (
-                figure("highest_timestamp_in_seconds")?,
-                figure("queue_highest_sent_timestamp_seconds")?,
-            );
+            let scraped = figure("highest_timestamp_in_seconds")?;
+            let sent = figure("queue_highest_sent_timestamp_seconds")?;
             ensure!(scraped == sent, "scraped up to {scraped}, sent up to {sent}");
-            let (taken, sent) = (figure("samples_in_total")?, figure("samples_total")?);
+            let taken = figure("samples_in_total")?;
+            let sent = figure("samples_total")?;
             ensure!(taken == sent, "{sent} of {taken} samples are sent");
             Ok(())
         })?;

@@ -60,7 +60,8 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
     let deadline = Instant::now() + limit;
     loop {
         let before = settled_sums(nodes, limit).await?;
-        let (mut stored, mut kept) = (Vec::new(), Vec::new());
+        let mut stored = Vec::new();
+        let mut kept = Vec::new();
         for node in nodes {
             for level in [Level::Linearizable, Level::Local] {
                 stored.push(read_node(node, level, &outcomes).await?);
@@ -116,7 +117,8 @@ impl Stored {
             recorder.record(Stage::Ok, Action::Found(Box::new(found.clone())));
         }
         if !self.strangers.is_empty() {
-            let (node, series) = (self.node, self.strangers.clone());
+            let node = self.node;
+            let series = self.strangers.clone();
             recorder.record(Stage::Ok, Action::Strangers { node, series });
         }
     }

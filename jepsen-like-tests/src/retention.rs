@@ -263,7 +263,8 @@ pub fn number_of(labels: &LabelSet) -> Option<u32> {
 
 /// Returns a histogram whose layout and buckets depend on its sum, in the form in which nodes return histograms.
 fn histogram_of(timestamp_ms: i64, bits: u64) -> Histogram {
-    let (page, length) = (bits >> 8 & 0xffff, 1 + (bits >> 8) % 5);
+    let page = bits >> 8 & 0xffff;
+    let length = 1 + (bits >> 8) % 5;
     let counts: Vec<f64> = (0..length).map(|bucket| (page % 100 + bucket) as f64).collect();
     let zero_count = (page % 3) as f64;
     Histogram {

@@ -72,7 +72,8 @@ impl Store {
             rng: Mutex::new(StdRng::seed_from_u64(seed)),
             disturbed: AtomicU64::new(0),
         });
-        let (mut servers, mut endpoints) = (JoinSet::new(), [String::new(), String::new()]);
+        let mut servers = JoinSet::new();
+        let mut endpoints = [String::new(), String::new()];
         for ((host, is_own), endpoint) in [(host, false), ("127.0.0.1", true)]
             .into_iter()
             .zip(&mut endpoints)
@@ -201,7 +202,8 @@ impl Store {
     /// Adds a day to the elapsed time that the store at `url` counts. Thinned backups are then removed, and the
     /// collector makes a pass after the next backup. Changing a wall clock wouldn't have that effect.
     pub async fn pass_day(&self, url: &str) -> Result<()> {
-        let (store, day) = (self.open(url).await?, Duration::from_millis(GRACE_MS));
+        let store = self.open(url).await?;
+        let day = Duration::from_millis(GRACE_MS);
         let now_ms = jiff::Timestamp::now().as_millisecond();
         store.thin_out(&BackupConfig::default(), now_ms, day).await?;
         Ok(())

@@ -202,7 +202,8 @@ fn calm(run: Range<Instant>, changes: &[Instant], restarts: &BTreeMap<u64, Range
     let gaps = from.zip(changes.iter().chain([&run.end]));
     let calm_between = |(from, to): (&Instant, &Instant)| {
         let length = to.duration_since(*from).saturating_sub(2 * ELECTION);
-        let (start, end) = (*from + ELECTION, *from + ELECTION + length);
+        let start = *from + ELECTION;
+        let end = *from + ELECTION + length;
         let overlap = |restart: &Range<Instant>| {
             restart
                 .end
@@ -225,7 +226,8 @@ impl Elections {
         let client = client_of_all(nodes).timeout(Duration::from_secs(1)).connect()?;
         let (stop, stopped) = watch::channel(false);
         let task = tokio::spawn(async move {
-            let (mut leaders, mut changes) = (BTreeMap::new(), Vec::new());
+            let mut leaders = BTreeMap::new();
+            let mut changes = Vec::new();
             while !*stopped.borrow() {
                 let groups = client
                     .status()

@@ -120,7 +120,8 @@ pub struct Entry {
 impl Batch {
     /// Returns the samples that the batch writes.
     pub fn entries(self) -> impl Iterator<Item = Entry> {
-        let (writer, first) = (self.writer, self.first_series());
+        let writer = self.writer;
+        let first = self.first_series();
         (0..self.series).map(move |at| Entry {
             series: SeriesId {
                 writer,

@@ -127,7 +127,8 @@ async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
     trust(&both)?;
     cluster.await_taken("new/admin", true)?;
 
-    let (nodes, recorder) = (cluster.seen_by("new/admin")?, Recorder::default());
+    let nodes = cluster.seen_by("new/admin")?;
+    let recorder = Recorder::default();
     let samples_per_second = number_from_env("QUORATE_TEST_RATE", SAMPLES_PER_SECOND);
     let load = Load::start(
         &nodes,
@@ -146,7 +147,8 @@ async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
         })
     };
     await_writes()?;
-    let (begun, terms_before) = (recorder.len(), terms(&nodes).await?);
+    let begun = recorder.len();
+    let terms_before = terms(&nodes).await?;
     for id in 1..=3 {
         for file in ["tls.key", "tls.crt"] {
             let text = cluster.read(&format!("new/node-{id}/{file}"))?;

@@ -72,7 +72,8 @@ fn exercised(history: &[Operation]) -> Result<String> {
     let mut acked: BTreeMap<&str, u64> = BTreeMap::new();
     let mut refused = 0;
     let mut answered: BTreeMap<(Form, Level), u64> = BTreeMap::new();
-    let (mut empty, mut unanswered) = (0, BTreeMap::new());
+    let mut empty = 0;
+    let mut unanswered = BTreeMap::new();
     for operation in history {
         match &operation.action {
             Action::Write { batch, .. } if operation.stage == Stage::Ok => {

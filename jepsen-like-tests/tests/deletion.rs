@@ -168,7 +168,8 @@ async fn deleted_samples_are_gone_everywhere_and_stay_so() -> Result<()> {
     ensure!(status == 204, "{status} {text}");
     forget(&mut model, "gone", |_| true, i64::MIN, i64::MAX);
     check(&servers, &model, "after deleting a metric").await?;
-    let (from_ms, to_ms) = (start_ms + 150 * STEP_MS, start_ms + 299 * STEP_MS);
+    let from_ms = start_ms + 150 * STEP_MS;
+    let to_ms = start_ms + 299 * STEP_MS;
     let half = "holed{instance=~\"i.*[02468]\"}".to_owned();
     let deleting = second.client()?.with_timeout(LIMIT);
     deleting

@@ -99,9 +99,11 @@ impl Server {
         state.commits += 1;
         let commits = state.commits;
         let receipt = |(shard, samples)| {
-            let (mut term, mut index) = (1, commits);
+            let mut term = 1;
+            let mut index = commits;
             if self.fault == Fault::SplitBrain && commits.is_multiple_of(50) {
-                (term, index) = (2, commits - 1);
+                term = 2;
+                index = commits - 1;
             }
             Receipt {
                 shard,

@@ -217,10 +217,8 @@ async fn a_wiped_node_rejoins_under_new_replica_ids() -> Result<()> {
                     .find(|replica| replica.node == victim.id && replica.voter)
                     .map(|replica| replica.replica)
             };
-            let (old, new) = (
-                replica(&before).context("no old replica")?,
-                replica(&status).context("no voter yet")?,
-            );
+            let old = replica(&before).context("no old replica")?;
+            let new = replica(&status).context("no voter yet")?;
             ensure!(old != new, "group {} still has replica {old}", group.group);
         }
         Ok(status)
@@ -291,10 +289,8 @@ async fn a_node_of_another_cluster_is_kept_out() -> Result<()> {
     let stranger = theirs.first().context("no node")?;
     let written = write_some(ours.first().context("no node")?, "ours").await?;
     write_some(stranger, "theirs").await?;
-    let (id, other) = (
-        status(ours.first().context("no node")?).await?.cluster_id,
-        status(stranger).await?.cluster_id,
-    );
+    let id = status(ours.first().context("no node")?).await?.cluster_id;
+    let other = status(stranger).await?.cluster_id;
     ensure!(id != other, "two clusters have one id");
     foreign.first_mut().context("no node")?.terminate(SHUTDOWN)?;
     // The other cluster's node, with its data, takes the place of our third node.

@@ -139,7 +139,8 @@ async fn rates_and_labels_are_limited_as_set_at_run_time() -> Result<()> {
     set(server, Some("acme"), "max_samples_per_second", 100).await?;
 
     // Ten seconds' worth may come at once, and the request that exceeds that is still accepted as a whole.
-    let (mut taken, mut step) = (0, 0);
+    let mut taken = 0;
+    let mut step = 0;
     let body = |step: i64| remote_write(at_ms + step);
     let http = Http::new(&server.http, LIMIT);
     let headers = [

@@ -72,7 +72,8 @@ fn openmetrics(samples: &Samples) -> String {
             } else {
                 format!("{value:e}")
             };
-            let (seconds, ms) = (at / 1_000, at % 1_000);
+            let seconds = at / 1_000;
+            let ms = at % 1_000;
             text.push_str(&format!(
                 "{metric}{{instance=\"{instance}\"}} {value} {seconds}.{ms:03}\n"
             ));
@@ -208,10 +209,8 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
         .find(|key| key.0 == "moved_2")
         .context("no series")?;
     let mut times = samples[key].keys();
-    let (from, to) = (
-        times.next().context("no sample")?,
-        times.nth(9).context("few samples")?,
-    );
+    let from = times.next().context("no sample")?;
+    let to = times.nth(9).context("few samples")?;
     let seconds = |ms: &i64| format!("{}.{:03}", ms / 1_000, ms % 1_000);
     let part = quorate(
         first,

@@ -155,7 +155,8 @@ async fn fill(cluster: &Cluster, end_ms: i64) -> Result<()> {
 /// Asks every query of every node, as an instant and as a range, pushed down and not. Returns the bytes that nodes sent
 /// each other for each way.
 fn compare(nodes: &[&Node], end_ms: i64) -> Result<(f64, f64)> {
-    let (end, start) = (seconds(end_ms), seconds(end_ms - 40 * STEP_MS));
+    let end = seconds(end_ms);
+    let start = seconds(end_ms - 40 * STEP_MS);
     let mut bytes = [0.0; 2];
     for query in QUERIES {
         for node in nodes {

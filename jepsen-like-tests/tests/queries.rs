@@ -409,7 +409,8 @@ fn same(expected: &QueryResult, found: &QueryResult) -> Result<()> {
 
 /// Checks that series, label names and label values are the same over both protocols, and complete.
 async fn labels_agree(way: &Way<'_>, end_ms: i64) -> Result<()> {
-    let (start_ms, selector) = (end_ms - 3_600_000, "{__name__=~\"q_.*\"}");
+    let start_ms = end_ms - 3_600_000;
+    let selector = "{__name__=~\"q_.*\"}";
     let options = LabelOptions {
         matches: vec![selector.to_owned()],
         start_ms,
@@ -465,7 +466,8 @@ async fn labels_agree(way: &Way<'_>, end_ms: i64) -> Result<()> {
 
 /// Checks that an invalid query is a client error over both protocols.
 async fn errors_are_clear(node: &Node) -> Result<()> {
-    let (http, client) = (Http::new(&node.http, Duration::from_secs(30)), client_of(node)?);
+    let http = Http::new(&node.http, Duration::from_secs(30));
+    let client = client_of(node)?;
     for (query, says) in [
         ("sum(", "parse"),
         ("no_such_function(1)", "no_such_function"),

@@ -95,7 +95,8 @@ async fn show_at_once(nodes: usize) -> Result<()> {
     }
     for round in 0..ROUNDS {
         let sample_ms = end_ms - (round * 37 % STEPS) * STEP_MS - 7_000;
-        let (writer, reader) = (round as usize % nodes, (round as usize / 3 + 1) % nodes);
+        let writer = round as usize % nodes;
+        let reader = (round as usize / 3 + 1) % nodes;
         write(
             &clients[writer],
             format!("late-{round}"),

@@ -38,10 +38,8 @@ async fn kill_leaders_and_all_nodes(signal: Signal) -> Result<()> {
         server.settings.clone_from(&settings);
     }
     let mut processes = start_all(&servers, LIMIT)?;
-    let (nodes, recorder) = (
-        Vec::from_iter(servers.iter().map(Server::as_node)),
-        Recorder::default(),
-    );
+    let nodes = Vec::from_iter(servers.iter().map(Server::as_node));
+    let recorder = Recorder::default();
     let load = Records::start(signal, &nodes, PAUSE, seed("records"), &recorder).await?;
     for group in signal.groups().take(2) {
         records::await_writes(signal, &recorder, WRITES, LIMIT).await?;

@@ -381,7 +381,8 @@ async fn clocks_and_resources_of_a_node_alone_change() -> Result<()> {
                 ..Clock::TRUE
             },
         )?;
-        let (own, other) = (ahead_s(1)?, ahead_s(2)?);
+        let own = ahead_s(1)?;
+        let other = ahead_s(2)?;
         ensure!(
             (own - offset_s).abs() < error_s,
             "{own} s ahead instead of {offset_s}"
@@ -514,7 +515,8 @@ fn remains(base: &str) -> Result<Vec<String>> {
         }
     }
     listings.push_str(&std::fs::read_to_string("/proc/mounts")?);
-    let (device, directory) = (format!("qb{number}"), base.to_owned());
+    let device = format!("qb{number}");
+    let directory = base.to_owned();
     let mut remains: Vec<String> = listings
         .lines()
         .filter(|line| line.contains(&device) || line.contains(&directory))

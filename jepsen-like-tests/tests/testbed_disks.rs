@@ -92,10 +92,8 @@ fn check_power_cut(medium: Medium) -> Result<()> {
         return Ok(());
     };
     for round in 1..=number_from_env("QUORATE_TEST_ROUNDS", CUTS) {
-        let (careful, careless) = (
-            Writer::start(&testbed, 1, true)?,
-            Writer::start(&testbed, 2, false)?,
-        );
+        let careful = Writer::start(&testbed, 1, true)?;
+        let careless = Writer::start(&testbed, 2, false)?;
         wait::until("some records", Duration::from_secs(30), || {
             ensure!(
                 careful.counted()? >= 100 && careless.counted()? >= 1_000,
@@ -106,7 +104,8 @@ fn check_power_cut(medium: Medium) -> Result<()> {
         let began = Instant::now();
         testbed.power_cut(&[1, 2])?;
         let took = began.elapsed();
-        let (synced, unsynced) = (careful.counted()?, careless.counted()?);
+        let synced = careful.counted()?;
+        let unsynced = careless.counted()?;
         let lost = synced.saturating_sub(careful.stored()?);
         let gone = unsynced.saturating_sub(careless.stored().unwrap_or(0));
         say(format_args!(
@@ -221,7 +220,8 @@ fn a_testbed_that_is_kept_leaves_logs_and_images_alone() -> Result<()> {
     let Some(testbed) = testbed("testbed_disks", &options)? else {
         return Ok(());
     };
-    let (directory, mountpoint) = (testbed.directory().to_owned(), testbed.mountpoint(1)?);
+    let directory = testbed.directory().to_owned();
+    let mountpoint = testbed.mountpoint(1)?;
     std::fs::write(mountpoint.join("some"), "data")?;
     testbed.start_program(1, Path::new("echo"), &["words".to_owned()])?;
     testbed.await_exit(1, Duration::from_secs(2))?;
@@ -229,10 +229,8 @@ fn a_testbed_that_is_kept_leaves_logs_and_images_alone() -> Result<()> {
     testbed.stop()?;
     let images = Path::new("/dev/shm").join(directory.file_name().context("no name")?);
     let image = std::fs::metadata(images.join("node-1.img"));
-    let (log, unmounted) = (
-        std::fs::read_to_string(log),
-        std::fs::read_dir(&mountpoint)?.next().is_none(),
-    );
+    let log = std::fs::read_to_string(log);
+    let unmounted = std::fs::read_dir(&mountpoint)?.next().is_none();
     std::fs::remove_dir_all(&images)?;
     std::fs::remove_dir_all(&directory)?;
     ensure!(

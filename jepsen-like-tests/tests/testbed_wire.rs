@@ -84,7 +84,8 @@ impl Ends {
     }
 
     fn send(&self, from: Peer, to: Peer, number: u32) -> Result<()> {
-        let (address, socket) = (self.of_peer(to)?.1, &self.of_peer(from)?.2);
+        let address = self.of_peer(to)?.1;
+        let socket = &self.of_peer(from)?.2;
         socket.send_to(&number.to_le_bytes(), address)?;
         Ok(())
     }
@@ -261,7 +262,8 @@ fn check_sending(network: Wire) -> Result<()> {
         Ok(began.elapsed())
     };
     testbed.cap_rate(1, &[B], 2_000)?;
-    let (slow, other) = (time(B)?, time(C)?);
+    let slow = time(B)?;
+    let other = time(C)?;
     let waited = testbed.uncap_rate(1)?;
     let after = time(B)?;
     say(format_args!(
@@ -275,7 +277,8 @@ fn check_sending(network: Wire) -> Result<()> {
     ensure!(other < slow / 2 && after < slow / 2, "others were slow as well");
     ensure!(testbed.uncap_rate(1)? == 0, "nothing is left to end");
 
-    let ((mut reset, _end), (mut kept, mut other)) = (connect(B)?, connect(C)?);
+    let (mut reset, _end) = connect(B)?;
+    let (mut kept, mut other) = connect(C)?;
     testbed.reset_connections(1, &[B])?;
     reset.write_all(b"1")?;
     let error = reset.read_exact(&mut [0]).err().context("it is alive")?;
@@ -317,8 +320,11 @@ fn a_port_is_closed_for_one_node_in_one_direction() -> Result<()> {
     let is_refused = |from, to| {
         anyhow::Ok(dial(from, to)?.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused))
     };
-    let (_at_a, at_b, _at_clients) = (listen(A)?, listen(B)?, listen(Peer::Clients)?);
-    let (mut open, mut accepted) = (dial(A, B)??, at_b.accept()?.0);
+    let _at_a = listen(A)?;
+    let at_b = listen(B)?;
+    let _at_clients = listen(Peer::Clients)?;
+    let mut open = dial(A, B)??;
+    let mut accepted = at_b.accept()?.0;
     open.set_read_timeout(Some(SOON))?;
     accepted.set_read_timeout(Some(SOON))?;
 
@@ -383,7 +389,8 @@ fn a_switch_delays_by_link_and_direction() -> Result<()> {
         ..Disturbance::default()
     };
     testbed.disturb(delay(30, Some((A, B))))?;
-    let (one_way_ms, other_ms) = (round_trip(B)?, round_trip(C)?);
+    let one_way_ms = round_trip(B)?;
+    let other_ms = round_trip(C)?;
     testbed.disturb(delay(30, None))?;
     let both_ms = round_trip(B)?;
     testbed.calm()?;
@@ -465,7 +472,9 @@ fn a_switch_loses_duplicates_and_reorders_by_its_seed() -> Result<()> {
         ));
         Ok(Some(arrived))
     };
-    let (first, again, other) = (lossy(7)?, lossy(7)?, lossy(8)?);
+    let first = lossy(7)?;
+    let again = lossy(7)?;
+    let other = lossy(8)?;
     ensure!(first == again, "the same seed, other losses");
     ensure!(first.is_none() || first != other, "another seed, the same losses");
     Ok(())

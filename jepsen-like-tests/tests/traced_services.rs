@@ -140,7 +140,9 @@ fn log_of(directory: &Path, service: &str) -> PathBuf {
 
 /// Returns the processes, and a client of Traefik.
 fn start_examples(directory: &Path, of_proxy: &Server, of_sdks: &Server) -> Result<([Process; 3], Http)> {
-    let (front, shop, stock) = (ports::free()?, ports::free()?, ports::free()?);
+    let front = ports::free()?;
+    let shop = ports::free()?;
+    let stock = ports::free()?;
     let local = |port: u16| format!("127.0.0.1:{port}");
     let start = |name: &str, mut command: Command| {
         command

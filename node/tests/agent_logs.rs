@@ -37,7 +37,8 @@ impl Writers {
         let mut text = String::new();
         for _ in 0..self.rng.random_range(1..8) {
             // Some lines are equal even in their time, and some are stack traces.
-            let (id, kind) = (self.written.len() as u64, self.rng.random_range(0..8));
+            let id = self.written.len() as u64;
+            let kind = self.rng.random_range(0..8);
             let time = jiff::Timestamp::now().strftime("%FT%TZ");
             let frames = if kind == 0 {
                 "\n\tat shop.Cart.add(Cart.java:7)"
@@ -110,8 +111,11 @@ fn each_line_counts_once(files: usize, kills: u32) {
     let seed =
         std::env::var("QUORATE_TEST_SEED").map_or_else(|_| rand::random(), |seed| seed.parse().unwrap());
     say(format_args!("QUORATE_TEST_SEED={seed}"));
-    let (nodes, dir, nobody) = (Nodes::bootstrap(1), tempfile::tempdir().unwrap(), free_address());
-    let (buffer, log) = (dir.path().join("buffer/logs"), dir.path().join("agent.log"));
+    let nodes = Nodes::bootstrap(1);
+    let dir = tempfile::tempdir().unwrap();
+    let nobody = free_address();
+    let buffer = dir.path().join("buffer/logs");
+    let log = dir.path().join("agent.log");
     for (folder, _) in FOLDERS {
         fs::create_dir(dir.path().join(folder)).unwrap();
     }
@@ -143,7 +147,9 @@ fn each_line_counts_once(files: usize, kills: u32) {
         let said = fs::read_to_string(&log).unwrap();
         assert!(!said.contains("lost") && !said.contains("can't read"), "{said}");
     };
-    let (mut agent, mut peak_kib, mut sent_before) = (start(nodes.http(1)), 0, Vec::new());
+    let mut agent = start(nodes.http(1));
+    let mut peak_kib = 0;
+    let mut sent_before = Vec::new();
     wait_until("the first scan", || buffer.join("places").exists());
     for kill in 1..=kills {
         let is_cut_off = kill % 5 == 2;
@@ -257,7 +263,8 @@ fn entries_of_the_journal_count_once_across_kills_and_boots() {
     if !rustix::process::geteuid().is_root() {
         return not_run(test, "it needs root");
     }
-    let (nodes, dir) = (Nodes::bootstrap(1), tempfile::tempdir().unwrap());
+    let nodes = Nodes::bootstrap(1);
+    let dir = tempfile::tempdir().unwrap();
     let (mut process, mut socket) = journald(dir.path(), 0);
     let config = dir.path().join("logs.yml");
     fs::write(

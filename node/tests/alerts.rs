@@ -19,8 +19,10 @@ pub(crate) struct Hook {
 
 impl Hook {
     pub(crate) fn start() -> Hook {
-        let (received, refuses) = (Arc::<Mutex<Vec<Value>>>::default(), Arc::<Mutex<u32>>::default());
-        let (bodies, left) = (received.clone(), refuses.clone());
+        let received = Arc::<Mutex<Vec<Value>>>::default();
+        let refuses = Arc::<Mutex<u32>>::default();
+        let bodies = received.clone();
+        let left = refuses.clone();
         let server = MockServer::start(move |request| {
             let mut left = left.lock().unwrap();
             if *left > 0 {
@@ -74,7 +76,8 @@ pub(crate) fn apply(cluster: &Cluster, dir: &Path, name: &str, text: &str, line:
 #[test]
 fn an_alert_is_notified_once_and_its_end_too() {
     let tmp = tempfile::tempdir().unwrap();
-    let (hook, cluster) = (Hook::start(), Cluster::start(tmp.path(), 3));
+    let hook = Hook::start();
+    let cluster = Cluster::start(tmp.path(), 3);
     *hook.refuses.lock().unwrap() = 1;
     let config = format!(
         "route: {{receiver: hook, group_by: [alertname], group_wait: 0s, group_interval: 1s}}\nreceivers:\n- name: hook\n  \

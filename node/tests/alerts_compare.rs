@@ -46,7 +46,8 @@ fn it_fails_only_if_an_alert_would_no_longer_reach_anybody() {
     if is_missing("the comparison of routes", &[PROGRAM]) {
         return;
     }
-    let (dir, address) = (tempfile::tempdir().unwrap(), free_address());
+    let dir = tempfile::tempdir().unwrap();
+    let address = free_address();
     let _alertmanager = start_alertmanager(dir.path(), &address);
     let alerts =
         r#"[{"labels": {"alertname": "Watchdog"}}, {"labels": {"alertname": "Slow", "namespace": "pay"}}]"#;

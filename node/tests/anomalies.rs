@@ -62,7 +62,8 @@ fn all_nodes_compute_the_same_scores_also_after_a_failover() {
     let mut nodes = Nodes::new(&[]).bootstrapped(4, 3);
     let end_ms = now_ms() / 1000 * 1000;
     fill(&nodes, end_ms);
-    let (score, time) = (format!("anomaly_score({LOAD})"), (end_ms / 1000).to_string());
+    let score = format!("anomaly_score({LOAD})");
+    let time = (end_ms / 1000).to_string();
     let rules = format!(
         "groups: [{{name: odd, interval: 1s, rules: [{{alert: Odd, expr: '{score} > 1', for: 2s}}]}}]"
     );

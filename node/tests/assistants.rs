@@ -64,7 +64,8 @@ fn write_incident(nodes: &Nodes) {
 /// Returns each call, with a path into its result and the value that must be there.
 #[rustfmt::skip]
 fn calls() -> Vec<(&'static str, Value, &'static str, Value)> {
-    let (db, slow) = ("{service_name=\"db\"}", "latency_seconds{job=\"checkout\"}");
+    let db = "{service_name=\"db\"}";
+    let slow = "latency_seconds{job=\"checkout\"}";
     vec![
         ("list_alerts", json!({}), "/alerts/0/rule/query", format!("{slow} > 1").into()),
         ("list_rules", json!({"search": "checkout"}), "/rules/0/name", "SlowCheckout".into()),

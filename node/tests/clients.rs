@@ -81,7 +81,8 @@ fn the_clients_of_prometheus_read_from_a_node() {
 }
 
 fn promtool_asks_all_that_it_can(cluster: &Cluster, last_ms: i64) {
-    let (start, end) = ((last_ms - 30_000) / 1_000, last_ms / 1_000);
+    let start = (last_ms - 30_000) / 1_000;
+    let end = last_ms / 1_000;
     let time = format!("--time={end}");
 
     let sums = promtool(
@@ -142,7 +143,8 @@ fn compare(ours: &str, theirs: &str, path: &str, parameters: &[(&str, &str)]) {
         }
         data
     };
-    let (ours, theirs) = (ask(ours), ask(theirs));
+    let ours = ask(ours);
+    let theirs = ask(theirs);
     assert!(
         alike(&ours, &theirs),
         "{parameters:?}\nours   {ours}\ntheirs {theirs}"
@@ -158,7 +160,8 @@ fn a_prometheus_that_reads_from_a_node_answers_as_the_node(cluster: &Cluster, la
     // Only floats are compared, because 2.42 doesn't read histograms from a remote store yet. The queries end between
     // samples, because a window includes its left end in 2.42 but not in 3.x.
     let end_ms = last_ms + 1_000;
-    let (start, end) = (seconds(end_ms - 20 * 60_000), seconds(end_ms));
+    let start = seconds(end_ms - 20 * 60_000);
+    let end = seconds(end_ms);
     for query in [
         "requests_total",
         "temperature",

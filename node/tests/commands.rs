@@ -332,7 +332,8 @@ fn shown_texts() -> Vec<String> {
 
 /// The commands in those texts.
 fn shown_commands() -> Vec<String> {
-    let (all, texts) = (command_line::command(), shown_texts());
+    let all = command_line::command();
+    let texts = shown_texts();
     let names: Vec<&str> = all.get_subcommands().map(clap::Command::get_name).collect();
     let mut found = Vec::new();
     for text in texts {
@@ -379,7 +380,10 @@ fn only_parsed(line: &str) -> bool {
 
 /// The words of each call of `quorate` in a line, as a shell splits it.
 fn calls(line: &str) -> Vec<Vec<String>> {
-    let (mut calls, mut words, mut word, mut quote) = (Vec::new(), Vec::new(), None::<String>, None);
+    let mut calls = Vec::new();
+    let mut words = Vec::new();
+    let mut word = None::<String>;
+    let mut quote = None;
     for character in line.chars().chain(['\n']) {
         match (quote, character) {
             (Some(open), _) if open == character => quote = None,
@@ -480,7 +484,8 @@ fn every_flag_and_abbreviated_command_in_a_message_exists() {
     }
     let mut program = command_line::command();
     program.build();
-    let (known, mut unknown) = (long_flags(&program), Vec::new());
+    let known = long_flags(&program);
+    let mut unknown = Vec::new();
     for text in shown_texts() {
         let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
         let flags = words.filter_map(|word| word.strip_prefix("--"));
@@ -625,7 +630,8 @@ fn every_command_that_needs_only_a_node_succeeds() {
 
     let written = documents();
     let written = written.iter().flat_map(|(_, text)| command_lines(text));
-    let (mut ran, mut parsed) = (0, 0);
+    let mut ran = 0;
+    let mut parsed = 0;
     for line in written.chain(shown_commands()) {
         if only_parsed(&line) {
             parsed += 1;

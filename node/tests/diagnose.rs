@@ -36,7 +36,8 @@ fn write_incident(cluster: &Cluster) {
 #[test]
 fn the_command_and_the_notification_name_what_changed_with_an_alert() {
     let tmp = tempfile::tempdir().unwrap();
-    let (hook, cluster) = (Hook::start(), Cluster::start(tmp.path(), 3));
+    let hook = Hook::start();
+    let cluster = Cluster::start(tmp.path(), 3);
     write_incident(&cluster);
     let config = format!(
         "route: {{receiver: hook, group_wait: 0s}}\nreceivers:\n- name: hook\n  webhook_configs: [{{url: 'http://{}/'}}]\n",

@@ -23,7 +23,8 @@ fn write_noise(address: &str, count: usize, samples: i64) {
     };
     for first in (0..count).step_by(50) {
         let batch = (first..first + 50).map(|number| {
-            let (sensor, kept) = (number.to_string(), (number % 5 == 0).to_string());
+            let sensor = number.to_string();
+            let kept = (number % 5 == 0).to_string();
             let labels = [("__name__", "noise"), ("kept", &kept), ("sensor", &sensor)];
             float_series(&labels, (0..samples).map(&mut sample))
         });
@@ -60,7 +61,8 @@ fn deleting_80_percent_of_the_series_gives_70_percent_of_the_folder_back() {
     write_noise(node, SERIES, SAMPLES);
     // This flushes and empties the log, so that no sample is counted twice.
     assert_eq!(tsdb_admin(node, "clean_tombstones", &[]).0, 204);
-    let (before, all) = (bytes_in(&folder), SERIES as i64 * SAMPLES);
+    let before = bytes_in(&folder);
+    let all = SERIES as i64 * SAMPLES;
     assert_eq!(stored_samples(node), all);
     assert!(before < 10 * all as u64, "{before} bytes");
 
@@ -92,7 +94,8 @@ fn labels_of_deleted_series_leave_the_disk_too() {
                     .wrapping_mul(0x9e37_79b9_7f4a_7c15)
             )
         };
-        let (id, kept): (String, _) = ((1..64).map(noise).collect(), (number % 5 == 0).to_string());
+        let id: String = (1..64).map(noise).collect();
+        let kept: _ = (number % 5 == 0).to_string();
         float_series(
             &[("__name__", "noise"), ("id", &id), ("kept", &kept)],
             [(now_ms, 1.0)],
@@ -120,7 +123,8 @@ fn deleted_samples_leave_an_idle_node_unasked() {
     cluster.stop();
     // After a start, no pause between rounds has to be waited for.
     let cluster = Cluster::start_with(dir.path(), 1, &[ADMIN]);
-    let (node, before) = (cluster.http(0), bytes_in(&folder));
+    let node = cluster.http(0);
+    let before = bytes_in(&folder);
     delete_four_fifths(node);
     assert!(exposed_metric(node, "quorate_compaction_pending_bytes") > 0.0);
     wait_until("the rewriting", || bytes_in(&folder) * 10 <= before * 3);

@@ -93,7 +93,8 @@ fn a_binary_that_needs_other_libraries_is_not_released() {
     }
     let dir = tempfile::tempdir().unwrap();
     let problems = |body: &str, flags: &[&str]| {
-        let (source, program) = (dir.path().join("a.c"), dir.path().join("a"));
+        let source = dir.path().join("a.c");
+        let program = dir.path().join("a");
         let text = format!("#include <math.h>\nint main(int count, char **words) {{ return {body}; }}");
         std::fs::write(&source, text).unwrap();
         output(

@@ -39,7 +39,8 @@ impl Index {
         let lines = Vec::from_iter(lines.map(Result::unwrap));
         let item = |(number, pair): (usize, &[Value])| {
             let text = |value: &Value| value.as_str().unwrap().to_owned();
-            let (action, message) = (&pair[0]["create"], text(&pair[1]["message"]));
+            let action = &pair[0]["create"];
+            let message = text(&pair[1]["message"]);
             let key = (text(&action["_index"]), text(&action["_id"]));
             let (status, kind) = if trouble == Some(Trouble::FullQueue) && number % 2 == 0 {
                 (429, "es_rejected_execution_exception")
@@ -84,7 +85,8 @@ fn bulk(nodes: &Nodes, documents: &[(Option<u32>, &str)]) {
 fn a_round_trip_can_be_repeated(nodes: &Nodes) {
     let config = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&config, "http_headers: {X-Scope-OrgID: {values: [copy]}}").unwrap();
-    let (node, config) = (nodes.http(1), config.path().display());
+    let node = nodes.http(1);
+    let config = config.path().display();
     for _ in 0..2 {
         nodes.run(&format!(
             "logs export {ALL} --elasticsearch http://{node}/elasticsearch --http-config-file {config}"
@@ -145,10 +147,8 @@ fn documents_are_stored_once_and_exported_once() {
     }
 
     // The second run has a range without lines, so only its saved position can bring them.
-    let (follow, log) = (
-        format!("{export} --follow"),
-        tempfile::NamedTempFile::new().unwrap(),
-    );
+    let follow = format!("{export} --follow");
+    let log = tempfile::NamedTempFile::new().unwrap();
     let mut following = Process::spawn("export", nodes.command(&follow), log.path()).unwrap();
     bulk(&nodes, &[(None, "d")]);
     await_messages("a a b c c d");

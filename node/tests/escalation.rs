@@ -21,7 +21,9 @@ fn got(hook: &Hook, status: &str) -> Vec<String> {
 
 #[test]
 fn an_acknowledgement_and_the_wait_for_an_escalation_outlive_their_leader() {
-    let (team, boss, mut nodes) = (Hook::start(), Hook::start(), Nodes::bootstrap(3));
+    let team = Hook::start();
+    let boss = Hook::start();
+    let mut nodes = Nodes::bootstrap(3);
     let config = format!(
         "route:\n  {{receiver: team, group_by: [alertname], group_wait: 0s, group_interval: 1s, \
          escalations: [{{after: 15s, receiver: boss}}]}}\nreceivers:\n\

@@ -297,7 +297,9 @@ async fn grpc_takes_and_gives_what_http_does() {
 /// What Prometheus scrapes.
 fn page(start_ms: i64) -> String {
     let time = |ms: i64| format!("{:.3}", (start_ms + ms) as f64 / 1e3);
-    let (a, b, c) = (time(0), time(7), time(20));
+    let a = time(0);
+    let b = time(7);
+    let c = time(20);
     [
         "# HELP requests Requests that were served.",
         "# TYPE requests counter",

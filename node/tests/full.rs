@@ -93,7 +93,8 @@ impl Tenant<'_> {
 
     /// Posts ever smaller things until not even the smallest is taken. `body` gets a new number and a size in bytes.
     fn fill(&self, path: &str, content_type: (&str, &str), body: impl Fn(usize, usize) -> String) {
-        let (mut number, mut bytes) = (0, MIB / 2);
+        let mut number = 0;
+        let mut bytes = MIB / 2;
         while bytes >= 1_000 {
             number += 1;
             let (status, text) = self.post(path, content_type, body(number, bytes));
@@ -171,7 +172,8 @@ fn random_text(bytes: usize) -> String {
 
 fn silence(number: usize, bytes: usize) -> String {
     let matchers = json!([{"name": "host", "value": number.to_string(), "isRegex": false}]);
-    let (starts_at, comment) = ("2000-01-01T00:00:00Z", random_text(bytes));
+    let starts_at = "2000-01-01T00:00:00Z";
+    let comment = random_text(bytes);
     json!({"matchers": matchers, "startsAt": starts_at, "endsAt": FAR_FUTURE, "createdBy": "bot", "comment": comment}).to_string()
 }
 

@@ -63,10 +63,8 @@ fn rules_can_be_edited(address: &str) {
         ("prometheus", "/config/v1/rules", "up == 0"),
         ("loki", "/api/prom/rules", "count_over_time({a=\"b\"}[1m]) > 0"),
     ] {
-        let (path, group) = (
-            format!("{}{path}/{kind}", base(kind)),
-            json!({"name": "g", "rules": [{"alert": "A", "expr": expr}]}),
-        );
+        let path = format!("{}{path}/{kind}", base(kind));
+        let group = json!({"name": "g", "rules": [{"alert": "A", "expr": expr}]});
         assert_eq!(send(address, "POST", &path, &group.to_string()).0, 202);
         assert_contains!(send(address, "GET", &format!("{path}/g"), "").1, "alert: A");
         assert_eq!(send(address, "DELETE", &format!("{path}/g"), "").0, 202);
@@ -109,7 +107,8 @@ fn notification_settings_can_be_edited_around_a_secret(address: &str) {
 }
 
 fn deploys_can_be_marked(address: &str) {
-    let (all, time) = ("/api/annotations", now_ms());
+    let all = "/api/annotations";
+    let time = now_ms();
     let ask = |method: &str, path: &str, body: Value| {
         send(address, method, &format!("{all}{path}"), &body.to_string())
     };

@@ -37,7 +37,8 @@ async fn count<M>(answer: Result<Response<Streaming<M>>, Status>, look: fn(M) ->
 async fn answers_beyond_4_mib_come_in_messages_that_a_default_client_takes() {
     const SERIES: usize = 5_000;
     const SAMPLES: usize = 400_000;
-    let (cluster, now) = (Cluster::temporary(1, &[]), now_ms());
+    let cluster = Cluster::temporary(1, &[]);
+    let now = now_ms();
     let sample = |ago: usize| (now - ago as i64, 1.0);
     let wide = |at| {
         float_series(
@@ -111,7 +112,8 @@ async fn answers_beyond_4_mib_come_in_messages_that_a_default_client_takes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stream_stores_the_hours_of_a_series_in_their_order() {
-    let (cluster, now) = (Cluster::temporary(3, &[]), now_ms());
+    let cluster = Cluster::temporary(3, &[]);
+    let now = now_ms();
     let mut client = WriteClient::new(connect(&cluster, 0).await).send_compressed(CompressionEncoding::Gzip);
     for tank in 0..12 {
         let message = move |hour: i64| {

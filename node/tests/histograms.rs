@@ -158,7 +158,8 @@ async fn histograms_outlive_a_flush_and_a_restart() {
 
 #[tokio::test]
 async fn an_export_sends_histograms_on_and_text_does_not_lose_them_unsaid() {
-    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let one = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     let start_ms = now_ms() - 1_800_000;
     let time = |step: i64| start_ms + step * 15_000;
     let number = |step| Sample {

@@ -194,7 +194,9 @@ fn hostile_requests_are_refused_and_others_are_served(address: &str) {
     let done = AtomicBool::new(false);
     let (answers, slowest, most) = std::thread::scope(|scope| {
         let neighbour = scope.spawn(|| {
-            let (mut answers, mut slowest, mut most) = (0, Duration::ZERO, 0.0f64);
+            let mut answers = 0;
+            let mut slowest = Duration::ZERO;
+            let mut most = 0.0f64;
             while !done.load(Ordering::Relaxed) {
                 let started = Instant::now();
                 let (status, text) = get(address, "/api/v1/query", &[("query", "count(load)")]);
@@ -234,7 +236,8 @@ fn a_client_that_hangs_up_stops_its_query(address: &str) {
     assert_eq!((running(), canceled()), (0.0, 0.0));
 
     // Each of 2,000 series sorts its windows 10,000 times, for each of twenty quantiles.
-    let (end, start) = (now_ms() / 1_000, now_ms() / 1_000 - 2_500);
+    let end = now_ms() / 1_000;
+    let start = now_ms() / 1_000 - 2_500;
     let quantile = |n| format!("sum(quantile_over_time(0.{n:02},load[40m]))");
     let query = (1..=20).map(quantile).collect::<Vec<_>>().join("%2B");
     let target = format!("/api/v1/query_range?query={query}&start={start}&end={end}&step=0.25");

@@ -139,8 +139,10 @@ fn exemplars(cluster: &Cluster) -> serde_json::Value {
 #[test]
 fn an_export_is_what_prometheus_reads_and_comes_back_whole() {
     let directory = tempfile::tempdir().unwrap();
-    let (one, other) = (directory.path().join("one"), directory.path().join("other"));
-    let (one, other) = (Cluster::start(&one, 1), Cluster::start(&other, 1));
+    let one = directory.path().join("one");
+    let other = directory.path().join("other");
+    let one = Cluster::start(&one, 1);
+    let other = Cluster::start(&other, 1);
     let now = now_ms() / 1_000 - 60;
     let text = format!(
         "# TYPE requests counter\n# HELP requests Says \\\"hi\\\",\\nand C:\\\\x.\n\

@@ -203,10 +203,8 @@ fn a_token_is_sent_only_to_a_cluster_with_the_authority_that_it_names() {
 fn a_used_token_gets_no_certificate_after_a_revocation() {
     let root = tempfile::tempdir().unwrap();
     let (root, first) = (root.path(), first_node(root.path()));
-    let (token, second) = (
-        invite(&first, root),
-        Machine::new(root.join("second"), &first.grpc),
-    );
+    let token = invite(&first, root);
+    let second = Machine::new(root.join("second"), &first.grpc);
     let invited_s = now_ms() / 1_000;
     // The node keeps its nonce and its key, so it can repeat its request.
     let obstacle = second.dir.join("certificates/tls.new");
@@ -241,11 +239,10 @@ fn a_certificate_of_a_join_is_renewed_while_the_node_runs() {
     };
 
     // Certificates are valid from an hour ago, so this one is due for renewal.
-    let (folder, authority) = (
-        second.dir.join("certificates"),
-        root.join("certificates/authority"),
-    );
-    let (key, lifetime) = (NodeKey::open(&folder).unwrap(), Duration::from_secs(20 * 60));
+    let folder = second.dir.join("certificates");
+    let authority = root.join("certificates/authority");
+    let key = NodeKey::open(&folder).unwrap();
+    let lifetime = Duration::from_secs(20 * 60);
     let aged = Authority::open(&authority)
         .unwrap()
         .sign_node(2, &[], key.public(), lifetime)

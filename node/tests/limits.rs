@@ -30,7 +30,8 @@ fn write(
     at_ms: i64,
 ) -> (u16, String) {
     let one = |number: u32| {
-        let (target, number) = (format!("{name}-{}", number % targets), number.to_string());
+        let target = format!("{name}-{}", number % targets);
+        let number = number.to_string();
         let labels = [
             ("__name__", name),
             ("instance", &target),

@@ -116,7 +116,8 @@ fn each_api_sees_its_own_language(nodes: &Nodes, node: u64) {
 
 #[test]
 fn a_rule_file_of_loki_alerts_with_its_lines_and_records_through_a_failover() {
-    let (hook, mut nodes) = (Hook::start(), Nodes::bootstrap(3));
+    let hook = Hook::start();
+    let mut nodes = Nodes::bootstrap(3);
     let config = format!(
         "route: {{receiver: hook, group_by: [alertname, pod], group_wait: 0s}}\n\
          receivers: [{{name: hook, webhook_configs: [{{url: 'http://{}/'}}]}}]\n",

@@ -52,7 +52,8 @@ fn sorted(output: &str) -> Vec<String> {
 /// equal time.
 fn paged(nodes: &Nodes, start_ms: i64) -> Vec<String> {
     let [start, end] = [start_ms, start_ms + 60_000].map(|ms| format!("{ms}000000"));
-    let (mut texts, mut cursor) = (String::new(), None::<String>);
+    let mut texts = String::new();
+    let mut cursor = None::<String>;
     for node in (1..=3).cycle() {
         let mut parameters = vec![("query", ALL), ("start", &start), ("end", &end), ("limit", "17")];
         parameters.extend(cursor.as_deref().map(|cursor| ("cursor", cursor)));
@@ -120,7 +121,8 @@ fn the_commands_search_export_and_import(nodes: &Nodes) {
 
 fn following_survives_a_node(nodes: &mut Nodes, start_ms: i64) {
     let dir = tempfile::tempdir().unwrap();
-    let (out, log) = (dir.path().join("out"), dir.path().join("log"));
+    let out = dir.path().join("out");
+    let log = dir.path().join("log");
     let command = nodes.command(&format!("logs search {ALL} --follow --raw"));
     let _following = Process::spawn_with_output("logs", command, File::create(&out).unwrap(), &log).unwrap();
     let assert_printed = |count| {

@@ -130,7 +130,8 @@ fn make_history(desk: &Desk, target: &str, until: i64, data: &Path) {
         )
         .unwrap();
         for pod in 0..3 {
-            let (day, age) = ((step + pod * 5) / 24, (step + pod * 5) % 24);
+            let day = (step + pod * 5) / 24;
+            let age = (step + pod * 5) % 24;
             writeln!(
                 text,
                 "requests_total{{pod=\"web-{day}-{pod}\"}} {} {time}",
@@ -152,7 +153,8 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
         return;
     }
     let desk = Desk::start(&[("QUORATE_SHARDS", "2")]);
-    let (ours, began) = (desk.cluster.http(0), now_ms() / 1_000);
+    let ours = desk.cluster.http(0);
+    let began = now_ms() / 1_000;
     let old = desk.dir.path().join("old");
     make_history(&desk, ours, began, &old.join("data"));
     let config = format!(
@@ -189,7 +191,8 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
         ),
     );
 
-    let (start, end) = ((end - 61 * DAY).to_string(), end.to_string());
+    let start = (end - 61 * DAY).to_string();
+    let end = end.to_string();
     let steps = [("start", start.as_str()), ("end", &end), ("step", "6h")];
     for (path, query, times) in [
         ("/api/v1/query", "up[61d]", &[("time", end.as_str())][..]),
@@ -223,7 +226,8 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
 /// Starts a proxy that passes each request on, and reports the server's status to the test. It responds with the status
 /// that the test sends back, and hangs up if it gets none.
 fn start_proxy(to: &str) -> (MockServer, Receiver<(u16, Sender<u16>)>) {
-    let (to, (report, reports)) = (to.to_owned(), channel());
+    let to = to.to_owned();
+    let (report, reports) = channel();
     let proxy = MockServer::start(move |request| {
         let (status, text) = post(&to, "/api/v1/write", &[], &request.body);
         let (respond, chosen) = channel();
@@ -254,7 +258,9 @@ fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
     let (proxy, passed_on) = start_proxy(&prometheus.address);
     let line = format!("export --remote-write {} --start now-1d", proxy.url("/"));
 
-    let (mut requests, mut refused, mut runs) = (0, 0, Vec::new());
+    let mut requests = 0;
+    let mut refused = 0;
+    let mut runs = Vec::new();
     for _ in 0..3 {
         let mut export = desk
             .prepare(&mut quorate(), &line)
@@ -300,7 +306,8 @@ fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
 
 #[test]
 fn another_cluster_gets_metadata_and_exemplars() {
-    let (old, new) = (Desk::start(&[]), Desk::start(&[]));
+    let old = Desk::start(&[]);
+    let new = Desk::start(&[]);
     let time = now_ms() / 1_000 - 60;
     // The exemplar of the gauge is later than its last sample.
     old.import(&format!(
@@ -337,7 +344,8 @@ fn a_file_that_was_cut_off_is_completed() {
     let desk = Desk::start(&[]);
     let first = now_ms() / 1_000 - 10 * DAY;
     // The names take several pieces.
-    let (name, mut text) = ("long_".repeat(20), String::new());
+    let name = "long_".repeat(20);
+    let mut text = String::new();
     for family in 0..150 {
         writeln!(text, "# TYPE {name}{family} summary").unwrap();
         for (suffix, day) in ["count", "sum"]

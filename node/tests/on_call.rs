@@ -10,7 +10,8 @@ use crate::support::{assert_contains, data, get, post, wait_for, wait_until};
 
 #[test]
 fn an_override_outlives_its_leader_and_is_in_the_calendar() {
-    let ([ann, bob], mut nodes) = ([Hook::start(), Hook::start()], Nodes::bootstrap(3));
+    let [ann, bob] = [Hook::start(), Hook::start()];
+    let mut nodes = Nodes::bootstrap(3);
     let config = format!(
         "route: {{receiver: db, group_by: [alertname], group_wait: 0s}}\n\
          people: [{{name: ann, receiver: a}}, {{name: bob, receiver: b}}]\nreceivers:\n\
@@ -154,10 +155,8 @@ const MINUTES: i64 = 20;
 #[test]
 fn a_preview_agrees_with_a_rule_test_at_each_minute() {
     let nodes = Nodes::bootstrap(1);
-    let (node, first_s) = (
-        nodes.http(1),
-        (crate::support::now_ms() / 60_000 - MINUTES - 1) * 60,
-    );
+    let node = nodes.http(1);
+    let first_s = (crate::support::now_ms() / 60_000 - MINUTES - 1) * 60;
     let samples = LOAD.iter().flat_map(|(host, values)| {
         let values = values.split(' ').zip(0..);
         values.map(move |(value, minute)| {
@@ -219,7 +218,8 @@ fn a_preview_agrees_with_a_rule_test_at_each_minute() {
 
 #[test]
 fn a_configuration_that_is_applied_as_it_was_shown_keeps_its_secrets() {
-    let (hook, nodes) = (Hook::start(), Nodes::bootstrap(1));
+    let hook = Hook::start();
+    let nodes = Nodes::bootstrap(1);
     let config = format!(
         "route: {{receiver: a, group_wait: 1s}}\nreceivers: [{{name: a, webhook_configs: [{{url: 'http://{}/'}}]}}]\n",
         hook.address

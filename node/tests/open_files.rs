@@ -31,7 +31,8 @@ fn store_through_idle_connections(nodes: usize, files: u64) {
     let dir = tempfile::tempdir().unwrap();
     let settings = [("QUORATE_FLUSH_INTERVAL", "1s")];
     let cluster = Cluster::start_by(quorate_with_files(files), dir.path(), nodes, &settings);
-    let (http, grpc) = (cluster.http(0), cluster.grpc(0));
+    let http = cluster.http(0);
+    let grpc = cluster.grpc(0);
     let write = |value: usize| {
         let sample = [(now_ms(), value as f64)];
         // Write many series, so that every shard has something to flush.

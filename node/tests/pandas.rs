@@ -34,7 +34,8 @@ fn pandas_reads_csv_and_the_example_plots_a_query() {
         return not_run("pandas", "Python's packages not found; run scripts/setup.sh");
     }
     let dir = tempfile::tempdir().unwrap();
-    let (dir, last_ms) = (dir.path(), now_ms() - 60_000);
+    let dir = dir.path();
+    let last_ms = now_ms() - 60_000;
     let cluster = Cluster::start(&dir.join("cluster"), 1);
     let of = |name, values: &[f64]| {
         let times = (1 - values.len() as i64..).map(|step| last_ms + step * 60_000);

@@ -24,7 +24,8 @@ fn large_queries_take_turns_and_give_their_memory_back() {
     assert_eq!(write(address, "load", SERIES, first_s * 1000).0, 204);
     let limit = exposed_metric(address, "quorate_limit{limit=\"read_memory_bytes_per_query\"}");
     assert_eq!(limit, f64::from(80 << 20));
-    let (start, end) = (first_s.to_string(), (first_s + STEPS).to_string());
+    let start = first_s.to_string();
+    let end = (first_s + STEPS).to_string();
     // The one sample of each series is seen at all steps.
     let ask = |query: &str| {
         let range = [

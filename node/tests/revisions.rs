@@ -28,10 +28,8 @@ pub(crate) fn send(
             .headers()
             .get("etag")
             .map(|tag| tag.to_str().unwrap().to_owned());
-        let (status, text) = (
-            response.status().as_u16(),
-            response.body_mut().read_to_string().unwrap(),
-        );
+        let status = response.status().as_u16();
+        let text = response.body_mut().read_to_string().unwrap();
         (status != 503).then_some((status, tag.unwrap_or_default(), text))
     })
 }

@@ -168,7 +168,8 @@ fn the_past_is_backfilled_and_replayed() {
     let span = format!("r.yml --start {start} --end {}", start + 11 * 60);
     desk.ok(&format!("rules backfill {span}"));
     let minutes = |query: &str| {
-        let (first, last) = (start.to_string(), (start + 11 * 60).to_string());
+        let first = start.to_string();
+        let last = (start + 11 * 60).to_string();
         let parameters = [
             ("query", query),
             ("start", &first),

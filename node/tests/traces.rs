@@ -384,7 +384,8 @@ fn a_span_group_with_one_replica_left_keeps_no_node_unready_and_is_recovered_fro
     let compared = nodes.try_run("cluster checksums --json");
     let found: Value = serde_json::from_str(&compared.stdout).unwrap();
     let count = |list: &Value| list.as_array().unwrap().len();
-    let (of_shard, errors) = (count(&found["groups"][0]["replicas"]), count(&found["errors"]));
+    let of_shard = count(&found["groups"][0]["replicas"]);
+    let errors = count(&found["errors"]);
     assert_eq!((compared.is_success, of_shard, errors), (false, 3, 2), "{found}");
 
     nodes.assert_refused("cluster recover", "add --yes");

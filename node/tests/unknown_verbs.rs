@@ -8,7 +8,8 @@ use crate::support::quorate;
 
 #[test]
 fn only_alerts_has_optional_commands_beside_positional_arguments() {
-    let (mut unvisited, mut ambiguous) = (vec![command_line::command()], Vec::new());
+    let mut unvisited = vec![command_line::command()];
+    let mut ambiguous = Vec::new();
     while let Some(command) = unvisited.pop() {
         if command.has_subcommands() && command.get_positionals().next().is_some() {
             ambiguous.push(command.get_name().to_owned());

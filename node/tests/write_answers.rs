@@ -249,7 +249,8 @@ async fn over_grpc(address: &str, tenant: &str, one: TimeSeries) -> Result<(), S
 fn a_node_that_waits_for_its_cluster_is_503() {
     let dir = tempfile::tempdir().unwrap();
     let servers = [1, 2, 3].map(|id| Server::new(dir.path(), id).unwrap());
-    let (first, flags) = (&servers[0], ["--node-id=1".into(), Server::peers_flag(&servers)]);
+    let first = &servers[0];
+    let flags = ["--node-id=1".into(), Server::peers_flag(&servers)];
     let mut node = first.start(quorate(), &flags).unwrap();
     node.await_ok(&first.http, "/-/healthy", TIMEOUT).unwrap();
     let (status, answer) = Sent::new(remote_write_body(vec![samples("early", 1)])).to(&first.http);

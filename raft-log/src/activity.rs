@@ -105,7 +105,8 @@ impl<I: Ord + Copy> LastTime<I> {
     pub(crate) fn share(&mut self, shared: &SharedTime<I>) -> bool {
         let is_new = !self.shared.as_ref().is_some_and(|known| known.is(shared));
         if is_new {
-            (self.own, self.shared) = (self.get(), Some(shared.clone()));
+            self.own = self.get();
+            self.shared = Some(shared.clone());
         }
         is_new
     }
@@ -121,7 +122,9 @@ mod tests {
 
     #[test]
     fn a_time_rises_with_what_it_shares_and_never_goes_back() {
-        let (mut last, first, second) = (LastTime::new(Some(1)), SharedTime::new(), SharedTime::new());
+        let mut last = LastTime::new(Some(1));
+        let first = SharedTime::new();
+        let second = SharedTime::new();
         last.share(&first);
         assert_eq!(last.get(), Some(1));
         first.raise(5);

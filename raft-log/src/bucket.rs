@@ -31,7 +31,8 @@ struct Tokens<I> {
 
 impl<I: Instant> Tokens<I> {
     fn refill(&mut self) {
-        let (now, rate) = (I::now(), self.bytes_per_second as f64);
+        let now = I::now();
+        let rate = self.bytes_per_second as f64;
         let earned = now.saturating_duration_since(self.refilled).as_secs_f64() * rate;
         self.bytes = match self.bytes_per_second {
             0 => 0.0,

@@ -56,7 +56,8 @@ impl<I: Ord + Copy> State<I> {
     /// Advances the record to `term` if that is newer. Returns whether the record is now about `term`.
     fn enter(&mut self, term: u64) -> bool {
         if term > self.term {
-            (self.term, self.leadership) = (term, LastTime::new(None));
+            self.term = term;
+            self.leadership = LastTime::new(None);
             self.members.clear();
             self.all_members = LastTime::new(None);
         }
@@ -66,7 +67,11 @@ impl<I: Ord + Copy> State<I> {
     /// Returns when the leader `own` sent the newest heartbeat that a majority of each set of voters has accepted.
     fn accepted_by_majority(&self, own: ReplicaId) -> Option<I> {
         let has_accepted = |voter: &&ReplicaId, at: I| {
-            **voter == own || (self.members.iter()).any(|one| one.member == **voter && one.sent >= at)
+            **voter == own
+                || self
+                    .members
+                    .iter()
+                    .any(|one| one.member == **voter && one.sent >= at)
         };
         let is_majority =
             |set: &Vec<ReplicaId>, at| set.iter().filter(|id| has_accepted(id, at)).count() * 2 > set.len();
@@ -164,7 +169,10 @@ impl<R: AsyncRuntime> Confirmations<R> {
     /// holds if the last heartbeat that the member has accepted came from `source`, and was sent within a lease.
     pub(crate) fn response_counts(&self, term: u64, member: ReplicaId, source: Source) -> bool {
         let mut state = self.state.lock();
-        let own = (state.members.iter()).find(|one| (one.member, one.source) == (member, source));
+        let own = state
+            .members
+            .iter()
+            .find(|one| (one.member, one.source) == (member, source));
         let mut last = own.map(|one| one.sent);
         if source == Source::NodeHeartbeat {
             last = last

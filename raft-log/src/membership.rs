@@ -80,7 +80,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<(Option<LogPosition>, Membership), 
     if version != VERSION {
         return Err(MembershipError::Version(version));
     }
-    let (found, expected) = (crc32c::crc32c(body), u32::from_le_bytes(*crc));
+    let found = crc32c::crc32c(body);
+    let expected = u32::from_le_bytes(*crc);
     if found != expected {
         return Err(MembershipError::Checksum { found, expected });
     }

@@ -44,7 +44,8 @@ impl Store {
         from: u64,
         writer: &mut dyn ItemWriter,
     ) -> Result<Option<Draft>> {
-        let (manifest, writer) = (self.durable_manifest(), RefCell::new(writer));
+        let manifest = self.durable_manifest();
+        let writer = RefCell::new(writer);
         // Without an opening entry, the state machine would ignore the draft.
         if manifest.masks.archived.opening.is_none() {
             return Ok(None);
@@ -126,7 +127,8 @@ impl Archivable for Store {
     }
 
     fn listing_entry(&self, now_ms: i64, items: &[Prepared]) -> io::Result<Bytes> {
-        let (mut changes, mut count) = (Vec::new(), 0);
+        let mut changes = Vec::new();
+        let mut count = 0;
         for Prepared { draft, item } in items {
             let start = changes.len();
             Change::put(&mut changes, draft.as_of, &draft.description, *item);
@@ -158,7 +160,8 @@ impl Archivable for Store {
 
     fn usage(&self, before_ms: Option<i64>) -> ArchiveUsage {
         let view = self.view();
-        let (masks, archived) = (&*view.masks, &*view.masks.archived);
+        let masks = &*view.masks;
+        let archived = &*view.masks.archived;
         let overdue_ms = before_ms.and_then(|before_ms| {
             let due = due_blocks(&view.manifest, masks, archived.first_local, before_ms);
             let oldest_ms = due

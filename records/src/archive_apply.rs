@@ -76,8 +76,8 @@ impl Masks {
 impl Archived {
     /// Applies a change to the list of items, or ignores it if it doesn't fit the current items.
     fn take(&mut self, change: Change) {
-        let (Description { work, block }, purged_before) =
-            (change.description, change.as_of.saturating_add(1));
+        let Description { work, block } = change.description;
+        let purged_before = change.as_of.saturating_add(1);
         let new = |entries| {
             let (reference, (file, summary)) = change.item.zip(block)?;
             Some(Item {

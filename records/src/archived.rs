@@ -73,7 +73,8 @@ impl Archived {
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Archived> {
         Some(Archived {
             opening: option(reader, |reader| {
-                let (index, time_ms) = (reader.varint()?, reader.varint_i64()?);
+                let index = reader.varint()?;
+                let time_ms = reader.varint_i64()?;
                 let has_listed = reader.u8().filter(|flag| *flag <= 1)? == 1;
                 Some(Opening {
                     index,
@@ -83,8 +84,10 @@ impl Archived {
             })?,
             first_local: reader.varint()?,
             items: list(reader, |reader| {
-                let (reference, entries) = (ItemRef::decode(reader)?, range(reader)?);
-                let (purged_before, (file, summary)) = (reader.varint()?, outline(reader)?);
+                let reference = ItemRef::decode(reader)?;
+                let entries = range(reader)?;
+                let purged_before = reader.varint()?;
+                let (file, summary) = outline(reader)?;
                 Some(Item {
                     reference,
                     block: Block::new(Location::Archived(reference, file), summary)?,
@@ -127,8 +130,11 @@ pub(crate) fn outline(reader: &mut Reader<'_>) -> Option<(FileId, Summary)> {
     let file = FileId::read(reader).filter(|file| file.bytes <= MAX_FILE_BYTES)?;
     let summary = Summary {
         tenants: list(reader, |reader| {
-            let (tenant, extent, bytes) = (reader.text()?.into(), Extent::read(reader)?, reader.varint()?);
-            let (start_ns, end_ns) = (reader.varint()?, reader.varint()?);
+            let tenant = reader.text()?.into();
+            let extent = Extent::read(reader)?;
+            let bytes = reader.varint()?;
+            let start_ns = reader.varint()?;
+            let end_ns = reader.varint()?;
             let holding = Holding {
                 extent,
                 bytes,

@@ -76,15 +76,16 @@ impl Access {
 /// Returns for each chunk the range of the file that it holds, and the offset at which those bytes begin in the values
 /// of the item.
 fn chunks_of(chunking: Chunking) -> Vec<(Range<u64>, u64)> {
-    let (mut chunks, mut offset, mut end, mut numbers) = (Vec::new(), 0, 0, Vec::new());
+    let mut chunks = Vec::new();
+    let mut offset = 0;
+    let mut end = 0;
+    let mut numbers = Vec::new();
     while offset < chunking.bytes {
         numbers.clear();
         put_u64(&mut numbers, chunking.bytes);
         put_u64(&mut numbers, offset);
-        let (start, next) = (
-            end + FIXED_PREFIX_BYTES + numbers.len() as u64,
-            chunking.end_of(offset),
-        );
+        let start = end + FIXED_PREFIX_BYTES + numbers.len() as u64;
+        let next = chunking.end_of(offset);
         chunks.push((offset..next, start));
         (offset, end) = (next, start + (next - offset) + CHECKSUM_BYTES as u64);
     }
@@ -105,7 +106,8 @@ impl ArchivedFile {
     /// Returns the error for a damaged item. It doesn't count as damage to the replica, since another replica would
     /// read the same bytes.
     pub(crate) fn damaged(&self, problem: &str) -> StoreError {
-        let (group, name) = (self.item.group, u128::from_be_bytes(self.item.name));
+        let group = self.item.group;
+        let name = u128::from_be_bytes(self.item.name);
         ArchiveError::Lost(format!(
             "the archived block {name:032x} of group {group} is damaged: {problem}"
         ))
@@ -116,7 +118,8 @@ impl ArchivedFile {
     fn values_of(&self, bytes: Range<u64>) -> impl Iterator<Item = Range<u64>> {
         let first = self.chunks.partition_point(|(chunk, _)| chunk.end <= bytes.start);
         self.chunks[first..].iter().map_while(move |(chunk, start)| {
-            let (from, to) = (bytes.start.max(chunk.start), bytes.end.min(chunk.end));
+            let from = bytes.start.max(chunk.start);
+            let to = bytes.end.min(chunk.end);
             (from < to).then(|| start + (from - chunk.start)..start + (to - chunk.start))
         })
     }
@@ -145,7 +148,8 @@ impl ArchivedFile {
         let mut bytes = Vec::with_capacity(length);
         for values in self.values_of(offset..offset + length as u64) {
             for number in self.frames_with(&values) {
-                let (frame, mut start) = (self.frame(number)?, self.directory.value_offset(number));
+                let frame = self.frame(number)?;
+                let mut start = self.directory.value_offset(number);
                 for (_, value) in frame.rows() {
                     let within = |at: u64| at.saturating_sub(start).min(value.len() as u64) as usize;
                     bytes.extend_from_slice(&value[within(values.start)..within(values.end)]);

@@ -178,8 +178,9 @@ impl Summary {
     fn read(reader: &mut Reader<'_>) -> Option<Summary> {
         Some(Summary {
             tenants: list(reader, |reader| {
-                let (tenant, extent, bytes) =
-                    (reader.text()?.into(), Extent::read(reader)?, reader.varint()?);
+                let tenant = reader.text()?.into();
+                let extent = Extent::read(reader)?;
+                let bytes = reader.varint()?;
                 let services = Services::read(reader)?;
                 Some((
                     tenant,
@@ -201,7 +202,8 @@ impl Summary {
 }
 
 pub(crate) fn encode_directory(row_groups: &[RowGroup], tenants: &BTreeMap<Text, Holding>) -> Vec<u8> {
-    let (mut out, tenants): (_, Vec<&Text>) = (Vec::new(), tenants.keys().collect());
+    let mut out: _ = Vec::new();
+    let tenants: Vec<&Text> = tenants.keys().collect();
     put_u64(&mut out, row_groups.len() as u64);
     for row_group in row_groups {
         put_u64(

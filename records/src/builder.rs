@@ -45,7 +45,8 @@ pub(crate) struct CopySource<'a> {
 
 impl<'a> CopySource<'a> {
     pub(crate) fn of(table: &'a Table) -> Result<CopySource<'a>> {
-        let (rows, mut items) = (Rows::of(table)?, 0);
+        let rows = Rows::of(table)?;
+        let mut items = 0;
         let attributes = rows.attributes.iter().map(|(_, column)| column);
         let firsts = rows.properties.iter().chain(attributes).map(|column| {
             items += column.distinct();
@@ -175,7 +176,8 @@ impl TableBuilder {
 
     /// Gives the next row an attribute that is a string.
     pub fn push_text_attribute(&mut self, key: &str, text: &str) {
-        let (mut item, column) = (std::mem::take(&mut self.item), self.column_of(key));
+        let mut item = std::mem::take(&mut self.item);
+        let column = self.column_of(key);
         item.clear();
         values::put_last_text(&mut item, text);
         self.push_attribute(column, &item);
@@ -224,7 +226,8 @@ impl TableBuilder {
                 .push_copy(known, || from.get(code));
         }
         if let Some((texts, codes)) = texts {
-            let (from, variables) = (&texts.templates.dictionary, texts.variables.of_row(row));
+            let from = &texts.templates.dictionary;
+            let variables = texts.variables.of_row(row);
             let known = &mut codes[from.codes[row] as usize];
             self.bytes += self.templates.push_copy(known, || from.of_row(row)) + size_of_val(variables);
             self.variables.extend_from_slice(variables);
@@ -364,7 +367,8 @@ impl TableBuilder {
     /// Returns the starts as differences. The first start of a run is relative to the first start of the previous run,
     /// and each other start to the previous row. In a row group, no difference is negative.
     fn start_differences(&self) -> Vec<i64> {
-        let (mut differences, mut first) = (Vec::with_capacity(self.rows()), 0);
+        let mut differences = Vec::with_capacity(self.rows());
+        let mut first = 0;
         for run in self.runs() {
             let mut before = std::mem::replace(&mut first, run[0].start_ns);
             for row in run {
@@ -378,7 +382,8 @@ impl TableBuilder {
     /// Encodes a column of references to ids. Returns a number for each row, and the bytes of the referenced ids that
     /// no other row of the same run has.
     fn references(&self, references: &[u64]) -> (Vec<i64>, Vec<u8>) {
-        let (mut numbers, mut others) = (Vec::with_capacity(self.rows()), Vec::new());
+        let mut numbers = Vec::with_capacity(self.rows());
+        let mut others = Vec::new();
         for run in self.runs() {
             let rows = numbers.len()..numbers.len() + run.len();
             let ids = || self.ids[0][rows.clone()].iter().copied();

@@ -129,7 +129,8 @@ impl ByTime<'_> {
 
     /// Finds the row groups of a block. If the block is archived, the next archived blocks are opened along with it.
     fn open(&mut self, block: usize) -> Result<()> {
-        let (reader, mut blocks) = (self.reader, vec![block]);
+        let reader = self.reader;
+        let mut blocks = vec![block];
         let view = &reader.scanner.view;
         if view.is_archived(block) {
             let next =

@@ -63,8 +63,11 @@ impl Reader {
     /// Returns the parts and row groups with starts in the window, oldest first, and the indexes of those that may
     /// match.
     fn sources_in(&self, filter: &Filter, window: Window) -> Result<(Vec<Source>, Vec<usize>)> {
-        let (scanner, mut sources, mut matching) = (&self.scanner, Vec::new(), Vec::new());
-        let (tenant, lookup) = (&self.tenant, lookup_of(scanner.signal, filter));
+        let scanner = &self.scanner;
+        let mut sources = Vec::new();
+        let mut matching = Vec::new();
+        let tenant = &self.tenant;
+        let lookup = lookup_of(scanner.signal, filter);
         let blocks = scanner
             .holdings(tenant)
             .filter(|(_, holding)| holding.may_start_in(window));
@@ -108,7 +111,8 @@ impl Scan<'_> {
         narrow: &mut dyn FnMut(usize, &mut [bool]) -> Result<usize>,
         visit: &mut VisitMatches<'_>,
     ) -> Result<()> {
-        let (scanner, mut held_bytes) = (&self.reader.scanner, size_of_val(&self.sources[..]));
+        let scanner = &self.reader.scanner;
+        let mut held_bytes = size_of_val(&self.sources[..]);
         for (done, &place) in self.matching.iter().enumerate() {
             StoreError::unless(&|| self.reader.must_stop(held_bytes))?;
             scanner.read_ahead(self.matching[done..].iter().map(|place| &self.sources[*place]))?;
@@ -161,10 +165,12 @@ impl Matches<'_> {
             }
             Place::Attribute => {
                 let Some(attribute) = table.find_attribute(&field.key) else {
-                    let (values, codes) = (vec![None], vec![0; rows.len()]);
+                    let values = vec![None];
+                    let codes = vec![0; rows.len()];
                     return Ok(Column { values, codes });
                 };
-                let (items, mut codes) = (table.attribute(attribute)?, vec![NONE; table.rows]);
+                let items = table.attribute(attribute)?;
+                let mut codes = vec![NONE; table.rows];
                 for (row, code) in table.rows_with(attribute)?.into_iter().zip(&items.codes) {
                     codes[row] = *code;
                 }
@@ -176,7 +182,8 @@ impl Matches<'_> {
             Place::Text => each(&|row| Ok(Some(table.texts()?.get(row, &mut Vec::new()).into()))),
             Place::RunKey => each(&|row| Ok(with_digits(&table.run_key(row)?.to_be_bytes(), owned))),
             Place::Id(number) => {
-                let (ids, has) = (table.ids(number)?, is_id(table, number));
+                let ids = table.ids(number)?;
+                let has = is_id(table, number);
                 each(&|row| Ok(with_digits(&ids[row].to_be_bytes(), owned).filter(|_| has(ids[row]))))
             }
         }
@@ -189,7 +196,8 @@ fn of_items(
     rows: impl ExactSizeIterator<Item = u32>,
     decode: impl Fn(&[u8]) -> Option<Option<Value>>,
 ) -> Option<Column> {
-    let (mut values, mut codes) = (Vec::new(), Vec::with_capacity(rows.len()));
+    let mut values = Vec::new();
+    let mut codes = Vec::with_capacity(rows.len());
     let mut known = vec![NONE; items.distinct() + 1];
     for item in rows {
         let code = &mut known[(item as usize).min(items.distinct())];
@@ -219,7 +227,8 @@ fn owned(value: ValueRef<'_>) -> Option<Value> {
 /// The first value of a field in an item of a property. The outer `None` says that the item is malformed.
 #[allow(clippy::option_option)]
 fn first_value(signal: &Signal, property: usize, item: &[u8], field: &Field) -> Option<Option<Value>> {
-    let (key, mut first) = (&*field.key, None);
+    let key = &*field.key;
+    let mut first = None;
     match field.number {
         SERVICE => Some(Some(service_of(item)?.into())),
         RESOURCE_ATTRIBUTE => Some(find(&resource_with(item, &[key])?.resource, key).cloned()),

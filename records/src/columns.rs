@@ -87,10 +87,12 @@ impl Encoded {
 
 /// Decodes the number of rows and the columns, of which there must be at least `fixed`.
 pub(crate) fn decode_list(bytes: &Bytes, fixed: usize) -> Option<(usize, Vec<Column>)> {
-    let (mut number, mut end) = (0, 0u64);
+    let mut number = 0;
+    let mut end = 0u64;
     let mut piece = |reader: &mut Reader<'_>| {
         let word = reader.varint_usize()?;
-        let (offset, length) = (end, word >> 1);
+        let offset = end;
+        let length = word >> 1;
         if word & 1 == 0 {
             return Some(Piece::Inline(bytes.slice_ref(reader.take(length)?)));
         }

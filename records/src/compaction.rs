@@ -60,7 +60,8 @@ fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
     if listed.block.extent.index.min < masks.first_local() {
         return true;
     }
-    let (mut expired_bytes, mut bytes) = (0.0, 0.0);
+    let mut expired_bytes = 0.0;
+    let mut bytes = 0.0;
     for (tenant, holding) in &listed.block.summary.tenants {
         if masks.hides_all(tenant, &holding.extent, 0) {
             return true;
@@ -82,10 +83,15 @@ pub(crate) fn joinable<'a>(
     max_bytes: u64,
 ) -> (usize, usize) {
     let min_joined = store.options.min_compacted_blocks.clamp(2, MAX_JOINED);
-    let (mut first_ms, mut bytes, mut largest, mut fitting, mut best) = (None, 0, 0, 0, 0);
+    let mut first_ms = None;
+    let mut bytes = 0;
+    let mut largest = 0;
+    let mut fitting = 0;
+    let mut best = 0;
     for (count, block) in (1..=MAX_JOINED).zip(blocks) {
         let first_ms = *first_ms.get_or_insert(block.extent.arrival_ms.min);
-        (bytes, largest) = (bytes + block.bytes(), block.bytes().max(largest));
+        bytes = bytes + block.bytes();
+        largest = block.bytes().max(largest);
         if bytes > max_bytes || block.extent.arrival_ms.max.abs_diff(first_ms) > MAX_ARRIVAL_MS {
             break;
         }
@@ -99,7 +105,8 @@ pub(crate) fn joinable<'a>(
 
 impl Step<'_> {
     fn run(&self) -> Result<bool> {
-        let (blocks, masks) = (&self.manifest.blocks, &*self.manifest.masks);
+        let blocks = &self.manifest.blocks;
+        let masks = &*self.manifest.masks;
         if blocks.iter().any(|listed| listed.is_expired(masks)) {
             let drop_expired =
                 |manifest: &mut Manifest| manifest.blocks.retain(|listed| !listed.is_expired(masks));
@@ -123,7 +130,8 @@ impl Step<'_> {
 
     /// Notes which blocks have no deleted record, and rewrites the first that has one.
     fn purge(&self) -> Result<bool> {
-        let (mut clean, mut first) = (HashSet::new(), None);
+        let mut clean = HashSet::new();
+        let mut first = None;
         for (number, listed) in self.manifest.blocks.iter().enumerate() {
             if self
                 .manifest
@@ -156,7 +164,8 @@ impl Step<'_> {
 
     /// Returns the range of blocks to join: of the ranges that begin with the oldest possible block, the longest.
     fn worth_joining(&self) -> Option<Range<usize>> {
-        let (blocks, max_bytes) = (&self.manifest.blocks, self.store.max_block_bytes());
+        let blocks = &self.manifest.blocks;
+        let max_bytes = self.store.max_block_bytes();
         (0..blocks.len()).find_map(|from| {
             let (_, count) = joinable(
                 self.store,
@@ -183,10 +192,8 @@ impl Step<'_> {
 
     /// Replaces blocks by one that has their visible records.
     fn rewrite(&self, numbers: Range<usize>, inputs: &[Input]) -> Result<bool> {
-        let (block, purged_before) = (
-            self.rewriter().write(inputs)?,
-            self.manifest.progress.next_index(),
-        );
+        let block = self.rewriter().write(inputs)?;
+        let purged_before = self.manifest.progress.next_index();
         // Meanwhile only flushes have changed the list, and they append to it.
         self.store.commit(self.installs, |manifest| {
             let listed = block.map(|block| Listed { block, purged_before });

@@ -146,14 +146,16 @@ impl Dictionary {
             }
         }
         // This loop has no branches, because a processor can't predict which items are new.
-        let (mut known, mut is_valid) = (0u32, true);
+        let mut known = 0u32;
+        let mut is_valid = true;
         for code in &mut codes {
             let is_new = *code == 0;
             is_valid &= *code <= known;
             *code = std::hint::select_unpredictable(is_new, known, code.wrapping_sub(1));
             known = known.wrapping_add(is_new.into());
         }
-        let (mut reader, mut ends) = (Reader::new(&items), Vec::with_capacity(distinct));
+        let mut reader = Reader::new(&items);
+        let mut ends = Vec::with_capacity(distinct);
         ints::decode_column(&mut reader, distinct, &mut ends, |length| length as usize)?;
         let mut end = 0usize;
         for length in &mut ends {

@@ -153,7 +153,8 @@ impl Drafter<'_> {
         let Some(last) = due.last() else {
             return Ok(None);
         };
-        let (rewriter, next_index) = (self.rewriter(), last.block.extent.index.max + 1);
+        let rewriter = self.rewriter();
+        let next_index = last.block.extent.index.max + 1;
         let inputs = due
             .iter()
             .map(|listed| rewriter.open(&listed.block, listed.purged_before, from));
@@ -199,7 +200,8 @@ impl Drafter<'_> {
 
     /// Returns how many consecutive items from `first` on await a deletion but have no record that it hides.
     fn clean_items(&self, first: usize, max_items: usize) -> Result<usize> {
-        let (masks, mut bytes) = (&*self.manifest.masks, 0);
+        let masks = &*self.manifest.masks;
+        let mut bytes = 0;
         let items = &masks.archived.items;
         let checked = (first..items.len()).take(max_items).take_while(|number| {
             let fits = bytes < MAX_CHECKED.1;
@@ -256,8 +258,10 @@ impl Drafter<'_> {
 
     /// Downloads an item into a local file, which is removed when the block is dropped.
     fn download(&self, item: &Item) -> Result<Arc<Block>> {
-        let (access, directory) = (self.store.access(), &self.store.directory);
-        let (mut chunks, mut copy) = (item.block.open_file(&access)?.chunks(), directory.create()?);
+        let access = self.store.access();
+        let directory = &self.store.directory;
+        let mut chunks = item.block.open_file(&access)?.chunks();
+        let mut copy = directory.create()?;
         while !chunks.is_done() {
             StoreError::unless(self.stop)?;
             let offset = chunks.place.offset;
@@ -386,7 +390,8 @@ fn basis(masks: &Masks, entries: &Range<u64>, description: &Description) -> u64 
 
 /// Joins the intervals of a block into at most [`MAX_INTERVALS`] of about equal length.
 fn few_intervals(block: &Block) -> Vec<Interval> {
-    let (times, mut few) = (block.extent.arrival_ms, Vec::<(i128, Interval)>::new());
+    let times = block.extent.arrival_ms;
+    let mut few = Vec::<(i128, Interval)>::new();
     let length_ms = (i128::from(times.max) - i128::from(times.min)).max(0) + 1;
     for interval in &block.summary.intervals {
         let step = (i128::from(interval.last_ms) - i128::from(times.min)) * MAX_INTERVALS / length_ms;

@@ -296,7 +296,9 @@ pub(crate) fn put_deletion(out: &mut Vec<u8>, tenant: &str, filter: &Filter, win
 }
 
 pub(crate) fn deletion<'a>(signal: &Signal, reader: &mut Reader<'a>) -> Option<(&'a str, Filter, Window)> {
-    let (tenant, start_ns, end_ns) = (reader.text()?, reader.varint()?, reader.varint()?);
+    let tenant = reader.text()?;
+    let start_ns = reader.varint()?;
+    let end_ns = reader.varint()?;
     Some((tenant, filter(signal, reader, 0)?, Window { start_ns, end_ns }))
 }
 
@@ -366,6 +368,7 @@ fn filter(signal: &Signal, reader: &mut Reader<'_>, depth: usize) -> Option<Filt
             value(reader, 0)?,
         ),
     };
-    let (number, key) = (reader.u8()?, reader.text()?);
+    let number = reader.u8()?;
+    let key = reader.text()?;
     Some(Filter::Test(signal.field(number, key)?, test))
 }

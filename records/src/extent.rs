@@ -29,7 +29,8 @@ impl<T: Ord + Copy + Default> Bounds<T> {
             min: number,
             max: number,
         });
-        let (min, max) = (T::default(), T::default());
+        let min = T::default();
+        let max = T::default();
         each.reduce(Bounds::join).unwrap_or(Bounds { min, max })
     }
 

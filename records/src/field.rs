@@ -76,7 +76,8 @@ impl Field {
 
     /// Returns this field as a `FieldRef`.
     pub fn borrowed(&self) -> FieldRef<'_> {
-        let (number, key) = (self.number, &*self.key);
+        let number = self.number;
+        let key = &*self.key;
         FieldRef { number, key }
     }
 }

@@ -42,7 +42,8 @@ impl FileId {
     }
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<FileId> {
-        let (hash, bytes) = (u128::from_le_bytes(reader.array()?), reader.varint()?);
+        let hash = u128::from_le_bytes(reader.array()?);
+        let bytes = reader.varint()?;
         Some(FileId { hash, bytes })
     }
 }
@@ -356,7 +357,8 @@ impl Pinned {
 
 impl Drop for Pinned {
     fn drop(&mut self) {
-        let (mut uses, hash) = (self.directory.uses.lock(), self.id.hash);
+        let mut uses = self.directory.uses.lock();
+        let hash = self.id.hash;
         let pins = uses.pins.remove(&hash).unwrap_or(1);
         if pins > 1 {
             uses.pins.insert(hash, pins - 1);

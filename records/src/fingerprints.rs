@@ -146,7 +146,8 @@ impl Fingerprints {
 }
 
 pub(crate) fn encode_segment(signal: &Signal, fingerprints: &[Stamped]) -> Vec<u8> {
-    let (mut out, mut before_ms) = (signal.header(FINGERPRINTS), 0);
+    let mut out = signal.header(FINGERPRINTS);
+    let mut before_ms = 0;
     put_u64(&mut out, fingerprints.len() as u64);
     for (fingerprint, time_ms) in fingerprints {
         put_i64(&mut out, time_ms.wrapping_sub(before_ms));

@@ -24,7 +24,9 @@ impl Store {
     pub fn flush(&self) -> Result<Option<u64>, StoreError> {
         let _flushing = self.flushing.lock();
         let state = self.state.lock();
-        let (progress, head, masks) = (state.progress.clone(), state.head.clone(), state.masks.clone());
+        let progress = state.progress.clone();
+        let head = state.head.clone();
+        let masks = state.masks.clone();
         let Some(position) = progress
             .position
             .filter(|_| progress.position != state.manifest.progress.position)
@@ -33,8 +35,10 @@ impl Store {
         };
         // The clone keeps the files pinned, so that none is unlinked under the lock.
         let before = state.manifest.clone();
-        let (validity, mut segments) = (state.fingerprints.validity.clone(), before.segments.clone());
-        let (unsaved, installs) = (state.fingerprints.unsaved(&mut segments), state.installs);
+        let validity = state.fingerprints.validity.clone();
+        let mut segments = before.segments.clone();
+        let unsaved = state.fingerprints.unsaved(&mut segments);
+        let installs = state.installs;
         drop(state);
 
         let mut parts: Vec<&Part> = head.parts().map(|part| &**part).collect();
@@ -57,8 +61,10 @@ impl Store {
             let purged_before = progress.next_index();
             let listed = blocks.into_iter().map(|block| Listed { block, purged_before });
             manifest.blocks.extend(listed);
-            (manifest.progress, manifest.masks) = (progress, masks);
-            (manifest.validity, manifest.segments) = (validity, segments);
+            manifest.progress = progress;
+            manifest.masks = masks;
+            manifest.validity = validity;
+            manifest.segments = segments;
         })?;
         Ok(is_committed.then_some(position.index))
     }
@@ -89,12 +95,17 @@ impl Store {
         let mut writer = BlockWriter::create(&self.directory)?;
         let max_records = SORTED_ROW_GROUPS.saturating_mul(self.options.row_group_records as u64);
         for (tenant, parts) in tenants {
-            let (mut from, mut records, mut bytes) = (0, 0, 0);
+            let mut from = 0;
+            let mut records = 0;
+            let mut bytes = 0;
             for (place, part) in parts.iter().enumerate() {
-                (records, bytes) = (records + part.extent.records, bytes + part.decoded_bytes);
+                records = records + part.extent.records;
+                bytes = bytes + part.decoded_bytes;
                 if records >= max_records || bytes >= self.sort_bytes() || place + 1 == parts.len() {
                     self.write_row_groups(&mut writer, tenant, &parts[from..=place], masks)?;
-                    (from, records, bytes) = (place + 1, 0, 0);
+                    from = place + 1;
+                    records = 0;
+                    bytes = 0;
                 }
             }
         }
@@ -153,15 +164,20 @@ fn entries<'a, 'b>(parts: &'a [&'b Part]) -> impl Iterator<Item = &'a [&'b Part]
 /// Splits parts at the boundaries of entries, so that each piece has at most `max_bytes` and spans at most one day of
 /// arrivals.
 fn split_into_blocks<'a, 'b>(parts: &'a [&'b Part], max_bytes: u64) -> Vec<&'a [&'b Part]> {
-    let (mut pieces, mut from, mut to, mut bytes) = (Vec::new(), 0, 0, 0);
+    let mut pieces = Vec::new();
+    let mut from = 0;
+    let mut to = 0;
+    let mut bytes = 0;
     for entry in entries(parts) {
         let entry_bytes: u64 = entry.iter().map(|part| part.plain_bytes).sum();
         let is_late = entry[0].arrival.time_ms.abs_diff(parts[from].arrival.time_ms) > MAX_ARRIVAL_MS;
         if to > from && (is_late || bytes + entry_bytes > max_bytes) {
             pieces.push(&parts[from..to]);
-            (from, bytes) = (to, 0);
+            from = to;
+            bytes = 0;
         }
-        (to, bytes) = (to + entry.len(), bytes + entry_bytes);
+        to = to + entry.len();
+        bytes = bytes + entry_bytes;
     }
     pieces.extend((to > from).then(|| &parts[from..to]));
     pieces

@@ -43,7 +43,8 @@ pub(crate) fn keys_of(table: &Table, texts: Option<Texts<'_>>) -> Result<Vec<u32
         }
     }
     for attribute in 0..table.attributes() {
-        let (number, key) = (ATTRIBUTE, table.key(attribute));
+        let number = ATTRIBUTE;
+        let key = table.key(attribute);
         let of_field = FieldKeys::of(FieldRef { number, key });
         keys.push(of_field.exists());
         for item in table.attribute(attribute)?.items() {
@@ -161,10 +162,8 @@ impl Index {
     }
 
     pub(crate) fn row_groups_with(&self, file: &OpenFile, hash: u32) -> Result<Vec<u32>> {
-        let (first, row_groups) = (
-            u64::from(hash) * u64::from(self.row_groups),
-            u64::from(self.row_groups),
-        );
+        let first = u64::from(hash) * u64::from(self.row_groups);
+        let row_groups = u64::from(self.row_groups);
         let pairs = self.bucket(file, self.bucket_of(hash))?.into_iter();
         Ok(pairs
             .filter_map(|pair| {
@@ -270,8 +269,10 @@ pub(crate) fn write_index(
     pairs.sort_unstable();
     let at_most = pairs.len() as u64 + inherited.iter().map(|old| old.index.pairs).sum::<u64>();
     let bucket_bits = (at_most / BUCKET_PAIRS).max(1).ilog2().min(HASH_BITS);
-    let (mut pairs, mut written) = (&pairs[..], 0);
-    let (mut pointers, mut encoder) = (Vec::new(), IntsEncoder::new());
+    let mut pairs = &pairs[..];
+    let mut written = 0;
+    let mut pointers = Vec::new();
+    let mut encoder = IntsEncoder::new();
     for bucket in 1..=1u32 << bucket_bits {
         StoreError::unless(stop)?;
         let last_hash = (bucket << (HASH_BITS - bucket_bits)) - 1;

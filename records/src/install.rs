@@ -56,7 +56,8 @@ impl Store {
     /// The size of the files that interrupted snapshots have left, and their description for
     /// [`Snapshot::resume`](crate::Snapshot::resume).
     pub fn staged(&self) -> (u64, Vec<u8>) {
-        let (mut bytes, mut description) = (0, Vec::new());
+        let mut bytes = 0;
+        let mut description = Vec::new();
         // Errors can be ignored, because files that aren't listed are sent again.
         for path in paths_in(&self.staged_path()).unwrap_or_default() {
             if let (Some(hash), Ok(metadata)) = (hash_in(&path), path.metadata()) {
@@ -158,7 +159,8 @@ impl Install {
     /// Replaces the whole state of the store, atomically and durably, if all has arrived intact. The store is then at
     /// `position`, whose index is not below that of the snapshot.
     pub fn finish(self, position: Position, membership: Bytes) -> Result<(), StoreError> {
-        let (store, directory) = (&self.store, &self.store.directory);
+        let store = &self.store;
+        let directory = &self.store.directory;
         let _staging = store.lock_staging(self.number)?;
         let mut decoded =
             Decoded::new(store.signal(), &self.manifest, "its manifest").map_err(of_snapshot)?;

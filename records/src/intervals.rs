@@ -8,7 +8,8 @@ impl Scanner {
     /// `after_index` and it. If fewer records have arrived, it returns the applied index. Flushed entries are counted
     /// in steps of about a row group.
     pub fn arrivals(&self, after_index: u64, max_records: usize) -> u64 {
-        let (intervals, mut records) = (self.view.intervals(), 0);
+        let intervals = self.view.intervals();
+        let mut records = 0;
         let mut later = intervals.filter(|interval| interval.last_index > after_index);
         let enough = later.find(|interval| {
             records += interval.records;
@@ -35,7 +36,8 @@ impl Store {
     /// up to `through_index`, or until `now_ms` if no later entry has records. Flushed entries are judged in steps of
     /// up to a minute.
     pub fn waited_through(&self, through_index: u64, now_ms: i64, wait_ms: i64) -> u64 {
-        let (view, log_ms) = (self.view(), self.now_ms());
+        let view = self.view();
+        let log_ms = self.now_ms();
         let earlier = || {
             view.intervals()
                 .take_while(|interval| interval.last_index <= through_index)

@@ -203,7 +203,9 @@ impl Reader {
     /// Lists the services from the summaries. Records are read only for a service that a window or a mask leaves in
     /// doubt.
     fn services(&self, window: Window, limit: usize) -> Result<(Vec<Value>, bool)> {
-        let (scanner, tenant, mut found) = (&self.scanner, &*self.tenant, Listing::new(limit));
+        let scanner = &self.scanner;
+        let tenant = &*self.tenant;
+        let mut found = Listing::new(limit);
         let parts: Vec<_> = scanner
             .parts(tenant)
             .filter(|part| part.extent.start_ns.overlaps(window))

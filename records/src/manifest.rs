@@ -89,7 +89,8 @@ impl Manifest {
     /// Returns `all` without the deletions and watermarks that hide nothing in the blocks or the archive, and can't
     /// hide records of later entries. The deletions from entry `kept_from` on are always kept.
     pub(crate) fn still_needed(&self, all: &Masks, kept_from: u64) -> Arc<Masks> {
-        let (mut masks, next_index) = (all.clone(), self.progress.next_index());
+        let mut masks = all.clone();
+        let next_index = self.progress.next_index();
         masks.deletions.retain(|deletion| {
             deletion.index >= kept_from || self.awaits(deletion) || all.archive_awaits(deletion)
         });
@@ -108,7 +109,8 @@ impl Manifest {
     }
 
     pub(crate) fn encode(&self, signal: &Signal) -> Vec<u8> {
-        let (mut bytes, progress) = (signal.header(MANIFEST), &self.progress);
+        let mut bytes = signal.header(MANIFEST);
+        let progress = &self.progress;
         let out = &mut bytes;
         put_option(out, progress.position, |out, position| {
             put_u64(out, position.term);
@@ -161,7 +163,8 @@ impl Decoded {
             let mut decoded = Decoded {
                 progress: Progress {
                     position: option(reader, |reader| {
-                        let (term, index) = (reader.varint()?, reader.varint()?);
+                        let term = reader.varint()?;
+                        let index = reader.varint()?;
                         Some(Position { term, index })
                     })?,
                     membership: option(reader, Reader::bytes)?.map(Bytes::copy_from_slice),
@@ -240,7 +243,8 @@ fn masks(signal: &Signal, reader: &mut Reader<'_>) -> Option<Masks> {
             Some((reader.text()?.to_owned(), reader.varint()?))
         })?,
         deletions: list(reader, |reader| {
-            let (index, (tenant, filter, window)) = (reader.varint()?, entry::deletion(signal, reader)?);
+            let index = reader.varint()?;
+            let (tenant, filter, window) = entry::deletion(signal, reader)?;
             let tenant = tenant.to_owned();
             Some(Arc::new(Deletion {
                 index,

@@ -61,7 +61,8 @@ impl Packer {
         self.context.reset(ResetDirective::SessionOnly)?;
         self.context.set_parameter(CParameter::CompressionLevel(level))?;
         self.context.set_pledged_src_size(Some(plain.len() as u64))?;
-        let (mut out, mut start) = (OutBuffer::around(&mut self.packed[..]), 0);
+        let mut out = OutBuffer::around(&mut self.packed[..]);
+        let mut start = 0;
         let ends = starts.iter().map(|end| (*end, ZSTD_e_flush));
         for (end, directive) in ends.chain([(plain.len(), ZSTD_e_end)]) {
             let mut section = InBuffer::around(&plain[std::mem::replace(&mut start, end)..end]);
@@ -110,7 +111,8 @@ thread_local! {
 /// The reverse of [`Packer::pack`].
 pub(crate) fn unpack(page: Vec<u8>) -> Option<Bytes> {
     let content = unseal(&page)?;
-    let (mut reader, end) = (Reader::new(content), content.len());
+    let mut reader = Reader::new(content);
+    let end = content.len();
     match reader.u8()? {
         PLAIN => Some(Bytes::from(page).slice(1..end)),
         ZSTD => {

@@ -60,7 +60,8 @@ pub fn decode_message(signal: &'static Signal, bytes: &[u8]) -> Result<Table> {
 /// Encodes a table for [`Command::Write`](crate::Command::Write). Equal input gives equal bytes, which are stored once.
 /// Parts with different values of `salt` never count as duplicates.
 pub fn encode_part(tenant: &str, table: TableBuilder, salt: u64) -> Bytes {
-    let (mut out, table) = (table.signal.header(PART), table.finish().inline());
+    let mut out = table.signal.header(PART);
+    let table = table.finish().inline();
     out.extend(xxh3_128_with_seed(&table, xxh3_64(tenant.as_bytes()) ^ salt).to_le_bytes());
     put_bytes(&mut out, tenant.as_bytes());
     pack(out, &table).into()

@@ -37,7 +37,8 @@ enum Outcome {
 
 /// Evaluates a lookup as far as the known keys allow, and adds the keys that should be looked up next to `wanted`.
 fn evaluate(lookup: &Lookup, known: &Known, wanted: &mut Vec<u32>) -> Outcome {
-    let (wanted_before, mut undecided) = (wanted.len(), 0);
+    let wanted_before = wanted.len();
+    let mut undecided = 0;
     let decided = match lookup {
         Lookup::Key(key) => {
             wanted.extend((!known.row_groups.contains_key(key)).then_some(*key));
@@ -52,7 +53,8 @@ fn evaluate(lookup: &Lookup, known: &Known, wanted: &mut Vec<u32>) -> Outcome {
         }
         Lookup::Id(_, lookup) => return evaluate(lookup, known, wanted),
         Lookup::All(lookups) => {
-            let (mut all, mut passed): (Option<Vec<u32>>, usize) = (None, 0);
+            let mut all: Option<Vec<u32>> = None;
+            let mut passed: usize = 0;
             let (ids, others): (Vec<_>, Vec<_>) = lookups.iter().partition(|lookup| lookup.has_id());
             for lookup in ids.into_iter().chain(others) {
                 let before = wanted.len();
@@ -217,7 +219,8 @@ impl Scanner {
             return Ok(());
         };
         let max_bytes = self.ahead_bytes.get().clamp(AHEAD_BYTES.0, AHEAD_BYTES.1);
-        let (mut frames, mut bytes): (Vec<(ItemRef, usize)>, usize) = (Vec::new(), 0);
+        let mut frames: Vec<(ItemRef, usize)> = Vec::new();
+        let mut bytes: usize = 0;
         let mut requested = Vec::new();
         let others = upcoming.filter_map(|source| self.unrequested(source));
         for (number, range) in [first].into_iter().chain(others) {

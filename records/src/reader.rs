@@ -126,7 +126,8 @@ impl Reader {
     /// The archived row groups that may have some of the runs, oldest first. Blocks outside of `around` are never
     /// searched, so that a read of local times makes no request.
     pub fn archived_sources_of_runs(&self, keys: &[u128], around: Window) -> Result<Vec<Source>> {
-        let (scanner, tenant) = (&self.scanner, &self.tenant);
+        let scanner = &self.scanner;
+        let tenant = &self.tenant;
         let (indexed, others): (Vec<usize>, Vec<usize>) = self.archived_blocks(around).partition(|number| {
             let row_groups = scanner.view.block(*number).block.summary.index.row_groups;
             keys.len() <= row_groups as usize * LOOKUPS_PER_ROW_GROUP
@@ -147,13 +148,16 @@ impl Reader {
 
     /// All parts and local row groups that may have a run, oldest first.
     pub fn local_sources_of_run(&self, key: u128) -> Result<Vec<Source>> {
-        let (scanner, lookup, mut sources) = (&self.scanner, lookup_of_run(key), Vec::new());
+        let scanner = &self.scanner;
+        let lookup = lookup_of_run(key);
+        let mut sources = Vec::new();
         for (number, _) in scanner.holdings(&self.tenant) {
             if !scanner.view.is_archived(number) {
                 sources.extend(scanner.sources_with(&[number], &self.tenant, &lookup, |_| true)?);
             }
         }
-        let (short_key, parts) = (short_key(key), scanner.parts(&self.tenant));
+        let short_key = short_key(key);
+        let parts = scanner.parts(&self.tenant);
         let parts = parts.filter(|part| part.short_keys.binary_search(&short_key).is_ok());
         sources.extend(parts.cloned().map(Source::Part));
         Ok(sources)
@@ -166,7 +170,8 @@ impl Reader {
         let mut blocks =
             Vec::from_iter(blocks.map(|(number, holding)| (holding.extent.distance_ns(around), number)));
         blocks.sort_unstable();
-        let (mut found, mut spare) = (Vec::new(), MAX_FAR_LOOKUPS);
+        let mut found = Vec::new();
+        let mut spare = MAX_FAR_LOOKUPS;
         for (distance_ns, number) in blocks {
             let index = scanner.view.block(number).block.summary.index;
             let cost = |row_groups: usize| keys.len().min(row_groups * LOOKUPS_PER_ROW_GROUP);

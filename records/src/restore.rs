@@ -59,7 +59,8 @@ impl Store {
     /// [message](decode_message). Makes no request to the archive.
     pub fn archive_may_have(&self, tenant: &str, message: &[u8]) -> Result<bool> {
         let starts = Extent::of(&decode_message(self.signal(), message)?)?.start_ns;
-        let (start_ns, end_ns) = (starts.min, starts.max);
+        let start_ns = starts.min;
+        let end_ns = starts.max;
         Ok(self
             .reader(tenant, Arc::new(|| false))
             .archive_may_touch(Window { start_ns, end_ns }))

@@ -9,7 +9,8 @@ impl Store {
     /// of the last minute before that time, or of the last hour if they are archived. Returns `None` if a watermark
     /// there would hide no further records, of `tenant` if one is given.
     pub fn watermark_for_age(&self, tenant: Option<&str>, before_ms: i64) -> Option<u64> {
-        let (now_ms, view) = (self.now_ms(), self.view());
+        let now_ms = self.now_ms();
+        let view = self.view();
         let index = view
             .intervals()
             // An interval that a wrong clock has stamped in the future is older than those after it, and must not hold
@@ -30,7 +31,8 @@ impl Store {
     /// Whether a flush would let compaction drop a block or a tenant's part of one, or erase deleted or archived records.
     pub fn awaits_flush(&self) -> bool {
         let view = self.view();
-        let (applied, durable) = (&view.masks, &view.manifest.masks);
+        let applied = &view.masks;
+        let durable = &view.manifest.masks;
         let flushed = view.manifest.progress.next_index();
         let mut blocks = view.manifest.blocks.iter();
         let has_newly_expired = blocks.any(|listed| {

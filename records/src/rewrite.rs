@@ -52,14 +52,16 @@ pub(crate) struct Rewriter<'a> {
 impl Rewriter<'_> {
     /// Finds the hidden records of a local block. Those of entries before `first_index` count as hidden.
     pub(crate) fn open(&self, block: &Arc<Block>, purged_before: u64, first_index: u64) -> Result<Input> {
-        let (signal, masks) = (self.store.signal(), self.masks);
+        let signal = self.store.signal();
+        let masks = self.masks;
         let mut input = Input {
             open: block.open(signal, &self.store.access())?,
             masked: BTreeSet::new(),
             purged_before,
             first_index,
         };
-        let (row_groups, index) = (input.open.row_groups()?, block.summary.index);
+        let row_groups = input.open.row_groups()?;
+        let index = block.summary.index;
         let is_expired = |number: &usize| {
             let RowGroup { tenant, extent, .. } = &row_groups[*number];
             extent.index.min < masks.first_visible(tenant).max(first_index)
@@ -93,7 +95,8 @@ impl Rewriter<'_> {
     }
 
     fn visible(&self, input: &Input, row_group: &RowGroup) -> Result<(Table, Selection)> {
-        let (table, mask) = (input.open.table(row_group)?, self.mask(input, row_group));
+        let table = input.open.table(row_group)?;
+        let mask = self.mask(input, row_group);
         let mut selection = vec![true; table.rows];
         if mask.deletions.is_empty() || !quorate_fault::mutant!("span_deletion_lost_in_compaction") {
             mask.keep_visible(&table, &mut selection)?;
@@ -132,9 +135,11 @@ impl Rewriter<'_> {
         for mut members in tenants.values().map(Vec::as_slice) {
             while !members.is_empty() {
                 StoreError::unless(self.stop)?;
-                let (mut records, mut bytes) = (0, 0);
+                let mut records = 0;
+                let mut bytes = 0;
                 let fitting = members.iter().take_while(|Member { row_group, .. }| {
-                    (records, bytes) = (records + row_group.extent.records, bytes + row_group.plain_bytes);
+                    records = records + row_group.extent.records;
+                    bytes = bytes + row_group.plain_bytes;
                     records <= options.row_group_records as u64 && bytes <= options.row_group_bytes
                 });
                 let (group, later) = members.split_at(fitting.count().max(1));

@@ -68,7 +68,8 @@ impl<'a> Rows<'a> {
 
     /// Assembles the rows in `range`. With `only`, attributes with other keys are not read.
     pub fn new(table: &'a Table, only: Option<&[&str]>, range: Range<usize>) -> Result<Rows<'a>> {
-        let (mut attributes, mut places) = (Vec::new(), vec![None; table.attributes()]);
+        let mut attributes = Vec::new();
+        let mut places = vec![None; table.attributes()];
         for (number, place) in places.iter_mut().enumerate() {
             let key = table.key(number);
             if only.is_none_or(|keys| keys.contains(&key)) {
@@ -76,7 +77,8 @@ impl<'a> Rows<'a> {
                 attributes.push((key, table.attribute(number)?));
             }
         }
-        let (shapes, shape_codes) = (table.shapes()?, &table.shape_column()?.codes);
+        let shapes = table.shapes()?;
+        let shape_codes = &table.shape_column()?.codes;
         let places_of = |shape: usize| {
             shapes[shape]
                 .iter()
@@ -84,7 +86,8 @@ impl<'a> Rows<'a> {
         };
         // How many values each attribute has in these rows.
         let count_values = |rows: &[u32]| {
-            let (mut uses, mut counts) = (vec![0; shapes.len()], vec![0usize; attributes.len()]);
+            let mut uses = vec![0; shapes.len()];
+            let mut counts = vec![0usize; attributes.len()];
             rows.iter().for_each(|shape| uses[*shape as usize] += 1);
             for (shape, uses) in uses.into_iter().enumerate().filter(|(_, uses)| *uses > 0) {
                 places_of(shape).for_each(|place| counts[place as usize] += uses);
@@ -182,7 +185,8 @@ impl<'a> Rows<'a> {
 
     /// A hash of all that a row holds, which is the same in every table.
     pub(crate) fn hash(&self, row: usize, tenant: &str, scratch: &mut Vec<u8>) -> Result<u128> {
-        let (numbers, arrival) = (self.numbers(row), self.arrivals[row]);
+        let numbers = self.numbers(row);
+        let arrival = self.arrivals[row];
         scratch.clear();
         scratch.extend(numbers.run_key.to_le_bytes());
         let times = [numbers.start_ns, numbers.duration_ns, arrival.time_ms as u64];

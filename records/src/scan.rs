@@ -317,7 +317,9 @@ impl Scanner {
 
     /// The sum of the hashes of the visible records of some entries, and their number.
     pub(crate) fn sum_of(&self, entries: Range<u64>, stop: &dyn Fn() -> bool) -> Result<(u128, u64)> {
-        let (mut sum, mut records, mut scratch) = (0u128, 0, Vec::new());
+        let mut sum = 0u128;
+        let mut records = 0;
+        let mut scratch = Vec::new();
         let add = |source| {
             StoreError::unless(stop)?;
             if let Some((table, selection)) = self.select(&source, &EVERY_RECORD, Window::ALL)? {
@@ -378,7 +380,8 @@ impl Scanner {
             return Ok(Vec::new());
         }
         let open = self.block(number)?;
-        let (all, first_index) = (open.row_groups()?, self.view.block(number).first_index);
+        let all = open.row_groups()?;
+        let first_index = self.view.block(number).first_index;
         let row_groups = row_groups
             .iter()
             .map(|row_group| &all[*row_group as usize])
@@ -427,7 +430,9 @@ impl Scanner {
 
     /// What hides rows of a source.
     pub fn mask(&self, source: &Source) -> Mask<'_> {
-        let (masks, tenant, extent) = (&self.view.masks, source.tenant(), source.extent());
+        let masks = &self.view.masks;
+        let tenant = source.tenant();
+        let extent = source.extent();
         match source {
             Source::Part(_) => masks.of(tenant, extent, 0, masks.first_local()),
             Source::RowGroup(number, _) => self.mask_in_block(*number, tenant, extent),

@@ -100,7 +100,8 @@ fn keep_passing(table: &Table, field: &Field, test: &Test, selection: &mut [bool
             }
         }
         Place::Id(number) => {
-            let (passes, has) = (id_test(test), is_id(table, number));
+            let passes = id_test(test);
+            let has = is_id(table, number);
             keep(selection, table.ids(number)?, |id| has(*id) && passes(id));
         }
         Place::Text => text::keep_passing(table.templates()?, || table.texts(), test, selection)?,
@@ -178,7 +179,8 @@ pub(crate) fn visit_values(
 ) -> Result<()> {
     match field.place {
         Place::Property(property) => {
-            let (column, wanted) = (table.property(property)?, field.borrowed());
+            let column = table.property(property)?;
+            let wanted = field.borrowed();
             for code in distinct(
                 selected(selection).map(|row| column.codes[row]),
                 column.distinct(),
@@ -214,12 +216,14 @@ pub(crate) fn visit_values(
             runs.for_each(|run| with_digits(&run.key.to_be_bytes(), &mut visit));
         }
         Place::Id(number) => {
-            let (ids, has) = (table.ids(number)?, is_id(table, number));
+            let ids = table.ids(number)?;
+            let has = is_id(table, number);
             let ids = selected(selection).map(|row| ids[row]).filter(|id| has(*id));
             ids.for_each(|id| with_digits(&id.to_be_bytes(), &mut visit));
         }
         Place::Text => {
-            let (texts, mut buffer) = (table.texts()?, Vec::new());
+            let texts = table.texts()?;
+            let mut buffer = Vec::new();
             selected(selection).for_each(|row| visit(ValueRef::Text(texts.get(row, &mut buffer))));
         }
     }

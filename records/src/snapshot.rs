@@ -72,7 +72,8 @@ impl Store {
     /// The durable state. It fails if no entry is durable.
     pub fn snapshot(&self) -> Result<Snapshot, StoreError> {
         let manifest = self.state.lock().manifest.clone();
-        let (position, encoded) = (manifest.progress.position, manifest.encode(self.signal()));
+        let position = manifest.progress.position;
+        let encoded = manifest.encode(self.signal());
         let blocks = manifest.blocks.iter().map(|listed| &listed.block);
         Ok(Snapshot {
             position: position.ok_or_else(|| StoreError::Snapshot("nothing has been flushed yet".into()))?,
@@ -106,10 +107,8 @@ impl Snapshot {
 
     /// Leaves out the files that the receiver has [staged](Store::staged). Call it before the first chunk.
     pub fn resume(&mut self, description: &[u8]) {
-        let (staged, begun) = (
-            hashes_in(description),
-            self.reading.as_ref().map(|chunks| chunks.file.id),
-        );
+        let staged = hashes_in(description);
+        let begun = self.reading.as_ref().map(|chunks| chunks.file.id);
         self.files.retain(|file| {
             let is_sent = !staged.contains(&file.id.hash) || Some(file.id) == begun;
             if !is_sent {

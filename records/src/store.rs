@@ -248,7 +248,8 @@ impl Store {
                 .collect(),
             _ => Vec::new(),
         };
-        let (mut state, max_fingerprints) = (self.state.lock(), self.options.max_fingerprints);
+        let mut state = self.state.lock();
+        let max_fingerprints = self.options.max_fingerprints;
         state.progress.position = Some(position);
         state.progress.now_ms = time_ms;
         state.fingerprints.expire(time_ms, max_fingerprints);
@@ -297,7 +298,8 @@ impl Store {
     /// Applies a membership entry. The store only saves the membership and doesn't interpret it.
     pub fn apply_membership(&self, position: Position, membership: Bytes) {
         let progress = &mut self.state.lock().progress;
-        (progress.position, progress.membership) = (Some(position), Some(membership));
+        progress.position = Some(position);
+        progress.membership = Some(membership);
     }
 
     /// The last entry that was applied.
@@ -402,7 +404,8 @@ impl Store {
     /// Like [`Self::checksum`], but it polls `stop`, and fails with [`StoreError::Stopped`].
     pub fn checksum_unless(&self, stop: &dyn Fn() -> bool) -> Result<Checksum, StoreError> {
         let scanner = self.scanner_of(self.view().without_archive());
-        let (position, (mut sum, records)) = (scanner.view.position, scanner.sum_of(0..u64::MAX, stop)?);
+        let position = scanner.view.position;
+        let (mut sum, records) = scanner.sum_of(0..u64::MAX, stop)?;
         let archived = &scanner.view.masks.archived;
         if !archived.items.is_empty() {
             sum = sum.wrapping_add(xxh3_128(&ItemRef::encode_all(archived.references())));

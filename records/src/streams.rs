@@ -43,7 +43,8 @@ pub fn stream(bytes: &[u8]) -> Option<Stream> {
 
 /// Decodes only the resource attributes with these keys, and returns a stream that has nothing else.
 pub(crate) fn resource_with(stream: &[u8], keys: &[&str]) -> Option<Stream> {
-    let (reader, mut resource) = (&mut Reader::new(stream), Vec::with_capacity(1));
+    let reader = &mut Reader::new(stream);
+    let mut resource = Vec::with_capacity(1);
     reader.bytes()?;
     for _ in 0..reader.varint()? {
         let key = reader.bytes()?;

@@ -166,7 +166,8 @@ impl Table {
 
     /// The text of each row. The signal must have texts.
     pub fn texts(&self) -> Result<Texts<'_>> {
-        let (templates, column) = (self.templates()?, self.signal.variable_column());
+        let templates = self.templates()?;
+        let column = self.signal.variable_column();
         let variables = self.once(&self.variables, || {
             Ok(match self.origin {
                 Origin::Memory(_) => Variables::decode_by_row(templates, &self.piece(column, 0)?),
@@ -241,11 +242,11 @@ impl Table {
     /// Returns the runs, which cover all rows and are never empty. Several runs may have the same key.
     pub fn runs(&self) -> Result<&Vec<Run>> {
         self.once(&self.runs, || {
-            let (lengths, ids) = (
-                self.piece(self.signal.run_column(), 0)?,
-                self.piece(self.signal.run_column(), 1)?,
-            );
-            let (mut decoded, mut end, ids) = (Vec::new(), 0usize, ids.as_chunks().0);
+            let lengths = self.piece(self.signal.run_column(), 0)?;
+            let ids = self.piece(self.signal.run_column(), 1)?;
+            let mut decoded = Vec::new();
+            let mut end = 0usize;
+            let ids = ids.as_chunks().0;
             self.intact(ints::decode_all(&lengths, ids.len(), &mut decoded).ok())?;
             let runs = ids.iter().zip(decoded).map(|(id, length)| {
                 let start = end;
@@ -280,8 +281,10 @@ impl Table {
     }
 
     fn references(&self, column: usize) -> Result<Option<Vec<u64>>> {
-        let (ids, others) = (self.ids(0)?, self.piece(column, 1)?);
-        let (mut others, mut references) = (Reader::new(&others), self.numbers(column, 0)?);
+        let ids = self.ids(0)?;
+        let others = self.piece(column, 1)?;
+        let mut others = Reader::new(&others);
+        let mut references = self.numbers(column, 0)?;
         let resolved = references
             .iter_mut()
             .enumerate()
@@ -299,7 +302,8 @@ impl Table {
     /// The start of each row, in nanoseconds since the Unix epoch.
     pub fn starts(&self) -> Result<&Vec<u64>> {
         self.once(&self.starts, || {
-            let (mut starts, mut first) = (self.numbers(self.signal.time_column(), 0)?, 0);
+            let mut starts = self.numbers(self.signal.time_column(), 0)?;
+            let mut first = 0;
             for run in self.runs()? {
                 let mut before: u64 = first;
                 for start in &mut starts[run.rows.clone()] {
@@ -327,7 +331,8 @@ impl Table {
             }
             let column = self.property(self.signal.arrival_column())?;
             let arrival = |reader: &mut Reader<'_>| {
-                let (index, time_ms) = (reader.varint()?, reader.varint_i64()?);
+                let index = reader.varint()?;
+                let time_ms = reader.varint_i64()?;
                 Some(Arrival { index, time_ms })
             };
             let items: Option<Vec<Arrival>> = column.items().map(|item| whole(item, arrival)).collect();

@@ -90,7 +90,8 @@ impl BlockWriter {
     /// Adds a row group of at least one row, and returns its number. If `index` is false, its keys are not computed,
     /// and it has to inherit them.
     pub(crate) fn add(&mut self, tenant: &Text, builder: TableBuilder, index: bool) -> Result<u32> {
-        let (signal, plain_bytes) = (self.directory.signal, builder.bytes);
+        let signal = self.directory.signal;
+        let plain_bytes = builder.bytes;
         let (encoded, texts) = builder.finish_row_group();
         let table = Table::in_memory(signal, &encoded.inline().into(), None)?;
         if index {

@@ -34,7 +34,8 @@ pub fn shard_key(
     canonical_labels: &[u8],
     spread: u32,
 ) -> u64 {
-    let (job, instance) = (job.unwrap_or_default(), instance.unwrap_or_default());
+    let job = job.unwrap_or_default();
+    let instance = instance.unwrap_or_default();
     if let Some(key) = target_key(tenant, job, instance, metric, spread) {
         return key;
     }

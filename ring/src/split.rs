@@ -34,7 +34,8 @@ impl Ring {
         if self.shards() != equal(parents) {
             return Err(RingError::Uneven);
         }
-        let (mut slots, mut given) = (empty_table(), vec![0; parents as usize]);
+        let mut slots = empty_table();
+        let mut given = vec![0; parents as usize];
         for (owner, parent) in slots.iter_mut().zip(self.slots()) {
             let given = &mut given[*parent as usize - 1];
             *owner = parent + *given % (count / parents) * parents;
@@ -66,7 +67,8 @@ mod tests {
                 let parents = twice.slots().iter().map(|shard| parent_of(*shard, count));
                 assert!(parents.eq(earlier.slots().iter().copied()), "{count} into {to}");
             }
-            let (owned, ideal) = (twice.owned(), SLOTS / to as usize);
+            let owned = twice.owned();
+            let ideal = SLOTS / to as usize;
             assert!(owned.keys().copied().eq(1..=to));
             assert!(owned.values().all(|slots| (ideal..=ideal + 1).contains(slots)));
             assert_eq!(Ring::decode(&twice.encode()), Ok(twice));

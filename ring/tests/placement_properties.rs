@@ -92,10 +92,8 @@ fn check(
             if zone_full && from.zone != to.zone {
                 continue;
             }
-            let (now, then) = (
-                load[&from.id] as f64 / from.weight,
-                (load[&to.id] + 1) as f64 / to.weight,
-            );
+            let now = load[&from.id] as f64 / from.weight;
+            let then = (load[&to.id] + 1) as f64 / to.weight;
             prop_assert!(
                 now <= then * (1.0 + 1e-5),
                 "{from:?} has {now} per weight, {to:?} would have {then}"
@@ -103,7 +101,8 @@ fn check(
         }
     }
     for node in nodes {
-        let (led, load) = (led[&node.id], load[&node.id]);
+        let led = led[&node.id];
+        let load = load[&node.id];
         prop_assert!(
             (load / replicas..=load.div_ceil(replicas)).contains(&led),
             "{led} of {load} led by {node:?}"
@@ -140,7 +139,8 @@ fn equal_nodes_hold_and_lead_equally() {
                 let held: Vec<usize> = specs.iter().map(|n| placement.held_by(n.id).count()).collect();
                 let led: Vec<usize> = specs.iter().map(|n| placement.led_by(n.id).count()).collect();
                 for counts in [held, led] {
-                    let (min, max) = (counts.iter().min().unwrap(), counts.iter().max().unwrap());
+                    let min = counts.iter().min().unwrap();
+                    let max = counts.iter().max().unwrap();
                     assert!(max - min <= 1, "{shards} x {replicas} on {nodes}: {counts:?}");
                 }
             }
@@ -171,7 +171,8 @@ fn weights_decide_the_load_within_five_percent() {
 
 #[test]
 fn the_partners_of_a_node_differ_from_shard_to_shard() {
-    let (shards, nodes) = ((1..=64).collect::<Vec<u32>>(), nodes_of(12, 1));
+    let shards = (1..=64).collect::<Vec<u32>>();
+    let nodes = nodes_of(12, 1);
     let placement = place(&shards, &nodes, 3).unwrap();
     for node in &nodes {
         let partners: BTreeSet<u64> = placement
@@ -191,7 +192,8 @@ fn adding_and_removing_equal_nodes_moves_only_what_the_loads_require() {
     for (zones, shards) in [(1, 8), (1, 24), (1, 64), (3, 8), (3, 24), (3, 64)] {
         let shards: Vec<u32> = (1..=shards).collect();
         for nodes in (3..=18).step_by(zones) {
-            let (few, many) = (nodes_of(nodes, zones), nodes_of(nodes + zones, zones));
+            let few = nodes_of(nodes, zones);
+            let many = nodes_of(nodes + zones, zones);
             let before = place(&shards, &few, 3).unwrap();
             let (grown, changes) = before.rebalance(&shards, &many, 3).unwrap();
             check(&grown, &shards, &many, 3).unwrap();
@@ -217,7 +219,8 @@ fn adding_and_removing_equal_nodes_moves_only_what_the_loads_require() {
 #[test]
 fn of_equal_nodes_those_that_hold_more_keep_it() {
     // With 18 replicas on 4 nodes, two nodes hold 5. Renaming the nodes makes those two the last ones.
-    let (shards, nodes) = ((1..=6).collect::<Vec<u32>>(), nodes_of(4, 1));
+    let shards = (1..=6).collect::<Vec<u32>>();
+    let nodes = nodes_of(4, 1);
     let mut placement = place(&shards, &nodes, 3).unwrap();
     placement
         .assignments
@@ -230,7 +233,8 @@ fn of_equal_nodes_those_that_hold_more_keep_it() {
 
 #[test]
 fn the_largest_placement_is_made() {
-    let (shards, nodes) = ((1..=1_024).collect::<Vec<u32>>(), nodes_of(256, 5));
+    let shards = (1..=1_024).collect::<Vec<u32>>();
+    let nodes = nodes_of(256, 5);
     let placement = place(&shards, &nodes, 5).unwrap();
     check(&placement, &shards, &nodes, 5).unwrap();
 }
@@ -241,7 +245,8 @@ proptest! {
         let replicas = replicas.min(nodes.len());
         let placement = place(&shards, &nodes, replicas).unwrap();
         check(&placement, &shards, &nodes, replicas)?;
-        let (mut shuffled, mut nodes) = (shards, nodes);
+        let mut shuffled = shards;
+        let mut nodes = nodes;
         shuffled.reverse();
         nodes.reverse();
         prop_assert_eq!(&place(&shuffled, &nodes, replicas).unwrap(), &placement, "order of input is irrelevant");

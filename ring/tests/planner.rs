@@ -95,7 +95,8 @@ fn carry_out(cluster: &mut Cluster, planned: &PlannedMove) {
     }
     let after = group.voters.clone();
     assert_eq!(after.iter().collect::<BTreeSet<_>>().len(), after.len());
-    let (was, is) = (max_in_a_zone(cluster, &before), max_in_a_zone(cluster, &after));
+    let was = max_in_a_zone(cluster, &before);
+    let is = max_in_a_zone(cluster, &after);
     assert!(planned.reason != Reason::Balance || is <= was, "{planned:?}");
 }
 
@@ -198,9 +199,11 @@ fn the_meta_group_has_an_odd_number_of_voters_in_distinct_zones() {
         &[0],
         1,
     );
-    (cluster.resize_meta, cluster.rebalance) = (false, false);
+    cluster.resize_meta = false;
+    cluster.rebalance = false;
     assert_eq!(plan(&cluster).unwrap(), Plan::default());
-    (cluster.resize_meta, cluster.rebalance) = (true, true);
+    cluster.resize_meta = true;
+    cluster.rebalance = true;
     settle(&mut cluster, 1);
     assert_eq!(cluster.groups[META].voters, [1, 4, 5, 6, 7]);
     for (drained, voters) in [(7, 5), (6, 3), (5, 3), (4, 3), (3, 1), (2, 1)] {
@@ -222,7 +225,8 @@ fn the_meta_group_does_not_grow_so_that_one_zone_has_a_majority() {
             .zip(zones.chars())
             .map(|(id, zone)| node(id, 1.0, &zone.to_string()));
         let mut cluster = bootstrapped(nodes.collect(), &[0], 1);
-        (cluster.resize_meta, cluster.rebalance) = (true, true);
+        cluster.resize_meta = true;
+        cluster.rebalance = true;
         settle(&mut cluster, 1);
         assert_eq!(cluster.groups[META].voters.len(), voters, "{zones}");
     }
@@ -253,7 +257,8 @@ fn a_node_that_is_down_keeps_its_replicas_until_it_is_lost_or_drained() {
     cluster.nodes[0].health = Health::Down;
     assert_eq!(plan(&cluster).unwrap(), Plan::default());
     for (health, is_draining) in [(Health::Lost, false), (Health::Down, true)] {
-        (cluster.nodes[0].health, cluster.nodes[0].is_draining) = (health, is_draining);
+        cluster.nodes[0].health = health;
+        cluster.nodes[0].is_draining = is_draining;
         let moves = plan(&cluster).unwrap().moves;
         assert_eq!(moves.len(), 5);
         assert!(
@@ -310,7 +315,8 @@ fn repairs_get_the_space_first_and_moves_under_way_count_against_it() {
         bytes: 10 * GB,
     };
     assert_eq!(obstacles(&cluster), [(1, Some(1), full)]);
-    (cluster.groups[3].joining, cluster.groups[3].is_moving) = (vec![5], true);
+    cluster.groups[3].joining = vec![5];
+    cluster.groups[3].is_moving = true;
     assert_eq!(obstacles(&cluster), [(2, Some(2), full), (1, Some(1), full)]);
 }
 
@@ -459,7 +465,8 @@ proptest! {
         let mut cluster = bootstrapped(in_zones(&weights, zones), &sizes, 3);
         settle(&mut cluster, usize::MAX);
         happen(&mut cluster, &event, zones);
-        let (before, ideal) = (by_node(&cluster, |g, _| g.bytes), ideal(&cluster, zones));
+        let before = by_node(&cluster, |g, _| g.bytes);
+        let ideal = ideal(&cluster, zones);
         let minimum: f64 = ideal.iter().zip(before).map(|(ideal, held)| (ideal - held as f64).max(0.0)).sum();
         let moved = settle(&mut cluster, 16) as f64;
         prop_assert!(moved <= 1.15 * minimum, "{} times the ideal", moved / minimum);

@@ -124,10 +124,8 @@ fn growing_shard_by_shard_and_shrinking_back_never_exceeds_the_bars() {
 fn consistent_hashing_decides_where_a_slot_goes() {
     // Built independently of each other, tables of 16 and of 17 shards still agree on most slots.
     // Without consistent hashing they would agree on one slot in 17.
-    let (a, b) = (
-        Ring::build(1, 8, &equal(1..=16)).unwrap(),
-        Ring::build(1, 8, &equal(1..=17)).unwrap(),
-    );
+    let a = Ring::build(1, 8, &equal(1..=16)).unwrap();
+    let b = Ring::build(1, 8, &equal(1..=17)).unwrap();
     let agreed = (0..=u16::MAX)
         .filter(|slot| a.shard_of_slot(*slot) == b.shard_of_slot(*slot))
         .count();
@@ -172,7 +170,8 @@ proptest! {
         // A lower bound for any table with every shard within one slot of its ideal share.
         let owned = ring.owned();
         let total: f64 = next.shards().iter().map(|s| s.weight).sum();
-        let (mut must_give, mut must_take) = (0, 0);
+        let mut must_give = 0;
+        let mut must_take = 0;
         let mut gone = owned.clone();
         for member in next.shards() {
             let ideal = SLOTS as f64 * member.weight / total;

@@ -166,7 +166,8 @@ impl Store {
                 return Ok(ControlFlow::Continue(()));
             };
             drop(rows);
-            let (from, to) = (key.block(block), rows::successor(key.block(block)));
+            let from = key.block(block);
+            let to = rows::successor(key.block(block));
             self.db
                 .delete_file_in_range_cf(&handle, &from, &to)
                 .map_err(failed())?;

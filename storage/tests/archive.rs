@@ -161,7 +161,8 @@ impl Group {
         let selected =
             self.shard(replica)
                 .select(TENANT, &all, start_ms, end_ms, &SelectLimits::default())?;
-        let (mut content, mut columns) = (Content::new(), SampleColumns::new());
+        let mut content = Content::new();
+        let mut columns = SampleColumns::new();
         for series in selected {
             series.samples(&mut columns)?;
             let value =
@@ -471,10 +472,8 @@ fn a_deletion_that_is_not_flushed_is_not_taken_for_different_data() {
     // Memory forgets the series, and with it that its flushed samples have expired for their tenant.
     group.delete(0, 0..200);
     for Prepared { draft, .. } in &items {
-        let (own, other) = (
-            draft.digest.unwrap(),
-            group.shard(1).archivable().digest(draft, &|| false).unwrap(),
-        );
+        let own = draft.digest.unwrap();
+        let other = group.shard(1).archivable().digest(draft, &|| false).unwrap();
         assert!(own == other || own.basis != other.basis, "{}", draft.name);
     }
 }

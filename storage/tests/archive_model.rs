@@ -40,7 +40,9 @@ fn continue_compaction(node: &mut Node, compacted: &mut Option<CompactedBlock>) 
 }
 
 fn op() -> impl Strategy<Value = Op> {
-    let (series, replica, hours) = (0..3_usize, 0..2_usize, (0..100_i64, 1..30_i64));
+    let series = 0..3_usize;
+    let replica = 0..2_usize;
+    let hours = (0..100_i64, 1..30_i64);
     prop_oneof![
         6 => (series.clone(), hours.clone(), 0..3_u8).prop_map(|(s, (from, n), value)| Op::Import(s, from, n, value)),
         2 => (series, hours).prop_map(|(s, (from, n))| Op::Delete(s, from, n)),
@@ -59,7 +61,8 @@ fn op() -> impl Strategy<Value = Op> {
 }
 
 fn run(ops: &[Op]) {
-    let (mut group, mut plain) = (Group::new(2), Group::new(1));
+    let mut group = Group::new(2);
+    let mut plain = Group::new(1);
     let mut prepared: Vec<Prepared> = Vec::new();
     let mut compacted = None;
     for op in ops {

@@ -29,7 +29,8 @@ impl Backup {
         node.flush();
         let snapshot = node.shard.snapshot().unwrap();
         let sections = snapshot.sections().into_iter().map(|section| {
-            let (mut rows, mut next) = (Vec::new(), Some(Vec::new()));
+            let mut rows = Vec::new();
+            let mut next = Some(Vec::new());
             while let Some(from) = next {
                 let full = rows.len() + ROWS_PER_PIECE;
                 let take = |key: &[u8], value: &[u8]| {
@@ -98,7 +99,8 @@ impl Backup {
 
 #[test]
 fn samples_that_are_deleted_and_not_yet_compacted_stay_deleted() {
-    let (mut source, mut copy) = (three_days(1.5), Replica::new());
+    let mut source = three_days(1.5);
+    let mut copy = Replica::new();
     delete(&mut source, 1);
     Backup::of(&source.node).restore(&copy.node, usize::MAX);
     assert_copy(&source, &mut copy);
@@ -113,7 +115,8 @@ proptest! {
         steps in prop::collection::vec((0u8..4, 0i64..4), 1..12),
         frames in 1usize..8,
     ) {
-        let (mut source, mut copy) = (three_days(1.5), Replica::new());
+        let mut source = three_days(1.5);
+        let mut copy = Replica::new();
         let mut backup = Backup::of(&source.node);
         for (series, (step, day)) in (1..).zip(steps) {
             match step {

@@ -83,7 +83,8 @@ fn a_merge_keeps_every_sample_and_its_inputs_go() {
     let disk = Disk::new();
     let node = disk.open();
     fill(&node, 6);
-    let (before, content) = (read(&select(&node)), node.shard.checksum().unwrap());
+    let before = read(&select(&node));
+    let content = node.shard.checksum().unwrap();
     assert_eq!(node.shard.stats().generations, 6);
     assert!(node.compact_and_swap());
     let stats = node.shard.stats();
@@ -204,8 +205,10 @@ fn what_is_written_during_a_merge_stays() {
 
 #[test]
 fn a_merge_of_what_a_snapshot_replaced_is_given_up() {
-    let (source_disk, disk) = (Disk::new(), Disk::new());
-    let (source, node) = (source_disk.open(), disk.open());
+    let source_disk = Disk::new();
+    let disk = Disk::new();
+    let source = source_disk.open();
+    let node = disk.open();
     fill(&source, 6);
     fill(&node, 3);
     let merged = node.compact().unwrap();

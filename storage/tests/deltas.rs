@@ -194,7 +194,8 @@ proptest! {
             }
         }
         let expected: f64 = sent.iter().map(|number| f64::from(1 << number)).sum();
-        let (found, other) = (read(&replica.node, &[]), without_disk(&replica));
+        let found = read(&replica.node, &[]);
+        let other = without_disk(&replica);
         prop_assert_eq!(found[0].values.last(), Some(&expected));
         prop_assert!(found[0].values.is_sorted());
         let (_, last) = found[1].histograms.last().unwrap();

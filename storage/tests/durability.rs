@@ -36,7 +36,8 @@ fn a_damaged_meta_row_refuses_to_open() {
         let cf = node.db.cf_handle(quorate_storage::CF_SHARD_META).unwrap();
         let mut rows = node.db.raw_iterator_cf(&cf);
         rows.seek_to_first();
-        let (key, mut value) = (rows.key().unwrap().to_vec(), rows.value().unwrap().to_vec());
+        let key = rows.key().unwrap().to_vec();
+        let mut value = rows.value().unwrap().to_vec();
         value[9] ^= 1;
         node.db.put_cf(&cf, &key, value).unwrap();
     }
@@ -94,7 +95,8 @@ fn a_damaged_chunk_is_an_error_not_a_wrong_answer() {
     let cf = node.db.cf_handle(quorate_storage::CF_CHUNKS).unwrap();
     let mut rows = node.db.raw_iterator_cf(&cf);
     rows.seek_to_first();
-    let (key, mut value) = (rows.key().unwrap().to_vec(), rows.value().unwrap().to_vec());
+    let key = rows.key().unwrap().to_vec();
+    let mut value = rows.value().unwrap().to_vec();
     value[5] ^= 1;
     node.db.put_cf(&cf, &key, value).unwrap();
     let everything = [Matcher::new(MatchOp::Eq, "__name__", "m").unwrap()];
@@ -162,8 +164,10 @@ fn an_unreadable_entry_stops_the_shard() {
 
 #[test]
 fn a_damaged_snapshot_changes_nothing() {
-    let (source_disk, disk) = (Disk::new(), Disk::new());
-    let (source, node) = (source_disk.open(), disk.open());
+    let source_disk = Disk::new();
+    let disk = Disk::new();
+    let source = source_disk.open();
+    let node = disk.open();
     fill(&source, 50, true);
     fill(&node, 10, true);
     let before = node.shard.checksum().unwrap();
@@ -193,8 +197,10 @@ fn a_damaged_snapshot_changes_nothing() {
 
 #[test]
 fn a_reader_keeps_its_rows_while_they_are_replaced() {
-    let (source_disk, disk) = (Disk::new(), Disk::new());
-    let (source, node) = (source_disk.open(), disk.open());
+    let source_disk = Disk::new();
+    let disk = Disk::new();
+    let source = source_disk.open();
+    let node = disk.open();
     fill(&source, 200, true);
     fill(&node, 100, true);
     let everything = [Matcher::new(MatchOp::Eq, "__name__", "m").unwrap()];

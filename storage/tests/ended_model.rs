@@ -188,10 +188,8 @@ impl World {
             return assert_eq!(self.plain.node.shard.stats().active_series, MAX_SERIES);
         }
         self.ids.extend(outcome.new_ids.first().map(|id| (series, *id)));
-        let (timestamp_ms, watermark_ms) = (
-            self.now_ms - write.steps_ago * STEP_MS,
-            self.watermark_ms(write.tenant),
-        );
+        let timestamp_ms = self.now_ms - write.steps_ago * STEP_MS;
+        let watermark_ms = self.watermark_ms(write.tenant);
         let samples = self.kept.entry(series).or_default();
         let expected = match samples.get(&timestamp_ms) {
             _ if timestamp_ms < watermark_ms => (0, 0, Some(RejectReason::TooOld)),
@@ -254,7 +252,8 @@ impl World {
     }
 
     fn check(&self) {
-        let (plain, busy) = (&self.plain.node.shard, &self.busy.node.shard);
+        let plain = &self.plain.node.shard;
+        let busy = &self.busy.node.shard;
         assert_eq!(plain.checksum().unwrap(), busy.checksum().unwrap());
         let counts = |shard: &Shard| (shard.stats().series, shard.stats().active_series);
         assert_eq!(counts(plain), counts(busy));

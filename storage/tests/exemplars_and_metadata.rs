@@ -112,8 +112,10 @@ fn they_outlive_flushes_restarts_and_snapshots() {
 
 #[test]
 fn replicas_that_differ_in_them_have_other_checksums() {
-    let (one, other) = (Disk::new(), Disk::new());
-    let (one, other) = (one.open(), other.open());
+    let one = Disk::new();
+    let other = Disk::new();
+    let one = one.open();
+    let other = other.open();
     apply(&one, &entry());
     apply(&other, &entry());
     assert_eq!(one.shard.checksum().unwrap(), other.shard.checksum().unwrap());
@@ -213,7 +215,8 @@ fn exemplars_go_with_retention_and_none_is_taken_beyond_the_bounds_of_time() {
     let node = disk.open();
     apply(&node, &entry());
     let limits = Limits::default();
-    let (ahead, retention) = (limits.max_ahead_ms as i64, limits.retention_ms as i64);
+    let ahead = limits.max_ahead_ms as i64;
+    let retention = limits.retention_ms as i64;
     let mut part = PartBuilder::new("acme", 1);
     part.known_exemplar(1, BASE_MS + ahead + 1, 1.0, &Labels::empty());
     apply(&node, &encode_write_entry(BASE_MS, &[part.finish()]));
@@ -370,7 +373,8 @@ proptest! {
     fn a_replica_that_flushes_restarts_and_installs_is_as_one_that_only_applies(
         ops in proptest::collection::vec(ops(), 1..25)
     ) {
-        let (disk, plain_disk) = (Disk::new(), Disk::new());
+        let disk = Disk::new();
+        let plain_disk = Disk::new();
         let mut pair = Pair {
             node: Some(disk.open()),
             disks: vec![disk],

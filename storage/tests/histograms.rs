@@ -269,7 +269,8 @@ fn a_damaged_row_group_of_histograms_is_an_error_not_a_wrong_answer() {
     let cf = node.db.cf_handle(CF_CHUNKS).unwrap();
     let mut rows = node.db.raw_iterator_cf(&cf);
     rows.seek_to_first();
-    let (key, value) = (rows.key().unwrap().to_vec(), rows.value().unwrap().to_vec());
+    let key = rows.key().unwrap().to_vec();
+    let value = rows.value().unwrap().to_vec();
     assert_eq!(key[20], b'H');
     for at in [0, 5, value.len() / 2, value.len() - 1] {
         let mut damaged = value.clone();

@@ -71,7 +71,8 @@ fn resumed(from: &Node, to: &Node) -> ShardSnapshot {
 
 /// Sends at most this many chunks, and installs the snapshot if that is all of it. Returns the bytes sent and skipped.
 fn try_send(from: &Node, to: &Node, chunks: usize) -> Result<(u64, u64), StorageError> {
-    let (mut snapshot, mut install) = (resumed(from, to), to.shard.begin_install()?);
+    let mut snapshot = resumed(from, to);
+    let mut install = to.shard.begin_install()?;
     let mut sent = 0;
     for _ in 0..chunks {
         let Some(chunk) = snapshot.next_chunk()? else {
@@ -121,7 +122,8 @@ fn damage(node: &Node) {
 
 #[test]
 fn one_large_block_is_resumed_within_itself_after_a_restart() {
-    let (source, mut copy) = (one_large_block(), Replica::new());
+    let source = one_large_block();
+    let mut copy = Replica::new();
     let size = source.node.shard.stats().flushed_bytes;
     let announced = source.node.shard.snapshot().unwrap().disk_bytes().unwrap();
     assert!(announced.abs_diff(size) < size / 10, "{announced} for {size}");
@@ -145,7 +147,8 @@ fn one_large_block_is_resumed_within_itself_after_a_restart() {
 
 #[test]
 fn a_piece_that_the_staging_row_does_not_describe_is_deleted_at_a_restart() {
-    let (source, mut copy) = (one_large_block(), Replica::new());
+    let source = one_large_block();
+    let mut copy = Replica::new();
     send(&source.node, &copy.node, 3);
     let described = copy.node.shard.staged_rows().unwrap().description;
     send(&source.node, &copy.node, 4);
@@ -167,7 +170,9 @@ fn a_piece_that_the_staging_row_does_not_describe_is_deleted_at_a_restart() {
 
 #[test]
 fn another_leader_skips_the_blocks_that_it_has_too() {
-    let (source, mut other, mut copy) = (three_days(1.5), Replica::new(), Replica::new());
+    let source = three_days(1.5);
+    let mut other = Replica::new();
+    let mut copy = Replica::new();
     // The other source flushes each entry by itself, so its blocks have other numbers.
     for entry in source.log.clone() {
         other.append(entry);
@@ -180,7 +185,9 @@ fn another_leader_skips_the_blocks_that_it_has_too() {
 
 #[test]
 fn a_block_that_only_looks_the_same_is_sent_again() {
-    let (first, second, mut copy) = (three_days(2.0), three_days(3.0), Replica::new());
+    let first = three_days(2.0);
+    let second = three_days(3.0);
+    let mut copy = Replica::new();
     assert_eq!(first.node.shard.stats(), second.node.shard.stats());
     send(&first.node, &copy.node, 4);
     assert!(
@@ -194,7 +201,8 @@ fn a_block_that_only_looks_the_same_is_sent_again() {
 
 #[test]
 fn staged_rows_that_were_damaged_are_sent_again() {
-    let (source, mut copy) = (three_days(1.5), Replica::new());
+    let source = three_days(1.5);
+    let mut copy = Replica::new();
     send(&source.node, &copy.node, 4);
     damage(&copy.node);
     let error = try_send(&source.node, &copy.node, usize::MAX).unwrap_err();
@@ -221,7 +229,8 @@ fn the_sender_reports_its_own_damage() {
 
 #[test]
 fn one_snapshot_is_staged_at_a_time() {
-    let (source, copy) = (three_days(1.5), Replica::new());
+    let source = three_days(1.5);
+    let copy = Replica::new();
     let mut install = copy.node.shard.begin_install().unwrap();
     let first_frame = resumed(&source.node, &copy.node).next_chunk().unwrap().unwrap();
     install.write(&first_frame).unwrap();
@@ -233,7 +242,8 @@ fn one_snapshot_is_staged_at_a_time() {
 
 #[test]
 fn staged_rows_go_with_their_replica() {
-    let (source, disk) = (three_days(1.5), Disk::new());
+    let source = three_days(1.5);
+    let disk = Disk::new();
     let node = disk.open();
     send(&source.node, &node, 4);
     assert_eq!(node.store.stored_replicas().unwrap(), [(1, 5)]);
@@ -247,7 +257,8 @@ fn staged_rows_go_with_their_replica() {
 
 #[test]
 fn staged_rows_go_when_the_replica_has_caught_up_by_its_log() {
-    let (source, mut copy) = (three_days(1.5), Replica::new());
+    let source = three_days(1.5);
+    let mut copy = Replica::new();
     send(&source.node, &copy.node, 4);
     copy.crash();
     for entry in source.log.clone() {
@@ -309,7 +320,8 @@ proptest! {
         steps in prop::collection::vec(step(), 1..24),
         last in 0usize..2,
     ) {
-        let (mut sources, mut copy) = ([three_days(1.5), three_days(1.5)], Replica::new());
+        let mut sources = [three_days(1.5), three_days(1.5)];
+        let mut copy = Replica::new();
         for (series, step) in (1..).zip(steps) {
             match step {
                 Step::Write(day) => {

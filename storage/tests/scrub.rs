@@ -72,7 +72,8 @@ fn rows(node: &Node, family: &str) -> Vec<Row> {
 #[test]
 fn a_flipped_bit_is_found_in_each_kind_of_row() {
     let replica = filled(5);
-    let (node, mut kinds) = (&replica.node, BTreeSet::new());
+    let node = &replica.node;
+    let mut kinds = BTreeSet::new();
     for family in [CF_CHUNKS, CF_SERIES, CF_SHARD_META] {
         let cf = node.db.cf_handle(family).unwrap();
         for (key, value) in rows(node, family) {
@@ -104,7 +105,8 @@ fn a_flipped_bit_is_found_in_each_kind_of_row() {
 #[test]
 fn a_missing_row_of_samples_is_found() {
     let replica = filled(5);
-    let (node, cf) = (&replica.node, replica.node.db.cf_handle(CF_CHUNKS).unwrap());
+    let node = &replica.node;
+    let cf = replica.node.db.cf_handle(CF_CHUNKS).unwrap();
     node.db.delete_cf(&cf, &rows(node, CF_CHUNKS)[0].0).unwrap();
     let error = scrub(&node.shard).unwrap_err().to_string();
     assert!(error.contains("rows were written"), "{error}");
@@ -113,7 +115,8 @@ fn a_missing_row_of_samples_is_found() {
 #[test]
 fn every_row_is_read_once_in_small_steps() {
     let replica = filled(20_000);
-    let (shard, mut steps) = (&replica.node.shard, Vec::new());
+    let shard = &replica.node.shard;
+    let mut steps = Vec::new();
     let mut scrub = shard.begin_scrub();
     while let Some(bytes) = shard.scrub_step(&mut scrub).unwrap() {
         steps.push(bytes);
@@ -192,7 +195,8 @@ fn a_scrub_a_query_and_a_compaction_each_note_a_rotten_block() {
 #[test]
 fn a_replica_whose_first_blocks_are_rotten_is_listed_and_erased_and_keeps_no_other_from_opening() {
     let replica = filled(5);
-    let (node, files) = (&replica.node, replica.node.shard.files().unwrap());
+    let node = &replica.node;
+    let files = replica.node.shard.files().unwrap();
     for file in &files {
         let mut bytes = std::fs::read(file).unwrap();
         bytes[10] ^= 1;

@@ -60,7 +60,8 @@ enum Op {
 
 /// Adds a sample of a series. The number of the series decides its kind.
 fn add_series(part: &mut PartBuilder, series: usize, timestamp_ms: i64) {
-    let (own, value) = (labels(series), (timestamp_ms % 1_000 + series as i64) as f64);
+    let own = labels(series);
+    let value = (timestamp_ms % 1_000 + series as i64) as f64;
     let ordinal = part.series(own.as_bytes());
     match series % 5 {
         0 => {
@@ -181,7 +182,8 @@ fn label_values(shard: &Shard) -> Vec<(&'static str, String)> {
 
 /// Does what a node does in the background.
 fn compact_unasked(replica: &Replica) {
-    let (node, shard) = (&replica.node, &replica.node.shard);
+    let node = &replica.node;
+    let shard = &replica.node.shard;
     node.flush();
     for day in shard.rewrites(Urgency::Background).days {
         let compacted = shard.compact(Compaction::Hidden(day), &mut |_| ControlFlow::Continue(()));
@@ -271,7 +273,8 @@ impl Family {
     }
 
     fn assert_same_index(&self) {
-        let (children, parent) = (self.children.iter(), &self.parent.node.shard);
+        let children = self.children.iter();
+        let parent = &self.parent.node.shard;
         let mut together = Vec::from_iter(children.flat_map(|(_, child)| label_values(&child.node.shard)));
         together.sort();
         assert_eq!(together, label_values(parent));
@@ -287,7 +290,8 @@ impl Family {
         for (_, child) in &mut self.children {
             compact_unasked(child);
             child.crash();
-            let (db, shard) = (&child.node.db, &child.node.shard);
+            let db = &child.node.db;
+            let shard = &child.node.shard;
             assert!(shard.stats().tombstones == 0 && !shard.index_rewrite_due());
             for replica in inspect::replicas(db).unwrap() {
                 assert_eq!(inspect::verify(db, &replica).unwrap().problems, [""; 0]);
@@ -317,7 +321,8 @@ fn an_ended_series_is_in_one_child_and_leaves_the_disks_of_the_others() {
 
 #[test]
 fn hidden_series_go_with_theirs_so_a_resent_delta_is_not_added_again() {
-    let (mut family, write) = (Family::new(0), Op::Write(0, 0..40, 0));
+    let mut family = Family::new(0);
+    let write = Op::Write(0, 0..40, 0);
     family.run([write.clone(), write.clone()]);
     family.split(3);
     family.send(&write);
@@ -352,10 +357,8 @@ fn children_share_archived_days_and_the_deletions_that_mask_them() {
     }
     assert_eq!(parent.back_up(), 3);
     (0..6).for_each(|series| parent.delete(series, 30..40));
-    let (backup, items) = (
-        Backup::of(&parent.replicas[0].node),
-        parent.shard(0).archivable().items(),
-    );
+    let backup = Backup::of(&parent.replicas[0].node);
+    let items = parent.shard(0).archivable().items();
     let mut children = [0, 1, 2].map(|number| {
         let mut child = Replica::on(Disk::beside(&parent.archive));
         backup.restore_part(&child.node, Some(&Part { number, count: 3 }), usize::MAX);

@@ -144,7 +144,8 @@ fn nothing_is_lost_to_a_clock_that_was_years_ahead() {
 fn a_longer_retention_shows_only_what_the_removal_time_has_not_reached() {
     for retentions in [&[60 * DAY][..], &[10 * DAY, 60 * DAY]] {
         let mut replica = replica(BASE_MS);
-        let (removed_ms, hidden_ms) = (BASE_MS, BASE_MS + 2_000);
+        let removed_ms = BASE_MS;
+        let hidden_ms = BASE_MS + 2_000;
         for timestamp_ms in [removed_ms, hidden_ms] {
             assert_eq!(write(&mut replica, timestamp_ms, timestamp_ms).stored, 4);
         }
@@ -268,7 +269,9 @@ proptest! {
     fn every_stored_sample_outlives_wrong_clocks(
         steps in prop::collection::vec((prop::sample::select(vec![0, YEARS, -YEARS, 2 * DAY, -2 * DAY, HOUR, -HOUR]), 0..5u8), 1..14),
     ) {
-        let (mut replica, mut true_ms, mut expected) = (replica(BASE_MS), BASE_MS, Vec::new());
+        let mut replica = replica(BASE_MS);
+        let mut true_ms = BASE_MS;
+        let mut expected = Vec::new();
         for (error_ms, action) in steps.into_iter().chain([(0, 0)]) {
             true_ms += 7 * 60_001;
             let now_ms = true_ms + error_ms;

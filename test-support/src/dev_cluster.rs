@@ -67,7 +67,8 @@ impl DevCluster {
         }
         configure(&mut program);
         let output = tempfile::tempdir()?;
-        let (out, log) = (output.path().join("out"), output.path().join("log"));
+        let out = output.path().join("out");
+        let log = output.path().join("log");
         let mut supervisor = Process::spawn_with_output("quorate dev", program, File::create(&out)?, &log)?;
         let line = supervisor.await_that("its announcement", START, || {
             let text = std::fs::read_to_string(&out)?;

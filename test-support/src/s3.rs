@@ -50,7 +50,8 @@ impl S3Server {
 
     /// Starts MinIO in `directory`, and waits until it takes writes. `program` is absolute, or a name in `PATH`.
     pub fn minio(program: &Path, directory: &Path) -> Result<S3Server> {
-        let (address, mut command) = (ports::free_address()?, Command::new(program));
+        let address = ports::free_address()?;
+        let mut command = Command::new(program);
         command.args(["server", "served", "--quiet", "--address", &address]);
         command.envs([("MINIO_ROOT_USER", USER), ("MINIO_ROOT_PASSWORD", SECRET)]);
         command.envs(["MINIO_UPDATE", "MINIO_BROWSER", "MINIO_CALLHOME_ENABLE"].map(|name| (name, "off")));

@@ -73,7 +73,8 @@ impl Traffic {
     /// length, the events a minute and the failures a minute.
     fn of(minutes: usize, phases: &[(usize, usize, u64, u64)]) -> Traffic {
         // The counters have run for a while, so that `rate` extrapolates both alike.
-        let (mut failed, mut all) = (vec![100_000], vec![100_000]);
+        let mut failed = vec![100_000];
+        let mut all = vec![100_000];
         for minute in 0..minutes {
             let phase = phases
                 .iter()
@@ -146,7 +147,8 @@ impl Traffic {
             }
         }
         let values = |counter: &[u64]| Vec::from_iter(counter.iter().map(u64::to_string)).join(" ");
-        let (failed, all) = (values(&self.failed), values(&self.all));
+        let failed = values(&self.failed);
+        let all = values(&self.all);
         run(
             slos,
             tick,

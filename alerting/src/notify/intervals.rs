@@ -167,7 +167,8 @@ fn ranges(
 }
 
 fn days_of_month(fields: &mut Fields<'_>) -> Vec<(i64, i64)> {
-    let (diagnostics, node) = (fields.diagnostics(), fields.node);
+    let diagnostics = fields.diagnostics();
+    let node = fields.node;
     let days = ranges(fields, "days_of_month", |text| {
         let day = text.parse().ok();
         day.filter(|day: &i64| *day != 0 && (-31..=31).contains(day))
@@ -187,7 +188,8 @@ fn days_of_month(fields: &mut Fields<'_>) -> Vec<(i64, i64)> {
 
 fn read_times(node: &Node, diagnostics: &Diagnostics) -> Option<(i64, i64)> {
     let mut fields = Fields::of(node, diagnostics);
-    let (from, to) = (fields.read("start_time", minute), fields.read("end_time", minute));
+    let from = fields.read("start_time", minute);
+    let to = fields.read("end_time", minute);
     fields.finish();
     match (from, to) {
         (Some(from), Some(to)) if from < to => return Some((from, to)),
@@ -207,7 +209,8 @@ fn minute(text: &str) -> Result<i64, IntervalError> {
         .split_once(':')
         .filter(|(hours, minutes)| hours.len() == 2 && minutes.len() == 2);
     let minutes = parts.and_then(|(hours, minutes)| {
-        let (hours, minutes): (i64, i64) = (hours.parse().ok()?, minutes.parse().ok()?);
+        let hours: i64 = hours.parse().ok()?;
+        let minutes: i64 = minutes.parse().ok()?;
         let minute = hours * 60 + minutes;
         ((0..60).contains(&minutes) && (0..=24 * 60).contains(&minute)).then_some(minute)
     });

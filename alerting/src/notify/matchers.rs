@@ -55,8 +55,10 @@ pub fn parse_matchers(text: &str) -> Result<Vec<Matcher>, ParseMatcherError> {
 
 /// Splits the text at the commas that are outside of quotes.
 fn split(text: &str) -> Vec<&str> {
-    let (mut parts, mut start) = (Vec::new(), 0);
-    let (mut in_quotes, mut escaped) = (false, false);
+    let mut parts = Vec::new();
+    let mut start = 0;
+    let mut in_quotes = false;
+    let mut escaped = false;
     for (at, character) in text.char_indices() {
         match character {
             '"' if !escaped => in_quotes = !in_quotes,
@@ -138,10 +140,8 @@ fn unquote(text: &str) -> Option<String> {
 
 /// A matcher as text that [`parse_matchers`] reads.
 pub fn show_matcher(matcher: &Matcher) -> String {
-    let (name, value) = (
-        matcher.name(),
-        quorate_promql::parse::quote(matcher.value().as_bytes()),
-    );
+    let name = matcher.name();
+    let value = quorate_promql::parse::quote(matcher.value().as_bytes());
     format!("{name}{}{value}", matcher.op().as_str())
 }
 

@@ -115,7 +115,8 @@ struct MatcherJson {
 pub fn read_alerts(body: &[u8], now_ms: i64) -> Result<PostedAlerts, PostedError> {
     let posted: Vec<Option<AlertJson>> = parse(body, "a list of alerts")?;
     let total = posted.len();
-    let (mut alerts, mut named) = (Vec::new(), Vec::new());
+    let mut alerts = Vec::new();
+    let mut named = Vec::new();
     for (number, json) in (1_usize..).zip(posted) {
         let json = json.unwrap_or_default();
         let starts_at_ms = time_ms("startsAt", json.starts_at.as_deref().unwrap_or_default())?;
@@ -127,7 +128,8 @@ pub fn read_alerts(body: &[u8], now_ms: i64) -> Result<PostedAlerts, PostedError
         }
     }
     let refusal = (!named.is_empty()).then(|| {
-        let (taken, named) = (alerts.len(), named.join("; "));
+        let taken = alerts.len();
+        let named = named.join("; ");
         format!("{taken} of {total} alerts were taken; {named}")
     });
     Ok(PostedAlerts { alerts, refusal })

@@ -154,7 +154,8 @@ impl<'a> Preview<'a> {
             let Some(intent) = self.state.intents.get(&id) else {
                 continue;
             };
-            let (receiver, place) = (intent.group.receiver.to_string(), intent.integration);
+            let receiver = intent.group.receiver.to_string();
+            let place = intent.integration;
             let is_counted =
                 !intent.firing.is_empty() && !self.state.is_off_call(&intent.group, place, context);
             let Some(notification) = self.state.claim(&id, context) else {
@@ -183,6 +184,7 @@ impl<'a> Preview<'a> {
             first_ms: self.now_ms,
             last_ms: self.now_ms,
         });
-        (notified.count, notified.last_ms) = (notified.count + 1, self.now_ms);
+        notified.count = notified.count + 1;
+        notified.last_ms = self.now_ms;
     }
 }

@@ -303,7 +303,8 @@ fn read_escalations(fields: &mut Fields<'_>, own: &str, above: &Route, names: &N
     let mut steps: Vec<Escalation> = Vec::new();
     for node in nodes.iter().take(MAX_ESCALATIONS) {
         let mut step = Fields::of(node, diagnostics);
-        let (after_ms, receiver) = (step.read("after", parse_duration), step.text("receiver"));
+        let after_ms = step.read("after", parse_duration);
+        let receiver = step.text("receiver");
         step.finish();
         let after_ms = after_ms.unwrap_or_default();
         let wrong = if after_ms <= 0 || receiver.is_empty() {

@@ -116,7 +116,8 @@ impl Silence {
         if self.matchers.is_empty() {
             return Err(SilenceError::NoMatchers);
         }
-        let (mut matchers, mut bytes) = (Vec::new(), self.bytes());
+        let mut matchers = Vec::new();
+        let mut bytes = self.bytes();
         for matcher in &self.matchers {
             if bytes > MAX_SILENCE_BYTES {
                 break;

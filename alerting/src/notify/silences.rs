@@ -111,7 +111,9 @@ fn infix_of(matcher: &Matcher) -> Option<&str> {
     if matcher.op() != MatchOp::Re || !is_plain || !prefix_of(matcher).is_empty() {
         return None;
     }
-    let (mut longest, mut begin, mut is_in_class) = ("", 0, false);
+    let mut longest = "";
+    let mut begin = 0;
+    let mut is_in_class = false;
     let mut bytes = pattern.bytes().chain(*b"$").enumerate();
     while let Some((at, byte)) = bytes.next() {
         if !is_in_class && (byte.is_ascii_alphanumeric() || b"-_:/".contains(&byte)) {

@@ -88,7 +88,8 @@ type Settings<'a> = BTreeSet<(String, &'a str)>;
 
 impl<'a> Unit<'a> {
     fn new(node: &'a Node, hide: Hide) -> Unit<'a> {
-        let (mut leaves, mut left) = (BTreeMap::new(), vec![(String::new(), node, hide)]);
+        let mut leaves = BTreeMap::new();
+        let mut left = vec![(String::new(), node, hide)];
         while let Some((path, node, hide)) = left.pop() {
             match &node.value {
                 Value::Mapping(entries) => left.extend(entries.iter().map(|(key, value)| {
@@ -249,7 +250,8 @@ fn has_templated_host(destination: &Settings<'_>) -> bool {
 /// Parses a configuration whose paths are small enough to be written out.
 fn parse_bounded(text: &str) -> Result<Node, Diagnostic> {
     let root = parse(text)?;
-    let (mut bytes, mut left) = (0, vec![(0, &root)]);
+    let mut bytes = 0;
+    let mut left = vec![(0, &root)];
     while let Some((path, node)) = left.pop() {
         bytes += path;
         match &node.value {
@@ -447,7 +449,8 @@ impl<'a> Config<'a> {
         }
         let masks = self.global.masks().map(|(path, mask)| (first_key(path), mask));
         for (key, mask) in BTreeMap::from_iter(masks) {
-            let (heirs, known) = (self.heirs(key, replaced), old.heirs(key, replaced));
+            let heirs = self.heirs(key, replaced);
+            let known = old.heirs(key, replaced);
             // The key's own service is checked even if nothing inherits the key. Otherwise one edit could store a new
             // address, and the next could use it.
             let services = BTreeSet::from_iter(heirs.iter().map(|heir| heir.0).chain([service_of(key)]));
@@ -582,7 +585,8 @@ fn write_masked(root: &Node, masks: &[(&Node, String)]) -> String {
 
 /// Returns `text` with its masks replaced by the secrets of the `stored` configuration, whose revision is `revision`.
 pub fn restore_secrets(text: &str, stored: &str, revision: u64) -> Result<String, Diagnostic> {
-    let (root, old_root) = (parse_bounded(text)?, parse_bounded(stored)?);
+    let root = parse_bounded(text)?;
+    let old_root = parse_bounded(stored)?;
     let mut replaced = Replaced::new();
     let config = Config::new(&root);
     config.restore(

@@ -18,7 +18,8 @@ pub fn difference(old: Option<&RuleGroup>, new: Option<&RuleGroup>) -> String {
         _ => ' ',
     };
     out.push_str(&format!("{sign} rules:\n"));
-    let (old, new) = (keyed(old), keyed(new));
+    let old = keyed(old);
+    let new = keyed(new);
     let mut unmatched: BTreeMap<_, _> = old.iter().enumerate().map(|(at, (key, _))| (*key, at)).collect();
     let mut old_places = Vec::new();
     for (key, rule) in &new {
@@ -63,7 +64,8 @@ fn keyed(group: Option<&RuleGroup>) -> Vec<(RuleKey<'_>, &Rule)> {
 fn compare(out: &mut String, old: &[String], new: &[String]) {
     let in_new: BTreeSet<&String> = new.iter().collect();
     let in_old: BTreeSet<&String> = old.iter().collect();
-    let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
+    let mut old = old.iter().peekable();
+    let mut new = new.iter().peekable();
     loop {
         let (sign, line) = match (old.peek(), new.peek()) {
             (Some(gone), Some(come)) if gone == come => (' ', old.next().and(new.next())),

@@ -389,7 +389,8 @@ fn is_label_name(name: &str) -> bool {
 
 /// Finds rules with the same name and the same labels, as `promtool` does.
 pub fn duplicates(groups: &[RuleGroup]) -> Vec<(&str, &BTreeMap<String, String>)> {
-    let (mut seen, mut named) = (BTreeSet::new(), BTreeSet::new());
+    let mut seen = BTreeSet::new();
+    let mut named = BTreeSet::new();
     let mut found = Vec::new();
     for rule in groups.iter().flat_map(|group| &group.rules) {
         if !seen.insert((&rule.name, &rule.labels)) && named.insert((&rule.name, &rule.labels)) {

@@ -71,7 +71,8 @@ impl AlertLine {
 /// receivers with different markup.
 pub fn inert(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    let (mut chars, mut before) = (text.chars().peekable(), ' ');
+    let mut chars = text.chars().peekable();
+    let mut before = ' ';
     while let Some(char) = chars.next() {
         if char == '\x1b' && chars.next_if_eq(&'[').is_some() {
             // A terminal's control sequence ends with a character of this range.

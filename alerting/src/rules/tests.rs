@@ -47,7 +47,8 @@ fn an_alert_fires_only_while_it_has_been_active_for_as_long_as_the_rule_asks() {
             timestamp_ms: 0,
             value: 1.0,
         };
-        let (time_ms, context) = (second * 1_000, GroupContext::default());
+        let time_ms = second * 1_000;
+        let context = GroupContext::default();
         let rule = Compiled::new(&group, &group.rules[0]);
         let evaluated = rule.evaluate(time_ms, result, &alerts, &|_| unreachable!(), context);
         alerts = evaluated.unwrap().alerts;

@@ -54,7 +54,9 @@ fn notified(seed: u64) -> String {
     let config = NotifyConfig::read(CONFIG, &[]).unwrap();
     let begin_ms = 1_800_000_000_000;
     let scenario = Scenario::new(seed, begin_ms);
-    let (mut state, mut ids, mut notified) = (Notifications::default(), 0.., String::new());
+    let mut state = Notifications::default();
+    let mut ids = 0..;
+    let mut notified = String::new();
     let mut new_id = || ids.next().unwrap().to_string();
     for silence in &scenario.silences {
         state.silences.put(new_id(), silence.clone(), begin_ms);

@@ -62,7 +62,8 @@ impl Scenario {
         let from_ms = from_ms + self.steps_ms(0, 3);
         let until_ms = from_ms + self.steps_ms(4, 11);
         for member in first..first + MEMBERS {
-            let (cluster, instance) = (cluster.to_string(), member.to_string());
+            let cluster = cluster.to_string();
+            let instance = member.to_string();
             let pairs = [
                 ("alertname", alertname),
                 ("severity", severity),

@@ -64,10 +64,8 @@ fn write(cluster: &Running, tenant: &Tenant, half: usize) -> Result<()> {
     for first in (0..half).step_by(SERIES_PER_REQUEST) {
         let mut request = Vec::new();
         for number in first..half.min(first + SERIES_PER_REQUEST) {
-            let (instance, user) = (
-                format!("pod-{}:8080", number % INSTANCES),
-                (number / INSTANCES).to_string(),
-            );
+            let instance = format!("pod-{}:8080", number % INSTANCES);
+            let user = (number / INSTANCES).to_string();
             let labels = [
                 ("__name__", METRIC),
                 ("instance", &instance),
@@ -125,7 +123,8 @@ fn beside<T>(other: &Tenant, work: impl FnOnce() -> Result<T>) -> Result<(T, f64
             Ok(slowest_s)
         });
         let began = Instant::now();
-        let (result, took_s) = (work(), began.elapsed().as_secs_f64());
+        let result = work();
+        let took_s = began.elapsed().as_secs_f64();
         is_done.store(true, Ordering::Relaxed);
         let slowest_s = querying
             .join()

@@ -26,7 +26,8 @@ pub(super) struct Count {
 /// Returns the evaluation times at which an alert fires. As in Prometheus, the expression must have held at every
 /// evaluation for at least `for_s` seconds.
 pub(super) fn firing(held: impl IntoIterator<Item = i64>, step_s: i64, for_s: i64) -> Vec<i64> {
-    let (mut active_at_s, mut previous_s) = (0, None);
+    let mut active_at_s = 0;
+    let mut previous_s = None;
     let fires = |time_s: &i64| {
         if previous_s.replace(*time_s) != Some(time_s - step_s) {
             active_at_s = *time_s;

@@ -68,9 +68,13 @@ pub(super) struct Args {
 /// Appends all samples of one route of a service to a request.
 fn put_route(request: &mut Vec<u8>, service: usize, route: usize, start_s: i64) {
     let mut random = Random::new((service * ROUTES + route) as u64);
-    let (load, usual_s) = (100.0 + 900.0 * random.unit(), 0.005 + 0.05 * random.unit());
-    let (mut buckets, mut sum_s, mut codes) = ([0.0; BOUNDS.len()], 0.0, [0.0; 3]);
-    let (mut drift, mut cache_bytes) = (1.0_f64, 1e8);
+    let load = 100.0 + 900.0 * random.unit();
+    let usual_s = 0.005 + 0.05 * random.unit();
+    let mut buckets = [0.0; BOUNDS.len()];
+    let mut sum_s = 0.0;
+    let mut codes = [0.0; 3];
+    let mut drift = 1.0_f64;
+    let mut cache_bytes = 1e8;
     let mut scrapes: Vec<Vec<f64>> = Vec::new();
     for scrape in 0..i64::from(SCRAPES) {
         let is_faulty = scrape * INTERVAL_S >= FAULT_AFTER_S && route == 0;
@@ -85,10 +89,8 @@ fn put_route(request: &mut Vec<u8>, service: usize, route: usize, start_s: i64) 
         }
         sum_s += requests * mean_s;
         let failing = 0.004 * random.unit() + if is_faulty && service == 0 { 0.25 } else { 0.0 };
-        let (not_found, failed) = (
-            (requests * 0.02 * random.unit()).round(),
-            (requests * failing).round(),
-        );
+        let not_found = (requests * 0.02 * random.unit()).round();
+        let failed = (requests * failing).round();
         codes = [
             codes[0] + requests - not_found - failed,
             codes[1] + not_found,
@@ -119,11 +121,9 @@ fn put_route(request: &mut Vec<u8>, service: usize, route: usize, start_s: i64) 
         .map(|name| (name, None)),
     );
     names.extend(GAUGES.map(|name| (name, None)));
-    let (job, instance, route) = (
-        format!("service-{service}"),
-        format!("pod-{service}:8080"),
-        format!("/route/{route}"),
-    );
+    let job = format!("service-{service}");
+    let instance = format!("pod-{service}:8080");
+    let route = format!("/route/{route}");
     for (column, (name, label)) in names.iter().enumerate() {
         let mut labels = BTreeMap::from([
             ("__name__", *name),
@@ -194,7 +194,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
         .iter()
         .map(|pid| measure::memory_bytes(*pid))
         .collect::<Result<_>>()?;
-    let (mut seconds, mut found) = (Vec::new(), 0);
+    let mut seconds = Vec::new();
+    let mut found = 0;
     for turn in 0..args.times {
         cluster
             .pids
@@ -202,7 +203,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
             .try_for_each(|pid| measure::reset_peak_memory(*pid))?;
         // Each diagnosis asks about a different time, so that the node can't reuse an earlier result.
         let time = (start_s + FAULT_AFTER_S + turn * INTERVAL_S).to_string();
-        let (began, before_cpu_s) = (Instant::now(), cluster.cpu_seconds()?);
+        let began = Instant::now();
+        let before_cpu_s = cluster.cpu_seconds()?;
         let diagnosis = Diagnosis::ask(&tenant, &[("query", SUBJECT), ("time", &time)])?;
         let took_s = began.elapsed().as_secs_f64();
         let peaks: Vec<u64> = cluster

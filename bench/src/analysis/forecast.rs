@@ -51,7 +51,8 @@ struct Errors {
 /// Returns the query of each forecasting method. `at` returns the expression of the series at an offset.
 fn methods(at: impl Fn(i64) -> String, horizon_s: i64) -> Vec<String> {
     // Beyond a day, "yesterday" is the last day on which that time of day is known.
-    let (x, yesterday) = (at(0), at((-horizon_s).rem_euclid(DAY_S)));
+    let x = at(0);
+    let yesterday = at((-horizon_s).rem_euclid(DAY_S));
     let mut methods = vec![
         format!("forecast({x}, {horizon_s})"),
         yesterday,
@@ -70,7 +71,9 @@ fn scale(samples: &Points) -> f64 {
 
 /// Compares predictions, by the time at which they were made, with the values `horizon_s` later.
 fn errors(predictions: &[Points], actual: &Points, horizon_s: i64, scale: f64) -> Option<Errors> {
-    let (mut sums, mut compared, mut missing) = (vec![0.0; predictions.len()], 0, 0);
+    let mut sums = vec![0.0; predictions.len()];
+    let mut compared = 0;
+    let mut missing = 0;
     for (time_s, actual) in actual {
         let predicted = |points: &Points| {
             points
@@ -97,7 +100,8 @@ fn errors(predictions: &[Points], actual: &Points, horizon_s: i64, scale: f64) -
 }
 
 fn measure(series: &Labelled, tenant: &Tenant, horizon_s: i64, args: &Args) -> Result<Option<Errors>> {
-    let (x, step_s) = (series.expression(), args.every_minutes * MINUTE_S);
+    let x = series.expression();
+    let step_s = args.every_minutes * MINUTE_S;
     let start_s = (series.span.start() + args.history_days * DAY_S) / HOUR_S * HOUR_S;
     let end_s = series.span.end() - horizon_s;
     let actual = queries::range(tenant, &x, start_s + horizon_s, end_s + horizon_s, step_s)?;

@@ -25,7 +25,8 @@ pub(super) struct Gauges {
 impl Gauges {
     pub(super) fn new(series: u32, interval_s: i64, unusual_from_s: i64) -> Gauges {
         let labels = |number: u32| {
-            let (instance, queue) = (format!("host-{}", number / 100), (number % 100).to_string());
+            let instance = format!("host-{}", number / 100);
+            let queue = (number % 100).to_string();
             encode_labels([
                 ("__name__", "watched"),
                 ("instance", &instance),
@@ -53,7 +54,8 @@ impl Gauges {
     }
 
     fn write_some(&self, tenant: &Tenant, series: Range<usize>, times: &[i64]) -> Result<()> {
-        let (numbers, mut request) = (series.collect::<Vec<_>>(), Vec::new());
+        let numbers = series.collect::<Vec<_>>();
+        let mut request = Vec::new();
         for times in times.chunks(SCRAPES_PER_REQUEST) {
             let daily = |time_s: &i64| 1.0 + 0.3 * (TAU * (time_s % DAY_S) as f64 / DAY_S as f64).sin();
             let pattern: Vec<f64> = times.iter().map(daily).collect();

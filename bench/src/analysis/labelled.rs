@@ -50,7 +50,8 @@ impl Labelled {
         }
         let times: Vec<i64> = samples.keys().copied().collect();
         ensure!(times.len() >= 2, "it has fewer than two samples");
-        let (first_s, last_s) = (times[0], times[times.len() - 1]);
+        let first_s = times[0];
+        let last_s = times[times.len() - 1];
         let shift_s = (now_s - DAY_S - last_s).div_euclid(WEEK_S) * WEEK_S;
         let window = |[from, to]: &[String; 2]| Ok(parse_time(from)? + shift_s..=parse_time(to)? + shift_s);
         Ok(Labelled {
@@ -73,7 +74,8 @@ impl Labelled {
 
     /// Like `expression`, but `offset_s` seconds earlier.
     pub(super) fn expression_at(&self, offset_s: i64) -> String {
-        let (name, range_s) = (&self.name, 2 * self.interval_s);
+        let name = &self.name;
+        let range_s = 2 * self.interval_s;
         match offset_s {
             0 => format!("last_over_time(nab{{series={name:?}}}[{range_s}s])"),
             _ => format!("last_over_time(nab{{series={name:?}}}[{range_s}s] offset {offset_s}s)"),
@@ -97,7 +99,8 @@ impl Labelled {
     pub(super) fn write(&self, tenant: &Tenant, until_s: i64) -> Result<()> {
         let labels = encode_labels([("__name__", "nab"), ("series", &self.name)]);
         let samples = self.samples.range(..=until_s);
-        let (count, mut request) = (samples.clone().count(), Vec::new());
+        let count = samples.clone().count();
+        let mut request = Vec::new();
         put_series(
             &mut request,
             &labels,

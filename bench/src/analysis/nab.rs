@@ -72,7 +72,8 @@ fn measure(
     tenant: &Tenant,
     step_s: i64,
 ) -> Result<Count> {
-    let (mut total, mut by_folder) = (Count::default(), BTreeMap::<&str, Count>::new());
+    let mut total = Count::default();
+    let mut by_folder = BTreeMap::<&str, Count>::new();
     let mut rates = Vec::new();
     for series in all {
         let start_s = (series.span.start() + WARM_UP_S) / step_s * step_s;

@@ -188,7 +188,8 @@ fn try_case(args: &Args, folder: &Path, number: usize, targets: &[String]) -> Re
         culprit: &case.root_cause.node,
         alerting: &case.target.node,
     };
-    let (pasts, mut trials) = (usize::from(args.pasts), Vec::new());
+    let pasts = usize::from(args.pasts);
+    let mut trials = Vec::new();
     for past in 0..pasts {
         let series = join(&fault_free, spare_rows * (2 * past + 1) / (2 * pasts), &fault);
         let tenant = Tenant::new(&format!("case-{number}-past-{past}"), targets.to_vec());

@@ -42,10 +42,8 @@ impl Logs {
     pub(super) fn places(&self, service: &str, words: &str) -> (Option<usize>, Option<usize>) {
         let is_it = |one: &Pattern| one.service == service && one.pattern.contains(words);
         let has_it = |one: &Pattern| is_it(one) || one.similar.iter().any(is_it);
-        let (own, folded) = (
-            self.patterns.iter().position(is_it),
-            self.patterns.iter().position(has_it),
-        );
+        let own = self.patterns.iter().position(is_it);
+        let folded = self.patterns.iter().position(has_it);
         (own.map(|at| at + 1), folded.map(|at| at + 1))
     }
 

@@ -75,7 +75,8 @@ struct Played {
 fn play(node: &Running, tenant: &Tenant, gauges: &Gauges, query: &str, span: Range<i64>) -> Result<Played> {
     eprintln!("playing {query} ...");
     measure::reset_peak_memory(node.pids[0])?;
-    let (mut played, mut failures_in_a_row) = (Played::default(), 0);
+    let mut played = Played::default();
+    let mut failures_in_a_row = 0;
     let before_cpu_s = node.cpu_seconds()?;
     for time_s in (span.start..=span.end).step_by(MINUTE_S as usize) {
         if time_s > span.start {
@@ -136,7 +137,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
         .unwrap_or((15 * i64::from(args.series.div_ceil(BAR_SERIES))).min(240));
     // Each period of two hours is played whole, so that the number of fits doesn't depend on the time of day.
     let end_s = now_ms() / 1_000 / (2 * HOUR_S) * (2 * HOUR_S);
-    let (plain_s, watching_s) = (end_s - 2 * args.hours * HOUR_S, end_s - args.hours * HOUR_S);
+    let plain_s = end_s - 2 * args.hours * HOUR_S;
+    let watching_s = end_s - args.hours * HOUR_S;
     let gauges = Gauges::new(args.series, interval_s, end_s - UNUSUAL_FOR_S);
 
     eprintln!(
@@ -242,10 +244,8 @@ fn compare(title: &str, plain: &Played, watching: &Played) -> Vec<Vec<String>> {
 
 fn print_bars(args: &Args, plain: &Played, watching: &Played, scored: f64, rule: &Value) {
     let size = (f64::from(args.series) / f64::from(BAR_SERIES)).max(1.0);
-    let (cores, mib) = (
-        watching.cores - plain.cores,
-        watching.memory_mib - plain.memory_mib,
-    );
+    let cores = watching.cores - plain.cores;
+    let mib = watching.memory_mib - plain.memory_mib;
     let unusual = (args.series as usize).div_ceil(UNUSUAL_ONE_IN);
     let alerts = rule["alerts"].as_array().map_or(0, Vec::len);
     if let Some(error) = rule["lastError"].as_str().filter(|error| !error.is_empty()) {

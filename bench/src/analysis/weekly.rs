@@ -131,10 +131,8 @@ fn measure(
         let held = queries::range(tenant, &rule(x), start_s, end_s, STEP_S)?;
         Ok(firing(held.into_keys(), STEP_S, FOR_S))
     };
-    let (start_s, end_s) = (
-        (series.span.start() + WARM_UP_S) / STEP_S * STEP_S,
-        *series.span.end(),
-    );
+    let start_s = (series.span.start() + WARM_UP_S) / STEP_S * STEP_S;
+    let end_s = *series.span.end();
     let firing = fires(&|offset_s| series.expression_at(offset_s), start_s, end_s)?;
     results.unchanged += Count::of(&firing, &series.windows, STEP_S, end_s - start_s);
 
@@ -168,7 +166,8 @@ fn measure(
 /// night without load.
 fn incident_times(series: &Labelled, start_s: i64, every_s: i64) -> Vec<i64> {
     let usual = median(series.samples.values().copied().collect());
-    let (mut times, mut time_s) = (Vec::new(), start_s);
+    let mut times = Vec::new();
+    let mut time_s = start_s;
     while time_s + INCIDENT_S <= *series.span.end() {
         let during = series.samples.range(time_s..time_s + INCIDENT_S);
         if during.map(|(_, value)| value - usual).sum::<f64>() > 0.0 {

@@ -69,7 +69,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
             Ok(fluent_bit(program, folder, receiver))
         })?);
     }
-    let (backlog, phase) = (written, Duration::from_secs(args.seconds.into()));
+    let backlog = written;
+    let phase = Duration::from_secs(args.seconds.into());
     for shipper in &mut shippers {
         let cpu_s = shipper.cpu_until(written)?;
         shipper.row.push(format!("{:.2}", cpu_s * 1e6 / backlog as f64));
@@ -116,7 +117,8 @@ fn write(folder: &Path, files: u64, lines: u64, first: u64) -> Result<u64> {
         let mut text = Vec::new();
         for number in (0..lines).map(|line| first + file * lines + line) {
             let id = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            let (order, ms) = (id % 100_000, id % 997);
+            let order = id % 100_000;
+            let ms = id % 997;
             writeln!(
                 text,
                 "{time} INFO [worker-{}] shop.OrderService - GET /api/orders/{order} status=200 took={ms}ms request={id:016x}",
@@ -146,7 +148,8 @@ fn agent(folder: &Path, receiver: SocketAddr) -> Result<Command> {
 /// Returns the command for Fluent Bit. It stores its offsets, but has no parser, no label for the file, no compression
 /// and no buffer on disk.
 fn fluent_bit(program: &Path, folder: &Path, receiver: SocketAddr) -> Command {
-    let (folder, port) = (folder.display(), receiver.port());
+    let folder = folder.display();
+    let port = receiver.port();
     let tail = [
         format!("path={folder}/logs/*.log"),
         format!("db={folder}/offsets.db"),
@@ -223,7 +226,8 @@ impl Shipper {
 
     /// Waits until exactly this many lines have arrived, and returns the CPU time since the last call.
     fn cpu_until(&mut self, lines: u64) -> Result<f64> {
-        let (name, received) = (self.name, &self.received);
+        let name = self.name;
+        let received = &self.received;
         self.process.await_that("all lines", WAIT_LIMIT, || {
             let received = received.load(Ordering::Relaxed);
             ensure!(received == lines, "{name} has sent {received} of {lines} lines");

@@ -196,7 +196,9 @@ fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> 
     let load_s = began.elapsed().as_secs_f64();
     eprintln!("{}: loaded in {load_s:.0} s", product.name());
     let target = running.targets.first().context("no target")?;
-    let (mut p50_ms, mut p95_ms, mut peak_memory_bytes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut p50_ms = Vec::new();
+    let mut p95_ms = Vec::new();
+    let mut peak_memory_bytes = Vec::new();
     for (panel, query) in PANELS {
         let answer = ask_panel(target, query, args, end_s, false)?;
         ensure!(
@@ -299,7 +301,8 @@ fn ask_all(target: &str, args: &Args, end_s: i64) -> Result<f64> {
 fn refresh(running: &Running, args: &Args, mut end_s: i64) -> Result<(f64, f64)> {
     let target = running.targets.first().context("no target")?;
     let scrapes_each = (args.step / args.interval).max(1);
-    let (mut cached_ms, mut uncached_ms) = (Vec::new(), Vec::new());
+    let mut cached_ms = Vec::new();
+    let mut uncached_ms = Vec::new();
     // The first round finds an empty cache.
     for refresh in 0..=args.refreshes {
         for cached in [false, true] {

@@ -87,7 +87,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
 
 fn measure(product: Product, args: &Args, expected: Option<&BTreeSet<u64>>) -> Result<Cost> {
     eprintln!("{} ...", product.name());
-    let (directory, webhook) = (args.data.directory()?, Webhook::start());
+    let directory = args.data.directory()?;
+    let webhook = Webhook::start();
     let config = configuration(&webhook);
     std::fs::write(directory.path().join("alertmanager.yml"), config.to_string())?;
     let running = product.start(directory.path())?;
@@ -108,7 +109,10 @@ fn measure(product: Product, args: &Args, expected: Option<&BTreeSet<u64>>) -> R
         };
         (0..args.silences).try_for_each(|number| post(number).map(drop))
     })?;
-    let (bodies, mut active, mut flushes_s, mut listing_s) = (bodies(args.alerts), BTreeSet::new(), 0.0, 0.0);
+    let bodies = bodies(args.alerts);
+    let mut active = BTreeSet::new();
+    let mut flushes_s = 0.0;
+    let mut listing_s = 0.0;
     for flush in 1..=args.flushes {
         let post = |body: &String| api.ask("POST", "/api/v2/alerts", body).map(drop);
         flushes_s += cpu_seconds(&running, || bodies.iter().try_for_each(post))?;

@@ -147,7 +147,8 @@ impl Load<'_> {
     fn send_as(&self, sender: u64, rounds: Range<u64>) -> Result<()> {
         let target = &self.targets[sender as usize % self.targets.len()];
         let stream = (self.protocol == Protocol::Graphite).then(|| TcpStream::connect(target));
-        let (mut stream, agent) = (stream.transpose()?, ureq::agent());
+        let mut stream = stream.transpose()?;
+        let agent = ureq::agent();
         for round in rounds {
             let hosts = sender * HOSTS_PER_REQUEST..(sender + 1) * HOSTS_PER_REQUEST;
             let body = self.protocol.body(hosts, self.start_s + round * INTERVAL_S)?;

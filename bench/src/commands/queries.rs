@@ -106,9 +106,11 @@ fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> 
     eprintln!("{} ...", product.name());
     let directory = args.data.directory()?;
     let running = load(product, args, end_s, directory.path())?;
-    let (mut median_ms, mut cpu_ms) = (Vec::new(), Vec::new());
+    let mut median_ms = Vec::new();
+    let mut cpu_ms = Vec::new();
     for (_, is_range, query) in QUERIES {
-        let (start, end) = ((end_s - 3_600).to_string(), end_s.to_string());
+        let start = (end_s - 3_600).to_string();
+        let end = end_s.to_string();
         let step = INTERVAL_S.to_string();
         let target = running.targets.first().context("no target")?;
         let ask = || {

@@ -120,7 +120,8 @@ impl Args {
                 rate: Some(SAMPLES_PER_SECOND as f64),
                 ..load
             };
-            let (is_over, began) = (AtomicBool::new(false), Instant::now());
+            let is_over = AtomicBool::new(false);
+            let began = Instant::now();
             let next = |number: usize| {
                 let batch = requests.get(number).filter(|_| !is_over.load(Ordering::Relaxed));
                 batch.map(Batch::borrowed)
@@ -154,7 +155,8 @@ impl Cost {
         send: impl FnOnce(&Running) -> Result<()>,
         finish: impl FnOnce(&Running) -> Result<()>,
     ) -> Result<Cost> {
-        let (before_s, began) = (running.cpu_seconds()?, Instant::now());
+        let before_s = running.cpu_seconds()?;
+        let began = Instant::now();
         send(&running)?;
         let records_per_second = records as f64 / began.elapsed().as_secs_f64();
         finish(&running)?;

@@ -161,7 +161,8 @@ fn measure(product: Product, args: &Args) -> Result<Cost> {
         "quorate"
     };
     let evaluations = || running.figure(&format!("{prefix}_rule_evaluations_total"));
-    let (before, began) = (evaluations()?, Instant::now());
+    let before = evaluations()?;
+    let began = Instant::now();
     eprintln!("measuring the processes {:?}", running.pids);
     let cores = scrape(&running, &mut load, args.intervals)?;
     let rules_per_interval = (evaluations()? - before) / began.elapsed().div_duration_f64(INTERVAL);
@@ -183,7 +184,8 @@ fn scrape(running: &Running, load: &mut LoadOptions, scrapes: u32) -> Result<f64
     load.start_ms = load.end_ms();
     load.scrapes = scrapes;
     load.rate = Some((load.hosts() * SERIES_PER_HOST) as f64 / INTERVAL.as_secs_f64());
-    let (before_s, began) = (running.cpu_seconds()?, Instant::now());
+    let before_s = running.cpu_seconds()?;
+    let began = Instant::now();
     load.send(&running.targets)?;
     std::thread::sleep((INTERVAL * scrapes).saturating_sub(began.elapsed()));
     Ok((running.cpu_seconds()? - before_s) / began.elapsed().as_secs_f64())

@@ -83,7 +83,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
     })?;
 
     let traces = of_last_hour(args.spans / TRACE_SPANS);
-    let (requests, spans) = (requests(&traces), traces.count * TRACE_SPANS);
+    let requests = requests(&traces);
+    let spans = traces.count * TRACE_SPANS;
     let otlp_bytes = requests.iter().map(|batch| batch.size_bytes).sum::<usize>() as f64 / spans as f64;
     let (own, scans) = measure_cost(
         args,
@@ -128,7 +129,8 @@ fn measure_cost(
     requests: &[Batch<'_>],
 ) -> Result<(Cost, Vec<Scan>)> {
     eprintln!("spans to {} ...", product.name());
-    let (directory, spans) = (args.shared.data.directory()?, traces.count * TRACE_SPANS);
+    let directory = args.shared.data.directory()?;
+    let spans = traces.count * TRACE_SPANS;
     let start = || product.start_program(program, directory.path(), |_| {});
     let running = start()?;
     let is_quorate = product == Product::Quorate;
@@ -211,7 +213,8 @@ pub(super) fn read_urls(
 
 /// The median times of [`READS`].
 fn measure_reads(product: Product, running: &Running, traces: &Traces) -> Result<Vec<f64>> {
-    let (agent, mut times_ms) = (ureq::agent(), READS.map(|_| Vec::new()));
+    let agent = ureq::agent();
+    let mut times_ms = READS.map(|_| Vec::new());
     for repeat in 0..REPEATS {
         let urls = read_urls(product, running, traces, repeat)?;
         for (url, times_ms) in urls.iter().zip(&mut times_ms) {
@@ -234,11 +237,13 @@ pub(super) fn over_all(traces: &Traces, route: Route) -> Request {
 
 /// Times [`SCANS`] through Tempo's API, once metrics queries count all spans.
 fn measure_scans(product: Product, running: &Running, traces: &Traces) -> Result<Vec<Scan>> {
-    let (api, request) = (TempoApi::new(product, running), |route| over_all(traces, route));
+    let api = TempoApi::new(product, running);
+    let request = |route| over_all(traces, route);
     api.await_spans(request(Route::Instant), traces.count * TRACE_SPANS, WAIT_LIMIT)?;
     running.await_quiet(QUIET)?;
     let scan = |(query, route): (&'static str, Route)| {
-        let (mut times_ms, mut answers) = (Vec::new(), Vec::new());
+        let mut times_ms = Vec::new();
+        let mut answers = Vec::new();
         for _ in 0..SCAN_REPEATS {
             let began = Instant::now();
             answers.push(api.ask(query, request(route))?);

@@ -22,7 +22,8 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
-    let (program, directory) = (Product::Quorate.program()?, args.data.directory()?);
+    let program = Product::Quorate.program()?;
+    let directory = args.data.directory()?;
     let [bytes, rate] = [args.megabytes, args.megabytes_per_second].map(|mb| u64::from(mb) * 1_000_000);
     eprintln!("writing and moving a shard of {} MB ...", args.megabytes);
     let run = transfer::measure(&program, directory.path(), bytes, rate, args.writes)?;

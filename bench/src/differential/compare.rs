@@ -98,7 +98,8 @@ pub(crate) fn difference(ours: &Answer, theirs: &Answer, values_only: bool) -> O
             Some(format!("not refused, as there: {kind}: {text}"))
         }
         (Answer::Values(_), Answer::Values(_)) if values_only => {
-            let (ours, theirs) = (ours.values_by_time(), theirs.values_by_time());
+            let ours = ours.values_by_time();
+            let theirs = theirs.values_by_time();
             let same = ours.len() == theirs.len()
                 && ours.iter().zip(&theirs).all(|((t, ours), (time, theirs))| {
                     t == time

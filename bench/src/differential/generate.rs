@@ -257,7 +257,8 @@ impl Generator {
 
     fn over_time(&mut self, depth: u64) -> String {
         let range = if self.random.percent(30) {
-            let (range, step) = (self.pick(&SUBQUERY_RANGES), self.pick(&SUBQUERY_STEPS));
+            let range = self.pick(&SUBQUERY_RANGES);
+            let step = self.pick(&SUBQUERY_STEPS);
             let inner = self.vector(depth - 1);
             self.moved(format!("({inner})[{range}:{step}]"))
         } else {
@@ -320,7 +321,8 @@ impl Generator {
     }
 
     fn with_number(&mut self, depth: u64) -> String {
-        let (vector, scalar) = (self.vector(depth - 1), self.scalar(depth - 1));
+        let vector = self.vector(depth - 1);
+        let scalar = self.scalar(depth - 1);
         let operator = match self.random.below(3) {
             0 => self.pick(&COMPARISONS).to_owned(),
             1 => format!("{} bool", self.pick(&COMPARISONS)),
@@ -334,7 +336,8 @@ impl Generator {
     }
 
     fn joined(&mut self, depth: u64) -> String {
-        let (left, mut right) = (self.vector(depth - 1), self.vector(depth - 1));
+        let left = self.vector(depth - 1);
+        let mut right = self.vector(depth - 1);
         // Sometimes both sides share an expression, because a repeated expression is evaluated only once.
         match self.random.below(10) {
             0 => right.clone_from(&left),
@@ -371,10 +374,8 @@ impl Generator {
 
     fn histogram_quantile(&mut self) -> String {
         let phi = self.pick(&["0", "0.1", "0.5", "0.95", "1", "1.5", "NaN"]);
-        let (by, range) = (
-            self.pick(&["le", "le, job", "le, instance, job"]),
-            self.pick(&RANGES),
-        );
+        let by = self.pick(&["le", "le, job", "le, instance, job"]);
+        let range = self.pick(&RANGES);
         let buckets = self.selector_of("latency_bucket", Some(range));
         format!("histogram_quantile({phi}, sum by ({by}) (rate({buckets})))")
     }

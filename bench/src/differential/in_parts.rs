@@ -154,9 +154,11 @@ fn difference(
 #[test]
 fn random_queries_come_to_the_same_in_parts() {
     let queries = quorate_test_support::number_from_env("QUORATE_TEST_QUERIES", QUERIES);
-    let (mut answered, mut differences) = (0, Vec::new());
+    let mut answered = 0;
+    let mut differences = Vec::new();
     for seed in 0..queries.div_ceil(QUERIES_PER_SEED) {
-        let (mut one, mut places) = (Memory::default(), Places::new(PLACES));
+        let mut one = Memory::default();
+        let mut places = Places::new(PLACES);
         let series = series(seed);
         one.append(&series).unwrap();
         places.append(&series).unwrap();
@@ -192,7 +194,8 @@ fn random_queries_come_to_the_same_in_parts() {
                     &options,
                 ),
             };
-            let (one, parts) = (evaluate(one.source()), evaluate(places.source()));
+            let one = evaluate(one.source());
+            let parts = evaluate(places.source());
             answered += u64::from(one.is_ok());
             if let Some(what) = difference(&query, &one, &parts) {
                 differences.push(format!(

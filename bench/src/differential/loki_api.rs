@@ -119,7 +119,8 @@ impl Response {
         };
         let mut json: Value = serde_json::from_str(body).with_context(|| format!("not JSON: {body:.200}"))?;
         change(&mut json);
-        let (data, mut all) = (&json["data"], Matrix::new());
+        let data = &json["data"];
+        let mut all = Matrix::new();
         let mut count = |name: String, time| *all.entry(name).or_default().entry(time).or_default() += 1.0;
         match data["resultType"].as_str() {
             None => list(data).iter().for_each(|item| count(item.to_string(), 0)),

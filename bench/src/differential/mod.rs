@@ -92,7 +92,8 @@ pub fn run(seed: u64, queries: u64, directory: &Path, look: impl FnOnce(&str, &s
         } else {
             let step_s = *random.pick(&[15, 30, 45, 60]);
             let end_s = at_s + step_s * random.below(40) as i64;
-            let (start, end) = (at_s.to_string(), end_s.to_string());
+            let start = at_s.to_string();
+            let end = end_s.to_string();
             vec![
                 ("query", query),
                 ("start", start),

@@ -120,7 +120,8 @@ fn id(value: &Value) -> &str {
 }
 
 fn span_sets(json: &Value) -> Result<Matrix> {
-    let (traces, mut sets) = (list(&json["traces"]), Matrix::new());
+    let traces = list(&json["traces"]);
+    let mut sets = Matrix::new();
     ensure!(traces.len() < MAX_TRACES, "too many traces match to compare them");
     for trace in traces {
         ensure!(!list(&trace["spanSets"]).is_empty(), "{trace} has no span sets");
@@ -185,10 +186,8 @@ mod tests {
             series(&json!({"series": [{"labels": [{"key": "a", "value": label}], "samples": [sample]}]}))
                 .unwrap()
         };
-        let (bare, zero) = (
-            json!({"timestampMs": "5"}),
-            json!({"timestampMs": "5", "value": 0.0}),
-        );
+        let bare = json!({"timestampMs": "5"});
+        let zero = json!({"timestampMs": "5", "value": 0.0});
         let whole = read(json!({"doubleValue": 1}), bare);
         assert_eq!(whole, read(json!({"doubleValue": 1.0}), zero.clone()));
         assert_ne!(whole, read(json!({"intValue": "1"}), zero));

@@ -12,7 +12,8 @@ pub use targets::{instance, serve_pages};
 
 /// Fetches `/metrics` of a `host:port` `count` times, once in each `interval`.
 pub fn record_pages(target: &str, count: usize, interval: Duration) -> Result<Vec<String>> {
-    let (agent, url) = (ureq::agent(), format!("http://{target}/metrics"));
+    let agent = ureq::agent();
+    let url = format!("http://{target}/metrics");
     let mut due = Instant::now();
     let mut pages = Vec::new();
     for _ in 0..count {

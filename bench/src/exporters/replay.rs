@@ -89,8 +89,10 @@ impl Replay {
 
     /// A `WriteRequest` with some scrapes of a host, and the number of its samples.
     fn request(&self, host: usize, scrapes: Range<usize>) -> (Vec<u8>, u64) {
-        let (mut body, mut count) = (Vec::new(), 0);
-        let (name, mut random) = (instance(host), Random::new(host as u64));
+        let mut body = Vec::new();
+        let mut count = 0;
+        let name = instance(host);
+        let mut random = Random::new(host as u64);
         for recording in &self.recordings {
             // Scrapers give each target its own offset within the interval.
             let first_ms = self.start_ms + random.below(self.interval_ms.unsigned_abs()) as i64;

@@ -54,7 +54,8 @@ mod tests {
     fn a_connection_gets_its_targets_page_compressed_only_if_it_asks() {
         let pages = ["a 1\n".to_owned(), "a 2\n".to_owned()];
         let targets = serve_pages(&pages, 2, Duration::from_secs(3_600)).unwrap();
-        let (agent, url) = (ureq::agent(), format!("http://{}/metrics", targets[1]));
+        let agent = ureq::agent();
+        let url = format!("http://{}/metrics", targets[1]);
         let compressed = agent.get(&url).header("Accept-Encoding", "gzip").call().unwrap();
         let mut first = String::new();
         flate2::read::GzDecoder::new(compressed.into_body().into_reader())

@@ -19,7 +19,9 @@ pub(crate) struct Files {
 
 impl Files {
     pub(crate) fn read(paths: &[PathBuf], start_ns: u64) -> Result<Files> {
-        let (mut streams, mut lines, mut random) = (Vec::new(), Vec::new(), Random::new(0));
+        let mut streams = Vec::new();
+        let mut lines = Vec::new();
+        let mut random = Random::new(0);
         for (stream, path) in paths.iter().enumerate() {
             let bytes = std::fs::read(path).with_context(|| format!("can't read {}", path.display()))?;
             let texts = joined(&String::from_utf8_lossy(&bytes));

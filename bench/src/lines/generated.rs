@@ -173,7 +173,8 @@ fn json(time: DateTime, random: &mut Random) -> String {
 }
 
 fn logfmt(time: DateTime, random: &mut Random) -> String {
-    let (queue, job) = (popular(random, &RESOURCES), skewed(random, 1_000_000));
+    let queue = popular(random, &RESOURCES);
+    let job = skewed(random, 1_000_000);
     let rest = match random.below(100) {
         0..55 => format!(
             r#"info caller=worker.go:142 msg="job finished" queue={queue} job={job} attempt=1 items={} duration={:.2}ms"#,
@@ -205,7 +206,8 @@ fn rare_word(time: DateTime, random: &mut Random) -> String {
 }
 
 fn uuid(random: &mut Random) -> String {
-    let (high, low) = (random.bits(), random.bits());
+    let high = random.bits();
+    let low = random.bits();
     format!(
         "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
         high >> 32,
@@ -217,7 +219,8 @@ fn uuid(random: &mut Random) -> String {
 }
 
 fn java_line(time: DateTime, level: &str, message: &str, random: &mut Random) -> String {
-    let (date, thread) = (time.date(), 1 + random.below(20));
+    let date = time.date();
+    let thread = 1 + random.below(20);
     format!(
         "{date} {:.3} {level:5} [http-nio-8080-exec-{thread}] {message}",
         time.time()
@@ -273,7 +276,8 @@ mod tests {
     #[test]
     fn the_load_has_its_size_its_order_and_what_is_searched_for() {
         let load = |seed| Generated::new(seed, 5_000, 86_400 * SECOND_NS, 6 * SECOND_NS);
-        let (one, id) = (load(1), load(1).id_from(77));
+        let one = load(1);
+        let id = load(1).id_from(77);
         let lines = Vec::from_iter((0..one.count()).map(|number| one.line(number)));
         assert_eq!(lines[9], load(1).line(9));
         assert_ne!(lines[9], load(2).line(9));

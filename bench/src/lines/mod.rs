@@ -48,7 +48,8 @@ pub(crate) trait Source: Sync {
 /// Encodes the lines as Loki's `PushRequest`, compressed with snappy. The size of the batch is that of the lines'
 /// texts.
 pub(crate) fn push_request(streams: &[String], lines: impl Iterator<Item = Line>) -> Batch<'static> {
-    let (mut by_stream, mut size_bytes) = (BTreeMap::<usize, Vec<u8>>::new(), 0);
+    let mut by_stream = BTreeMap::<usize, Vec<u8>>::new();
+    let mut size_bytes = 0;
     for line in lines {
         let mut time = vec![0x08];
         put_varint(&mut time, line.time_ns / SECOND_NS);
@@ -92,7 +93,8 @@ pub(crate) fn plain_and_zstd_bytes(source: &dyn Source, numbers: Range<u64>) -> 
     for line in numbers.map(|number| source.line(number)) {
         files[line.stream].extend([&line.text, "\n"]);
     }
-    let (mut plain, mut packed) = (0, 0);
+    let mut plain = 0;
+    let mut packed = 0;
     for file in files.iter().filter(|file| !file.is_empty()) {
         let mut frame = vec![0; zstd_safe::compress_bound(file.len())];
         let length = zstd_safe::compress(&mut frame[..], file.as_bytes(), ZSTD_LEVEL);

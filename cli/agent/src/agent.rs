@@ -161,12 +161,14 @@ impl Outbox {
     }
 
     async fn keep_gathering(self: Arc<Self>, options: AgentOptions, log_stats: Option<Arc<Stats>>) {
-        let (mut gatherer, mut before) = (Gatherer::new(options.host.clone()), Points::default());
+        let mut gatherer = Gatherer::new(options.host.clone());
+        let mut before = Points::default();
         let mut ticks = tokio::time::interval(options.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             ticks.tick().await;
-            let (now_ms, mut own) = (now_ms(), Points::default());
+            let now_ms = now_ms();
+            let mut own = Points::default();
             let (bytes, lost) = self.with_buffer(|buffer| (buffer.bytes, buffer.lost));
             own.plain("quorate_agent_buffer_bytes", bytes as f64);
             own.plain("quorate_agent_lost_requests_total", lost as f64);

@@ -63,7 +63,8 @@ impl Buffer {
     }
 
     pub(crate) fn push(&mut self, request: Vec<u8>) {
-        let (number, bytes) = (self.next, disk_bytes(request.len()));
+        let number = self.next;
+        let bytes = disk_bytes(request.len());
         while self.bytes + bytes > self.max_bytes
             && let Some(&oldest) = self.waiting.keys().next()
         {

@@ -512,7 +512,8 @@ mod tests {
     fn exporter_shapes(text: &str) -> Shapes {
         let mut shapes = Shapes::new();
         for sample in quorate_ingest::parse_text(text, 0).unwrap() {
-            let (mut metric, mut labels) = (String::new(), Vec::new());
+            let mut metric = String::new();
+            let mut labels = Vec::new();
             for (name, value) in sample.label_pairs() {
                 match name {
                     "__name__" => metric = value.to_owned(),
@@ -531,7 +532,8 @@ mod tests {
             eprintln!("prometheus-node-exporter isn't installed: nothing to compare with");
             return;
         };
-        let (own, real) = (own_shapes(), exporter_shapes(&text));
+        let own = own_shapes();
+        let real = exporter_shapes(&text);
         assert!(
             real.contains_key("node_cpu_seconds_total"),
             "no metrics came: {text}"

@@ -60,10 +60,12 @@ impl Pods {
         };
         let api = Arc::new(api);
         tokio::spawn(reflector.run(move || std::future::ready(Ok(api.clone())), |pod| read(&pod)));
-        let (pods, (responded, first_response)) = (Arc::<Pods>::default(), oneshot::channel::<()>());
+        let pods = Arc::<Pods>::default();
+        let (responded, first_response) = oneshot::channel::<()>();
         let followed = pods.clone();
         tokio::spawn(async move {
-            let (mut responded, mut is_failing) = (Some(responded), false);
+            let mut responded = Some(responded);
+            let mut is_failing = false;
             while let Some(((), update)) = updates.recv().await {
                 match &update {
                     Update::Failed(error) if !std::mem::replace(&mut is_failing, true) => {
@@ -103,7 +105,9 @@ impl Pods {
             known.version += u64::from(known.pods.get(&name).is_none_or(|(old, _)| *old != labels));
             known.pods.insert(name, (labels, deleted));
         }
-        (known.pods).retain(|_, (_, deleted)| deleted.is_none_or(|time| now < time + KEEP_DELETED));
+        known
+            .pods
+            .retain(|_, (_, deleted)| deleted.is_none_or(|time| now < time + KEEP_DELETED));
     }
 
     /// Returns a number that changes whenever [`Pods::labels`] may return something new.
@@ -144,7 +148,8 @@ fn workload(metadata: &Value) -> (&str, &str) {
     let Some(owner) = owners.find(|owner| owner["controller"] == true && owner["kind"] != "Node") else {
         return ("Pod", text(&metadata["name"]));
     };
-    let (kind, name) = (text(&owner["kind"]), text(&owner["name"]));
+    let kind = text(&owner["kind"]);
+    let name = text(&owner["name"]);
     let is_minute =
         |suffix: &str| suffix.len() == MINUTE_DIGITS && suffix.bytes().all(|byte| byte.is_ascii_digit());
     match (kind, name.rsplit_once('-')) {
@@ -181,7 +186,8 @@ mod tests {
 
     #[test]
     fn a_pod_that_a_list_lacks_is_known_for_five_minutes() {
-        let (pods, now) = (Pods::default(), Instant::now());
+        let pods = Pods::default();
+        let now = Instant::now();
         let pod = json!({"metadata": {"namespace": "shop", "name": "p"}});
         let stream = [("namespace".into(), "shop".into()), ("pod".into(), "p".into())].into();
         for all in [vec![read(&pod)], vec![read(&pod)], Vec::new()] {

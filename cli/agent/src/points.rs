@@ -105,7 +105,8 @@ mod tests {
 
     #[test]
     fn a_vanished_series_gets_one_stale_marker() {
-        let (mut first, mut second) = (Points::default(), Points::default());
+        let mut first = Points::default();
+        let mut second = Points::default();
         first.add("disk", vec![("device", "a".into())], 1.0);
         first.add("disk", vec![("device", "b".into())], 2.0);
         second.add("disk", vec![("device", "b".into())], 3.0);

@@ -116,7 +116,8 @@ async fn run(
         };
         let series = points.to_series(&before, now_ms);
         before = points;
-        let (client, counters) = (client.clone(), counters.clone());
+        let client = client.clone();
+        let counters = counters.clone();
         pushes.spawn(async move {
             match client.write(series).await {
                 Ok(written) => {

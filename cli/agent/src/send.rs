@@ -218,10 +218,8 @@ mod tests {
     #[tokio::test]
     async fn a_web_page_is_no_acknowledgement() {
         let page = || Response::new(200, "<html>Sign in</html>").header("content-type", "text/html");
-        let (proxy, node) = (
-            MockServer::start(move |_| page()),
-            MockServer::start(|_| Response::ok()),
-        );
+        let proxy = MockServer::start(move |_| page());
+        let node = MockServer::start(|_| Response::ok());
         let mut write = Sender::of_samples(RemoteWrite {
             client: Client::new(&HttpConfig::default(), "".as_ref()).unwrap(),
             urls: vec![proxy.url("/"), node.url("/")],
@@ -237,7 +235,8 @@ mod tests {
             ("too_large: 9 samples", false),
             ("exceeds client_max_body_size", true),
         ] {
-            let (first, second) = (too_large(text), MockServer::start(|_| Response::ok()));
+            let first = too_large(text);
+            let second = MockServer::start(|_| Response::ok());
             let mut write = Sender::of_samples(RemoteWrite {
                 client: Client::new(&HttpConfig::default(), "".as_ref()).unwrap(),
                 urls: vec![first.url("/"), second.url("/")],

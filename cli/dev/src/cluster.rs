@@ -126,7 +126,8 @@ pub async fn add(dir: &Path, client: &Client) -> anyhow::Result<()> {
     };
     let token = client.invite(&request).await?.token;
     let node = start(dir, &Request::Add(token)).await?;
-    let (id, deadline) = (node.id, Instant::now() + RESTART_TIMEOUT);
+    let id = node.id;
+    let deadline = Instant::now() + RESTART_TIMEOUT;
     while !ready::is_ready(&node.http).await {
         let is_listed = nodes(dir)?.iter().any(|listed| listed.id == id);
         ensure!(

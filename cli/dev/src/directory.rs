@@ -70,7 +70,8 @@ impl Directory {
         if existing.is_empty() {
             return Ok((1..=requested.unwrap_or(default)).collect());
         }
-        let (dir, count) = (self.path.display(), existing.len() as u64);
+        let dir = self.path.display();
+        let count = existing.len() as u64;
         if let Some(requested) = requested {
             ensure!(
                 count == requested,
@@ -102,7 +103,8 @@ impl Directory {
 
     fn store(&self, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
         let text = serde_json::to_string(value)? + "\n";
-        let (path, partial) = (self.path.join(name), self.path.join(format!("{name}.partial")));
+        let path = self.path.join(name);
+        let partial = self.path.join(format!("{name}.partial"));
         // Readers see the old or the new file, never half of one.
         fs::write(&partial, text)
             .and_then(|()| fs::rename(&partial, &path))

@@ -131,7 +131,8 @@ pub(crate) fn is_no_member(dir: &Path, status: &std::io::Result<ExitStatus>) -> 
 /// directories.
 pub(crate) fn configure(dir: &Path, id: u64, nodes: &Nodes) -> anyhow::Result<PathBuf> {
     let own = nodes.get(&id).with_context(|| format!("there is no node {id}"))?;
-    let (path, token_file) = (dir.join("quorate.yaml"), dir.join(TOKEN_FILE));
+    let path = dir.join("quorate.yaml");
+    let token_file = dir.join(TOKEN_FILE);
     let joins = is_joining(dir);
     if !joins && token_file.exists() {
         // The token is used up. A member that loses its data rejoins through its peers.

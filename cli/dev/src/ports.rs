@@ -116,7 +116,8 @@ pub(crate) fn choose(
             }
         }
     }
-    let (mut columns, mut notes) = ([Vec::new(), Vec::new()], Vec::new());
+    let mut columns = [Vec::new(), Vec::new()];
+    let mut notes = Vec::new();
     for slot in &mut slots {
         columns[slot.column].push(format!("127.0.0.1:{}", slot.resolve(&mut notes)?));
     }
@@ -131,7 +132,8 @@ pub(crate) fn choose(
 
 /// Returns addresses for the new node `id` while the others run, with warnings as [`choose`] does.
 pub(crate) fn add(id: u64, saved: &mut SavedPorts) -> anyhow::Result<(Addresses, Vec<String>)> {
-    let (node, mut notes) = (id.saturating_sub(1), Vec::new());
+    let node = id.saturating_sub(1);
+    let mut notes = Vec::new();
     let mut slots = Vec::new();
     for (column, known) in [&mut saved.http, &mut saved.grpc].into_iter().enumerate() {
         let first = defaults()[column];
@@ -188,7 +190,8 @@ impl Slot<'_> {
         let taken = self.wanted.first().copied().filter(|wanted| *wanted != port);
         let is_new = self.known.is_empty();
         if let Some(taken) = taken {
-            let (node, protocol) = (self.node + 1, ["HTTP", "gRPC"][self.column]);
+            let node = self.node + 1;
+            let protocol = ["HTTP", "gRPC"][self.column];
             let until = if is_new { "from now on" } else { "this time" };
             notes.push(format!(
                 "port {taken} is taken, so node {node} serves {protocol} at {port} {until}"

@@ -54,7 +54,9 @@ impl Progress {
 /// Polls all nodes concurrently.
 pub(crate) async fn progress(nodes: &[NodeEntry], token: &str) -> Progress {
     let requests = nodes.iter().map(|node| {
-        let (http, grpc, token) = (node.http.clone(), node.grpc.clone(), token.to_owned());
+        let http = node.http.clone();
+        let grpc = node.grpc.clone();
+        let token = token.to_owned();
         tokio::spawn(async move {
             if is_ready(&http).await {
                 status(grpc, Some(&token)).await.ok()

@@ -227,7 +227,8 @@ impl Supervisor {
     }
 
     fn add(&mut self, token: &str) -> anyhow::Result<NodeEntry> {
-        let (id, at) = (self.directory.next_id(), self.cluster.nodes.len());
+        let id = self.directory.next_id();
+        let at = self.cluster.nodes.len();
         ensure!(
             (at as u64) < MAX_NODES,
             "a development cluster has at most {MAX_NODES} nodes"
@@ -260,7 +261,8 @@ impl Supervisor {
             return Ok(());
         }
         self.cluster.nodes.retain(|node| node.id != id);
-        let (dir, aside) = (self.directory.node(id), self.directory.removed_node(id));
+        let dir = self.directory.node(id);
+        let aside = self.directory.removed_node(id);
         std::fs::rename(&dir, &aside).with_context(|| format!("can't move {}", dir.display()))?;
         print::note(format_args!(
             "node {id} is no member; its directory is now {}",

@@ -104,7 +104,8 @@ pub(crate) fn check(path: &Path) -> anyhow::Result<()> {
 async fn apply(path: &Path, replace: bool, connect: &ConnectArgs) -> anyhow::Result<()> {
     let file = read_notify_file(path)?;
     print::warnings(&file.warnings);
-    let (text, templates) = (&file.source.text, file.source.templates.into_iter());
+    let text = &file.source.text;
+    let templates = file.source.templates.into_iter();
     let templates: Vec<_> = templates
         .map(|file| TemplateFile {
             name: file.name,

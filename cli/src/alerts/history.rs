@@ -157,8 +157,10 @@ fn read_escape(characters: &mut Chars<'_>) -> Option<char> {
 
 /// Returns the content of each pair of braces, ignoring braces inside quotes.
 pub(super) fn in_braces(text: &str) -> Vec<&str> {
-    let (mut parts, mut start) = (Vec::new(), 0);
-    let (mut in_quotes, mut is_escaped) = (false, false);
+    let mut parts = Vec::new();
+    let mut start = 0;
+    let mut in_quotes = false;
+    let mut is_escaped = false;
     for (at, character) in text.char_indices() {
         match character {
             '"' if !is_escaped => in_quotes = !in_quotes,

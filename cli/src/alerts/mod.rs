@@ -88,7 +88,8 @@ async fn test(receiver: &str, connect: &ConnectArgs) -> anyhow::Result<()> {
     ensure!(!tested.is_empty(), "receiver {receiver} has no integrations");
     let mut all_arrived = true;
     for integration in &tested {
-        let (kind, error) = (&integration.kind, one_line(&integration.error));
+        let kind = &integration.kind;
+        let error = one_line(&integration.error);
         if error.is_empty() {
             print::line(format!("{kind}: delivered"))?;
         } else if let Some(warning) = error.strip_prefix(DELIVERED_BUT) {

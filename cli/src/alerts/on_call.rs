@@ -194,7 +194,8 @@ fn describe(listed: &GetOnCallResponse, end_ms: i64) -> String {
             .schedules
             .iter()
             .find(|schedule| schedule.name == one.schedule);
-        let (from, to) = (show(one.start_ms, schedule), show(one.end_ms, schedule));
+        let from = show(one.start_ms, schedule);
+        let to = show(one.end_ms, schedule);
         let mut line = format!(
             "override {}: {} for {} from {from} to {to}, by {}",
             one.id, one.person, one.schedule, one.created_by

@@ -151,7 +151,8 @@ async fn add(args: AddArgs) -> anyhow::Result<()> {
         Ok((_, counts)) => format!("it matches {} now", counted(counts.total.into(), "firing alert")),
         Err(_) => "the alerts that it matches could not be counted".to_owned(),
     };
-    let (from, until) = (show_second(starts_at_ms.max(now_ms())), show_second(ends_at_ms));
+    let from = show_second(starts_at_ms.max(now_ms()));
+    let until = show_second(ends_at_ms);
     print::note(format_args!("silenced from {from} until {until}; {matches}"));
     Ok(())
 }
@@ -204,7 +205,8 @@ fn describe(silences: &[Silence]) -> String {
             "pending" => format!("begins {}", show_second(silence.starts_at_ms)),
             state => state.to_owned(),
         };
-        let (matchers, ends) = (silence.matchers.join(" "), show_second(silence.ends_at_ms));
+        let matchers = silence.matchers.join(" ");
+        let ends = show_second(silence.ends_at_ms);
         let cells = [
             &silence.id,
             &matchers,

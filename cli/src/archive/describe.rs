@@ -126,7 +126,8 @@ fn signals(signals: &[ArchivedSignal]) -> String {
 }
 
 fn remarks(signal: &ArchivedSignal) -> Vec<String> {
-    let (name, mut remarks) = (&signal.signal, Vec::new());
+    let name = &signal.signal;
+    let mut remarks = Vec::new();
     if signal.is_behind {
         remarks.push(format!(
             "Archiving is behind: {name} have been due for {}. The next backup moves them, if it succeeds.",

@@ -45,7 +45,8 @@ pub struct CopyArgs {
 }
 
 pub(super) async fn run(args: CopyArgs) -> anyhow::Result<()> {
-    let (url, (store, source)) = (local_url(&args.to)?, args.store.open().await?);
+    let url = local_url(&args.to)?;
+    let (store, source) = args.store.open().await?;
     let is_same_server = args
         .to_endpoint
         .as_ref()

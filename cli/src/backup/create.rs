@@ -111,7 +111,8 @@ async fn follow(
                 progress.show_text(None, "a backup waits for its store to respond")
             }
             Some(running) => {
-                let (done, all) = (running.finished_groups, running.groups);
+                let done = running.finished_groups;
+                let all = running.groups;
                 let text = format!(
                     "{done} of {all} groups, {} uploaded",
                     show_bytes(running.uploaded_bytes)
@@ -282,8 +283,10 @@ mod tests {
             ..BackupStatus::default()
         };
         let newest = status.newest.get_or_insert_default();
-        (newest.backup, newest.finished_ms) = ("19700101T000000.000Z".into(), 2_000);
-        (newest.bytes, newest.uploaded_bytes) = (5_000_000, 1_000);
+        newest.backup = "19700101T000000.000Z".into();
+        newest.finished_ms = 2_000;
+        newest.bytes = 5_000_000;
+        newest.uploaded_bytes = 1_000;
         status.failed.get_or_insert_default().error = "the disk is full".into();
         status.running.get_or_insert_default().groups = 9;
         assert_listing!("status", summary(&status).join("\n"), as_json(&status));

@@ -147,10 +147,8 @@ impl ExportArgs {
 pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Result<()> {
     let selectors = args.selectors()?;
     let ms = |time: &Option<GivenTime>, default_ms| time.as_ref().map_or(default_ms, |time| time.ms);
-    let (tenant, window_ms) = (
-        args.connect.tenant(),
-        (ms(&args.start, i64::MIN), ms(&args.end, i64::MAX)),
-    );
+    let tenant = args.connect.tenant();
+    let window_ms = (ms(&args.start, i64::MIN), ms(&args.end, i64::MAX));
     ensure!(window_ms.0 <= window_ms.1, "the end is before the start");
     check_tenant(tenant)?;
     let (store, _) = args.store.open().await?;
@@ -200,15 +198,14 @@ pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Resu
             window_ms: state.window_ms,
             scratch_dir: scratch_dir.join(format!("quorate-{name}")),
         };
-        let (share, position) = (
-            state.shards as f64 / shards.len() as f64,
-            format!("shard {}", entry.group),
-        );
+        let share = state.shards as f64 / shards.len() as f64;
+        let position = format!("shard {}", entry.group);
         progress.show_at(state.samples, Some(share), &position);
         let (out, mut found) = mpsc::channel(QUEUED_SERIES);
         let reading = tokio::spawn(read_shard(selection, out));
         while let Some((labels, samples)) = found.recv().await {
-            (state.series, state.samples) = (state.series + 1, state.samples + samples.len() as u64);
+            state.series = state.series + 1;
+            state.samples = state.samples + samples.len() as u64;
             destination.add(&labels, samples).await?;
             progress.show_at(state.samples, Some(share), &position);
         }
@@ -222,7 +219,8 @@ pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Resu
     }
     progress.end();
     state_file.forget();
-    let (samples, series) = (counted(state.samples, "sample"), state.series);
+    let samples = counted(state.samples, "sample");
+    let series = state.series;
     print::line(format_args!(
         "Read {samples} of {series} series from backup {}.",
         manifest.id

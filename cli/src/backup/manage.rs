@@ -109,7 +109,8 @@ async fn warn_of_archive(store: &BackupStore, backups: &[BackupId], remedy: &str
 }
 
 pub(super) async fn label(args: LabelArgs) -> anyhow::Result<()> {
-    let ((store, _), backup) = (args.store.open().await?, args.backup);
+    let (store, _) = args.store.open().await?;
+    let backup = args.backup;
     store.set_label(backup, &args.label).await?;
     if args.label.is_empty() {
         return print::line(format_args!("Backup {backup} has no label."));
@@ -121,10 +122,8 @@ pub(super) async fn label(args: LabelArgs) -> anyhow::Result<()> {
 
 pub(super) async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
     let (store, backups) = args.chosen.open().await?;
-    let (doomed, what) = (
-        store.plan_deletion(&backups).await?,
-        counted(backups.len() as u64, "backup"),
-    );
+    let doomed = store.plan_deletion(&backups).await?;
+    let what = counted(backups.len() as u64, "backup");
     print::line(list::as_table(&doomed))?;
     print::line(
         "These can't be restored, exported or brought back afterwards, and a restore that is reading one fails. Samples, \

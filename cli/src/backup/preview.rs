@@ -30,7 +30,8 @@ pub struct PreviewArgs {
 }
 
 pub(super) async fn run(args: PreviewArgs) -> anyhow::Result<()> {
-    let ((store, _), configured) = (args.store.open().await?, args.store.server().load_backup()?);
+    let (store, _) = args.store.open().await?;
+    let configured = args.store.server().load_backup()?;
     let config = BackupConfig {
         keep_hourly: args.keep_hourly.unwrap_or(configured.keep_hourly),
         keep_daily: args.keep_daily.unwrap_or(configured.keep_daily),

@@ -62,10 +62,8 @@ pub(super) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
         objects, problems, ..
     } = inventory;
     let size = show_bytes(objects.keys().map(|object| object.bytes).sum());
-    let (all, objects) = (
-        counted(backups.len() as u64, "backup"),
-        counted(objects.len() as u64, "object"),
-    );
+    let all = counted(backups.len() as u64, "backup");
+    let objects = counted(objects.len() as u64, "object");
     if problems.is_empty() {
         let finding = if args.read_data {
             "are intact"
@@ -148,11 +146,13 @@ async fn read_all(
         last: None,
         damaged: BTreeSet::new(),
     };
-    let (all_bytes, mut bytes) = (unread.iter().map(|(object, _)| object.bytes).sum::<u64>(), 0);
+    let all_bytes = unread.iter().map(|(object, _)| object.bytes).sum::<u64>();
+    let mut bytes = 0;
     let reads = stream::iter(unread)
         .map(|(object, needing)| async move { (object, needing, store.check(object).await) });
-    let (mut reads, mut saved_at, mut problems) =
-        (reads.buffered(CONCURRENT_READS), Instant::now(), Vec::new());
+    let mut reads = reads.buffered(CONCURRENT_READS);
+    let mut saved_at = Instant::now();
+    let mut problems = Vec::new();
     while let Some((object, needing, read)) = reads.next().await {
         match read {
             Err(error) if error.is_unreadable() => {
@@ -161,7 +161,8 @@ async fn read_all(
             }
             read => read?,
         }
-        (state.last, bytes) = (Some(*object), bytes + object.bytes);
+        state.last = Some(*object);
+        bytes = bytes + object.bytes;
         progress.show_text(
             Some(bytes as f64 / all_bytes as f64),
             &format!("{} read", show_bytes(bytes)),

@@ -56,7 +56,8 @@ pub(super) fn check(loaded: &Loaded, check_data: CheckData) -> anyhow::Result<()
 }
 
 fn certificates(tls: &Tls, config: &Config) -> Warnings {
-    let (http, grpc) = (config.advertised_http(), config.advertised_grpc());
+    let http = config.advertised_http();
+    let grpc = config.advertised_grpc();
     let mut hosts = vec![&*grpc.host];
     // With `web_config_file`, the HTTP port may use a different certificate.
     if config.web_config_file.is_none() && http.host != grpc.host {
@@ -71,7 +72,8 @@ fn data_dir(dir: &Path) -> Warnings {
     let dir = std::path::absolute(dir).context("data_dir")?;
     let existing = dir.ancestors().find(|path| path.symlink_metadata().is_ok());
     let existing = existing.unwrap_or(&dir);
-    let (dir, shown) = (dir.display(), existing.display());
+    let dir = dir.display();
+    let shown = existing.display();
     ensure!(existing.is_dir(), "data_dir {dir}: {shown} is not a directory");
     let denied = access(existing, Access::WRITE_OK | Access::EXEC_OK).err();
     let warning = denied.map(|error| format!("data_dir {dir}: this user can't write to {shown}: {error}"));

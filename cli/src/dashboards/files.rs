@@ -28,7 +28,8 @@ pub(super) fn read_all(
     paths: &[PathBuf],
     mut visit: impl FnMut(DashboardFile) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let (mut by_uid, mut errors) = (HashMap::<String, PathBuf>::new(), Vec::new());
+    let mut by_uid = HashMap::<String, PathBuf>::new();
+    let mut errors = Vec::new();
     for path in find(paths)? {
         let shown = path.display();
         match read(&path) {
@@ -60,7 +61,8 @@ pub(super) fn read_all(
 }
 
 fn read(path: &Path) -> anyhow::Result<DashboardFile> {
-    let (file, mut bytes) = (File::open(path).context("can't read it")?, Vec::new());
+    let file = File::open(path).context("can't read it")?;
+    let mut bytes = Vec::new();
     let read = (&file).take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes);
     if read.context("can't read it")? > MAX_BYTES {
         // A pipe has no length.
@@ -81,7 +83,9 @@ fn read(path: &Path) -> anyhow::Result<DashboardFile> {
 /// once.
 fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     let mut pending: Vec<PathBuf> = paths.iter().rev().cloned().collect();
-    let (mut files, mut seen, mut entries) = (Vec::new(), BTreeSet::new(), 0);
+    let mut files = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut entries = 0;
     while let Some(path) = pending.pop() {
         // Symbolic links can form cycles.
         if !seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone())) {
@@ -91,7 +95,8 @@ fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
             files.push(path);
             continue;
         }
-        let (unlisted, mut below) = (|| format!("can't list {}", path.display()), BTreeSet::new());
+        let unlisted = || format!("can't list {}", path.display());
+        let mut below = BTreeSet::new();
         for entry in path.read_dir().with_context(unlisted)? {
             entries += 1;
             ensure!(

@@ -34,7 +34,8 @@ pub(super) async fn confirm(
         return Ok(());
     }
     let backups = client.backup_status(0).await?;
-    let (store, has_schedule) = (&backups.store, backups.interval_ms > 0);
+    let store = &backups.store;
+    let has_schedule = backups.interval_ms > 0;
     // The cluster refuses such changes with its own message.
     let is_refused =
         |(local, ms): &(LocalRetention, u64)| local.refusal(*ms, !store.is_empty(), has_schedule).is_some();

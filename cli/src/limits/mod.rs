@@ -122,7 +122,8 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
 fn capped(tenant: &str, wanted_ms: u64, limits: &LimitsResponse) -> Option<String> {
     let in_force_ms = retention(limits)?.value;
     (in_force_ms < wanted_ms).then(|| {
-        let (wanted, in_force) = (duration::format_ms(wanted_ms), duration::format_ms(in_force_ms));
+        let wanted = duration::format_ms(wanted_ms);
+        let in_force = duration::format_ms(in_force_ms);
         format!(
             "tenant {tenant} keeps samples for {in_force}, not {wanted}: a tenant's retention can't exceed the cluster's. To raise that: quorate cluster limits set retention={wanted}"
         )

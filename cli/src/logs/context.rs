@@ -97,7 +97,8 @@ async fn around(
 ) -> anyhow::Result<Vec<Shown>> {
     let mut shown = BTreeMap::<Place, Shown>::new();
     for found in found.chunk_by(|a, b| a.time_ns == b.time_ns) {
-        let (labels, time_ns) = (&found[0].labels, found[0].time_ns);
+        let labels = &found[0].labels;
+        let time_ns = found[0].time_ns;
         // The extra line shows whether this context is contiguous with the lines that are already shown.
         let mut lines = beyond(source, labels, time_ns, false, before + 1).await?;
         lines.reverse();
@@ -153,7 +154,8 @@ async fn beyond(
         limit: (wanted + SPARE_LINES) as u32,
         ..request(&selector(labels), bounds)
     };
-    let (mut lines, mut others) = (Vec::<LogLine>::new(), 0);
+    let mut lines = Vec::<LogLine>::new();
+    let mut others = 0;
     let gather = |page: Vec<LogLine>| {
         for line in page {
             if others >= wanted && lines.last().is_some_and(|last| last.time_ns != line.time_ns) {
@@ -228,10 +230,8 @@ mod tests {
             let found = Vec::from_iter(found.iter().copied().map(line));
             let shown = around(&stored, &found, [before, after]).await?;
             anyhow::Ok(String::from_iter(shown.iter().map(|shown| {
-                let (gap, mark) = (
-                    if shown.continues { "" } else { " " },
-                    if shown.is_found { ">" } else { "" },
-                );
+                let gap = if shown.continues { "" } else { " " };
+                let mark = if shown.is_found { ">" } else { "" };
                 format!("{gap}{mark}{}", shown.line.text)
             })))
         };

@@ -37,7 +37,8 @@ pub(super) async fn run(args: ExportArgs) -> anyhow::Result<()> {
         read: args.shared.read.level(),
     };
     let mut out = args.shared.open()?;
-    let (mut exported, mut progress) = (0, Progress::default());
+    let mut exported = 0;
+    let mut progress = Progress::default();
     let write = |page: Vec<LogLine>| {
         for line in page {
             out.line(JsonLine::text_of(line)?)?;

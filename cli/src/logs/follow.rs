@@ -22,7 +22,8 @@ pub(super) async fn follow(
 ) -> anyhow::Result<()> {
     // Read only one page. A second page could have lines that arrived after the position of the first.
     let page = reader.page(search).await?;
-    let (mut lines, mut follower) = (page.lines, Follower::new(reader, &search.query, page.position));
+    let mut lines = page.lines;
+    let mut follower = Follower::new(reader, &search.query, page.position);
     lines.reverse();
     loop {
         for line in lines {
@@ -59,7 +60,8 @@ impl<'a> Follower<'a> {
         }
         let Reader { client, read } = self.reader;
         let arrived = until_answered(|| client.follow_lines(self.query, &self.position, *read)).await?;
-        (self.position, self.has_more) = (arrived.position, arrived.has_more);
+        self.position = arrived.position;
+        self.has_more = arrived.has_more;
         Ok(arrived.lines)
     }
 }

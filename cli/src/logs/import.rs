@@ -84,7 +84,8 @@ mod tests {
     fn lines_of_one_time_stay_together_and_an_error_names_its_line() {
         let parts = |seconds: &[&str]| {
             let line = |second| format!(r#"{{"time":"1970-01-01T00:00:{second}Z","text":"","labels":{{}}}}"#);
-            let (file, mut parts) = (Vec::from_iter(seconds.iter().map(line)).join("\n"), 0);
+            let file = Vec::from_iter(seconds.iter().map(line)).join("\n");
+            let mut parts = 0;
             let outcome = read(file.as_bytes(), &mut |_| {
                 parts += 1;
                 true

@@ -28,7 +28,8 @@ pub(super) trait Source {
 
     /// Returns the lines up to the limit of the search. Long lines may need several pages.
     async fn first_lines(&self, search: SearchLinesRequest) -> anyhow::Result<Vec<LogLine>> {
-        let (limit, mut lines) = (search.limit as usize, Vec::new());
+        let limit = search.limit as usize;
+        let mut lines = Vec::new();
         let gather = |page| {
             lines.extend(page);
             Ok(lines.len() < limit)

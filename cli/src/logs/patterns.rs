@@ -61,7 +61,8 @@ pub(super) async fn run(args: PatternsArgs) -> anyhow::Result<()> {
     let found = client.find_patterns(&request, args.read.level()).await;
     let found = found.map_err(|error| needs_newer_node(error, "find patterns"))?;
     let mut patterns = found.patterns;
-    let (count, lines) = (patterns.len(), patterns.iter().map(|one| one.lines).sum());
+    let count = patterns.len();
+    let lines = patterns.iter().map(|one| one.lines).sum();
     if args.rare {
         patterns.reverse();
     }
@@ -107,7 +108,8 @@ fn listing(patterns: &[LinePattern], has_chart: bool) -> String {
     };
     let heading = ["LINES", "OVER TIME", "LEVEL", "SERVICE", "PATTERN"].map(str::to_owned);
     let cells = |one: &LinePattern| {
-        let (level, pattern) = (one_line(&one.level), one_line(&one.pattern));
+        let level = one_line(&one.level);
+        let pattern = one_line(&one.pattern);
         [one.lines.to_string(), chart(one), level, services(one), pattern]
     };
     let rows = Vec::from_iter([heading].into_iter().chain(patterns.iter().map(cells)));

@@ -30,7 +30,8 @@ pub(crate) struct CanStopArgs {
 }
 
 pub(super) async fn run(args: &CanStopArgs) -> anyhow::Result<()> {
-    let (nodes, limit) = (name_nodes(&args.nodes), args.wait.unwrap_or_default());
+    let nodes = name_nodes(&args.nodes);
+    let limit = args.wait.unwrap_or_default();
     let mut announces_wait = !limit.is_zero();
     let is_safe = async || match check(args).await {
         Ok(verdict) if !verdict.safe => {

@@ -54,7 +54,8 @@ pub(super) fn count_as_up(status: &mut MembershipStatus, up_nodes: &[u64]) {
     let mut down = Vec::new();
     for member in status.members.iter_mut().filter(|member| !member.up) {
         if up_nodes.contains(&member.id) {
-            (member.up, member.healing) = (true, None);
+            member.up = true;
+            member.healing = None;
             corrected.push(member.id);
         } else {
             down.push(member.id);
@@ -166,7 +167,9 @@ pub(super) fn scrubs(status: &MembershipStatus) -> Vec<String> {
 /// Describes what is damaged in a replica, and the progress of its repair.
 pub(super) fn damage(status: &MembershipStatus, scrub: &ReplicaScrub) -> String {
     let repair = print::one_line(scrub.repair.as_ref().map_or("", |repair| &repair.message));
-    let (group, node, what) = (scrub.group, scrub.node, print::one_line(scrub.damage()));
+    let group = scrub.group;
+    let node = scrub.node;
+    let what = print::one_line(scrub.damage());
     let kind = RecordKind::of(status, group).map_or("shard".to_owned(), |kind| kind.name);
     format!("The replica of {kind} {group} on node {node} is damaged, and {repair}. The error: {what}")
 }
@@ -203,7 +206,9 @@ pub(super) fn plan(status: &MembershipStatus) -> String {
         lines.push(sizes.to_string());
     }
     lines.extend(status.leader_moves.iter().map(|moving| {
-        let (group, from, to) = (name_group(status, moving.group), moving.from_node, moving.to_node);
+        let group = name_group(status, moving.group);
+        let from = moving.from_node;
+        let to = moving.to_node;
         format!("The leadership of group {group} moves from node {from} to node {to}.")
     }));
     lines.extend(obstacles(&status.blocked));
@@ -252,10 +257,8 @@ fn moves(status: &MembershipStatus, limit: usize) -> Vec<String> {
     } else {
         String::new()
     };
-    let (count, bytes) = (
-        counted(moves.len() as u64, "move"),
-        show_bytes(remaining_bytes(moves)),
-    );
+    let count = counted(moves.len() as u64, "move");
+    let bytes = show_bytes(remaining_bytes(moves));
     vec![
         rows.to_string(),
         format!("{count}, with {bytes} left to copy.{shown}"),
@@ -272,7 +275,8 @@ pub(super) fn obstacles<'a>(blocked: impl IntoIterator<Item = &'a BlockedMove>) 
             .insert(blocked.group);
     }
     let sentence = |((node, message), groups): ((Option<u64>, &str), BTreeSet<u32>)| {
-        let (groups, message) = (counted(groups.len() as u64, "group"), print::one_line(message));
+        let groups = counted(groups.len() as u64, "group");
+        let message = print::one_line(message);
         match node {
             Some(node) => format!("Blocked: {groups} can't move off node {node}: {message}"),
             None => format!("Blocked: {groups} can't get more replicas: {message}"),

@@ -115,7 +115,8 @@ async fn prepare(args: &PrepareArgs) -> anyhow::Result<()> {
     if !args.replicas_file.exists() {
         return print::line("There are no pods yet.");
     }
-    let (before, replicas) = (read_replicas(&args.replicas_file)?, args.hook.replicas);
+    let before = read_replicas(&args.replicas_file)?;
+    let replicas = args.hook.replicas;
     match connect(&args.hook).await {
         Ok((client, status)) => drain(&client, &status.members, replicas).await?,
         Err(error) if before > replicas => {

@@ -33,7 +33,8 @@ impl Goal {
         };
         let mut is_reached = true;
         for member in status.members.iter().filter(|member| nodes.contains(&member.id)) {
-            let (id, state) = (member.id, member.state());
+            let id = member.id;
+            let state = member.state();
             if state == State::Active {
                 bail!("node {id} was undrained meanwhile; `quorate audit` shows by whom");
             }
@@ -132,7 +133,8 @@ impl Estimate {
                 _ => "waiting for the cluster".to_owned(),
             };
         }
-        let (count, bytes) = (moves.len() as u64, remaining_bytes(moves));
+        let count = moves.len() as u64;
+        let bytes = remaining_bytes(moves);
         let left = bytes.saturating_add(count * MOVE_COST_BYTES);
         self.total = self.total.max(left);
         let done = (self.total - left) as f64;
@@ -182,7 +184,8 @@ mod tests {
 
     #[test]
     fn a_goal_is_reached_pending_or_cancelled() {
-        let (drained, removed) = (Goal::Drained(vec![4]), Goal::Removed(vec![4]));
+        let drained = Goal::Drained(vec![4]);
+        let removed = Goal::Removed(vec![4]);
         for (state, is_drained, is_removed) in [
             (Some(State::Active), None, None),
             (Some(State::Draining), Some(false), None),
@@ -199,7 +202,8 @@ mod tests {
 
     #[test]
     fn the_estimate_follows_the_moves_of_the_goal() {
-        let (goal, mut estimate) = (Goal::Drained(vec![4]), Estimate::default());
+        let goal = Goal::Drained(vec![4]);
+        let mut estimate = Estimate::default();
         let first = estimate.line(&goal, &status(None, &[4, 4, 4, 4, 2]), Duration::ZERO);
         assert!(first.ends_with("] 0 %, left: 4 moves, 4MB"), "{first}");
         let later = estimate.line(&goal, &status(None, &[4, 2]), Duration::from_secs(30));

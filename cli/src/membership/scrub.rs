@@ -16,7 +16,8 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Waits for the scrub that was started at `meta_index`, and for its repairs. Fails unless all replicas are intact then.
 pub(super) async fn follow(client: &Client, mut meta_index: u64) -> anyhow::Result<()> {
     print::note("The scrub has started. If you interrupt this command, the cluster continues.");
-    let (mut found, mut shown) = (BTreeSet::new(), Instant::now());
+    let mut found = BTreeSet::new();
+    let mut shown = Instant::now();
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let status = client.membership().await;

@@ -36,7 +36,8 @@ async fn poll(
     mut meta_index: u64,
     display: &mut Display,
 ) -> anyhow::Result<()> {
-    let (started, mut estimate) = (Instant::now(), Estimate::default());
+    let started = Instant::now();
+    let mut estimate = Estimate::default();
     let mut ticks = tokio::time::interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut responded = started;
@@ -52,7 +53,8 @@ async fn poll(
             }
             continue;
         }
-        (meta_index, responded) = (status.meta_index, Instant::now());
+        meta_index = status.meta_index;
+        responded = Instant::now();
         display.obstacles(goal.obstacles(&status));
         if goal.is_reached(&status)? {
             return Ok(());

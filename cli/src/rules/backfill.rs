@@ -40,7 +40,8 @@ pub(super) async fn run(BackfillArgs { past }: BackfillArgs) -> anyhow::Result<(
         ));
     }
     let client = past.connect.client().await?;
-    let (mut incomplete, mut advice) = (0, BTreeSet::new());
+    let mut incomplete = 0;
+    let mut advice = BTreeSet::new();
     for (group, rule) in rules {
         let mut sender = Sender::new(&client);
         let window = *windows.get(&group.interval_ms).context("a group has no ticks")?;

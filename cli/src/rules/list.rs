@@ -100,7 +100,8 @@ fn language_of(group: &RuleGroupStatus) -> Language {
 
 fn describe(groups: &[RuleGroupStatus], only_failed: bool) -> String {
     let mut rows = table::table(["namespace", "group", "rule", "state", "last evaluation"], &[]);
-    let (mut all, mut failed) = (0, 0);
+    let mut all = 0;
+    let mut failed = 0;
     for group in groups {
         let name = match language_of(group) {
             Language::PromQl => group.name.clone(),

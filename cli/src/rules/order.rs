@@ -18,8 +18,10 @@ pub(super) fn by_dependency<'a>(rules: &[GroupRule<'a>]) -> (Vec<GroupRule<'a>>,
         .iter()
         .map(|(_, rule)| inputs(rule, rules, &by_name).into_iter())
         .collect();
-    let (mut begun, mut done) = (vec![false; rules.len()], vec![false; rules.len()]);
-    let (mut order, mut circular) = (Vec::new(), BTreeSet::new());
+    let mut begun = vec![false; rules.len()];
+    let mut done = vec![false; rules.len()];
+    let mut order = Vec::new();
+    let mut circular = BTreeSet::new();
     for first in 0..rules.len() {
         let mut path = vec![first];
         while let Some(&at) = path.last().filter(|at| !done[**at]) {

@@ -143,7 +143,8 @@ impl Failures {
     /// A summary of the failures, or `None` if there are none.
     pub(super) fn describe(&self) -> Option<String> {
         let (time_ms, error) = self.first.as_ref()?;
-        let (ticks, time) = (counted(self.ticks, "evaluation"), show_time(*time_ms, true));
+        let ticks = counted(self.ticks, "evaluation");
+        let time = show_time(*time_ms, true);
         Some(format!("{ticks} failed, first at {time}: {error}"))
     }
 }
@@ -206,7 +207,8 @@ impl<'a> Pieces<'a> {
                     self.left.start_ms = start_ms.saturating_add(step_ms);
                     self.failures_in_a_row += 1;
                     if self.failures_in_a_row == MAX_FAILURES_IN_A_ROW || error.is_retryable() {
-                        let (name, time) = (&self.rule.name, show_time(start_ms, true));
+                        let name = &self.rule.name;
+                        let time = show_time(start_ms, true);
                         return Err(error).with_context(|| format!("gave up on {name} at {time}"));
                     }
                 }

@@ -188,7 +188,8 @@ impl Report {
                 lasted.unwrap_or_default(),
             ]);
         }
-        let (fired, pending) = (counted(self.fired, "alert"), self.only_pending);
+        let fired = counted(self.fired, "alert");
+        let pending = self.only_pending;
         let mut out = format!("{rows}\n{fired} would have fired, and {pending} would only have been pending");
         if all > self.kept.len() as u64 {
             out.push_str(&format!(

@@ -133,7 +133,8 @@ impl Export {
     /// Returns the ids of the matching traces that cross the start or the end of the range, which the pages may lack.
     /// Also returns the time of an edge at which there were too many traces to find all.
     async fn at_edges(&self, list: &ListTraceIdsRequest) -> anyhow::Result<(BTreeSet<String>, Option<u64>)> {
-        let (mut ids, mut crowded_ns) = (BTreeSet::new(), None);
+        let mut ids = BTreeSet::new();
+        let mut crowded_ns = None;
         for edge_ns in [list.start_ns, list.end_ns].into_iter().flatten() {
             let search = SearchTracesRequest {
                 query: Some(Query::Traceql(list.traceql.clone())),

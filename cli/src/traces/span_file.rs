@@ -79,7 +79,8 @@ impl<R: Read> SpanFile<R> {
             Err(error) if error.is_io() => Err(std::io::Error::from(error).into()),
             Err(error) => {
                 // The parser counts lines from the start of the value.
-                let (text, line) = (error.to_string(), self.line + error.line().saturating_sub(1));
+                let text = error.to_string();
+                let line = self.line + error.line().saturating_sub(1);
                 let what = text.split(" at line ").next().unwrap_or_default();
                 bail!("invalid JSON at line {line}, column {}: {what}", error.column())
             }
@@ -128,7 +129,8 @@ fn as_otlp(mut value: &str) -> anyhow::Result<String> {
     } else {
         (r#"{"resourceSpans":"#, "}")
     };
-    let (mut otlp, mut copied) = (before.to_owned(), 0);
+    let mut otlp = before.to_owned();
+    let mut copied = 0;
     for (place, id) in base64_ids(value) {
         write!(otlp, "{}\"{id}\"", &value[copied..place.start])?;
         copied = place.end;
@@ -145,7 +147,8 @@ fn base64_ids(value: &str) -> impl Iterator<Item = (Range<usize>, Value)> {
         let rest = rest.trim_start().strip_prefix(':').filter(|_| is_id)?;
         let mut texts = serde_json::Deserializer::from_str(rest).into_iter::<String>();
         let text = texts.next()?.ok().filter(|text| text.ends_with('='))?;
-        let (id, start) = (BASE64_STANDARD.decode(text).ok()?, value.len() - rest.len());
+        let id = BASE64_STANDARD.decode(text).ok()?;
+        let start = value.len() - rest.len();
         Some((start..start + texts.byte_offset(), Value::Bytes(id.into())))
     })
 }
@@ -165,7 +168,8 @@ mod tests {
 
     /// Returns the line number and the name of each span.
     fn read(text: &[u8], max_value_bytes: usize) -> Result<Vec<String>, String> {
-        let (mut file, mut found) = (SpanFile::new(text, max_value_bytes as u64), Vec::new());
+        let mut file = SpanFile::new(text, max_value_bytes as u64);
+        let mut found = Vec::new();
         while let Some((line, decoded)) = file.next().map_err(|error| format!("{error:#}"))? {
             found.extend(decoded.spans.iter().map(|span| format!("{line} {}", span.name)));
         }

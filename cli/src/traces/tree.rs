@@ -34,7 +34,8 @@ impl Tree {
         let mut by_start: Vec<usize> = (0..spans.len()).collect();
         by_start.order_by_key(|at| (spans[*at].start_ns, spans[*at].span_id));
         let (parents, root_kind) = parents(spans, &by_start);
-        let (mut roots, mut children) = (Vec::new(), vec![Vec::new(); spans.len()]);
+        let mut roots = Vec::new();
+        let mut children = vec![Vec::new(); spans.len()];
         let mut has_error = vec![false; spans.len()];
         for at in by_start {
             match parents[at] {
@@ -82,7 +83,8 @@ fn parents(spans: &[Span], by_start: &[usize]) -> (Vec<Option<usize>>, Vec<Optio
             match visited_from[at] {
                 None => (visited_from[at], next) = (Some(first), parents[at]),
                 Some(walk) if walk == first => {
-                    (parents[at], kinds[at]) = (None, Some(Root::Cycle));
+                    parents[at] = None;
+                    kinds[at] = Some(Root::Cycle);
                     break;
                 }
                 Some(_) => break,

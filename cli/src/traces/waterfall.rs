@@ -207,7 +207,8 @@ impl Waterfall<'_> {
 
     /// Draws the bar of the spans in `members`. Each span covers at least one cell.
     fn bar(&self, members: &[usize]) -> String {
-        let (width, all_ns) = (self.bar_width as u128, u128::from(self.duration_ns.max(1)));
+        let width = self.bar_width as u128;
+        let all_ns = u128::from(self.duration_ns.max(1));
         let scaled = |time_ns: u64| u128::from(time_ns - self.start_ns) * width;
         let mut cells = vec![' '; self.bar_width];
         for &at in members {

@@ -48,10 +48,8 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
             "--match {text} would match series that lack its labels; if you mean that, add the matcher __name__=~\".+\""
         );
     }
-    let (start_ms, end_ms) = (
-        start_of(args.start, args.since, args.end.unwrap_or_else(now_ms)),
-        args.end,
-    );
+    let start_ms = start_of(args.start, args.since, args.end.unwrap_or_else(now_ms));
+    let end_ms = args.end;
     let options = LabelOptions {
         matches: args.matches.clone(),
         start_ms: start_ms.unwrap_or(i64::MIN),

@@ -88,7 +88,8 @@ async fn sends_tenant_and_deadline() {
 
 #[tokio::test]
 async fn a_dead_endpoint_is_left_out_and_taken_back() {
-    let (alive, dying) = (Fake::start([]), Fake::start([]));
+    let alive = Fake::start([]);
+    let dying = Fake::start([]);
     let address = dying.address.clone();
     let client = client(&[&dying, &alive]).connect().unwrap();
     for _ in 0..10 {
@@ -111,7 +112,8 @@ async fn a_dead_endpoint_is_left_out_and_taken_back() {
 
 #[tokio::test]
 async fn an_endpoint_that_hangs_is_given_up_for_another() {
-    let (hanging, alive) = (Fake::start([Step::Hang, Step::Hang]), Fake::start([]));
+    let hanging = Fake::start([Step::Hang, Step::Hang]);
+    let alive = Fake::start([]);
     let client = client(&[&hanging, &alive])
         .attempt_timeout(Duration::from_millis(200))
         .connect()
@@ -127,7 +129,8 @@ async fn an_endpoint_that_hangs_is_given_up_for_another() {
 async fn a_frozen_endpoint_gets_no_call_until_it_answers_again() {
     // The kernel accepts connections to this listener, but nothing reads from them.
     let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let (address, alive) = (frozen.local_addr().unwrap().to_string(), Fake::start([]));
+    let address = frozen.local_addr().unwrap().to_string();
+    let alive = Fake::start([]);
     let backoff = quorate_client::balance::BackoffOptions {
         initial_ms: 1,
         max_ms: 1,
@@ -156,10 +159,8 @@ async fn a_frozen_endpoint_gets_no_call_until_it_answers_again() {
 
 #[tokio::test]
 async fn an_overloaded_endpoint_is_passed_over_without_a_pause() {
-    let (full, free) = (
-        Fake::start([Step::Fail(ErrorCode::Overloaded, Some(60_000))]),
-        Fake::start([]),
-    );
+    let full = Fake::start([Step::Fail(ErrorCode::Overloaded, Some(60_000))]);
+    let free = Fake::start([]);
     let client = client(&[&full, &free]).connect().unwrap();
     let started = Instant::now();
     client.write(one_sample()).await.unwrap();

@@ -177,7 +177,8 @@ impl Service {
                 });
             }
             Step::Reject(samples) => {
-                let (reason, first) = ("too_old".to_owned(), "up{} at 1".to_owned());
+                let reason = "too_old".to_owned();
+                let first = "up{} at 1".to_owned();
                 response.rejections = vec![Rejection {
                     reason,
                     samples,
@@ -227,7 +228,8 @@ impl Write for Service {
         let (received, mut unanswered) = mpsc::unbounded_channel::<WriteRequest>();
         let (answers, responses) = mpsc::channel(1_000);
         let outstanding = Arc::new(std::sync::atomic::AtomicUsize::new(0));
-        let (service, counter) = (self.clone(), outstanding.clone());
+        let service = self.clone();
+        let counter = outstanding.clone();
         tokio::spawn(async move {
             while let Ok(Some(message)) = messages.message().await {
                 let now = counter.fetch_add(1, std::sync::atomic::Ordering::SeqCst) + 1;

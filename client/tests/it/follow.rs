@@ -46,7 +46,9 @@ async fn announce(client: &Client, fakes: &[(&Fake, f64)]) {
 
 #[tokio::test]
 async fn calls_go_to_new_nodes_and_skip_draining_ones() {
-    let (seed, second, third) = (Fake::start([]), Fake::start([]), Fake::start([]));
+    let seed = Fake::start([]);
+    let second = Fake::start([]);
+    let third = Fake::start([]);
     let client = following(&seed);
     announce(&client, &[(&seed, 0.0), (&second, 1.0), (&third, 1.0)]).await;
     for number in 0..40 {
@@ -63,7 +65,8 @@ async fn calls_go_to_new_nodes_and_skip_draining_ones() {
 
 #[tokio::test]
 async fn a_write_stream_leaves_a_draining_node() {
-    let (first, second) = (Fake::start([]), Fake::start([]));
+    let first = Fake::start([]);
+    let second = Fake::start([]);
     let client = following(&first);
     announce(&client, &[(&first, 1.0)]).await;
     let stream = client.write_stream(8);
@@ -78,7 +81,8 @@ async fn a_write_stream_leaves_a_draining_node() {
 
 #[tokio::test]
 async fn least_loaded_avoids_a_slow_endpoint() {
-    let (fast, slow) = (Fake::start([]), Fake::start([]));
+    let fast = Fake::start([]);
+    let slow = Fake::start([]);
     slow.state.lock().unwrap().write_delay = Duration::from_secs(1);
     let builder = Client::builder().endpoints([&fast.address, &slow.address]);
     let client = builder.strategy(Strategy::LeastLoaded).connect().unwrap();

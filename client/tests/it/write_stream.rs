@@ -50,7 +50,8 @@ async fn acknowledges_every_message_and_bounds_those_in_flight() {
 
 #[tokio::test]
 async fn resends_what_was_not_acknowledged_on_another_endpoint() {
-    let (first, second) = (Fake::start([]), Fake::start([]));
+    let first = Fake::start([]);
+    let second = Fake::start([]);
     first.state.lock().unwrap().stream_delay = Duration::from_millis(2);
     let stream = client(&[&first, &second]).connect().unwrap().write_stream(64);
     let mut pending = Vec::new();
@@ -82,7 +83,8 @@ async fn resends_what_was_not_acknowledged_on_another_endpoint() {
 
 #[tokio::test]
 async fn a_stalled_endpoint_is_left() {
-    let (hanging, alive) = (Fake::start([Step::Store, Step::Hang]), Fake::start([]));
+    let hanging = Fake::start([Step::Store, Step::Hang]);
+    let alive = Fake::start([]);
     let stream = client(&[&hanging, &alive]).connect().unwrap().write_stream(4);
     let mut pending = Vec::new();
     for number in 0..10 {

@@ -53,8 +53,9 @@ impl Batch {
         let from = series.batch;
         let labels = self.bytes.len()..self.bytes.len() + raw_labels.len();
         self.bytes.extend_from_slice(raw_labels);
-        let (samples, exemplars, histograms) =
-            (self.timestamps.len(), self.exemplars.len(), self.histograms.len());
+        let samples = self.timestamps.len();
+        let exemplars = self.exemplars.len();
+        let histograms = self.histograms.len();
         for (time_ms, value) in series.timestamps().iter().zip(series.values()) {
             if wanted(*time_ms) {
                 self.timestamps.push(*time_ms);
@@ -122,7 +123,8 @@ mod tests {
             naming: &Naming::default(),
             parameters: &[],
         };
-        let (mut from, mut to) = (Batch::new(), Batch::new());
+        let mut from = Batch::new();
+        let mut to = Batch::new();
         Format::OtlpJson
             .decode(body.as_bytes(), &context, &mut from)
             .unwrap();

@@ -18,8 +18,10 @@ impl Batch {
         }
         // A sender can't construct a collision without knowing the random seed.
         let hasher = CacheHasher::new(RandomState::new().hash_one(0).into());
-        let (mut floats, mut next_free_ms) = (HashMap::new(), HashMap::new());
-        let (mut canonical, mut added) = (Vec::new(), Vec::new());
+        let mut floats = HashMap::new();
+        let mut next_free_ms = HashMap::new();
+        let mut canonical = Vec::new();
+        let mut added = Vec::new();
         for at in 0..self.deltas.len() {
             // A series with invalid labels is refused later.
             let Some(series) = self.get(self.deltas[at] as usize) else {
@@ -28,7 +30,8 @@ impl Batch {
             let Ok(labels) = series.canonicalize(limits, &mut canonical) else {
                 continue;
             };
-            let (key, entry) = (hasher.hash(labels.as_bytes()), *series.entry);
+            let key = hasher.hash(labels.as_bytes());
+            let entry = *series.entry;
             for sample in entry.samples_start..entry.samples_end {
                 let first = *floats
                     .entry((key, self.timestamps[sample as usize]))
@@ -63,7 +66,8 @@ impl Batch {
         self.values.truncate(kept);
         let moved = |at: u32| at - removed.partition_point(|sample| *sample < at) as u32;
         for entry in &mut self.entries {
-            (entry.samples_start, entry.samples_end) = (moved(entry.samples_start), moved(entry.samples_end));
+            entry.samples_start = moved(entry.samples_start);
+            entry.samples_end = moved(entry.samples_end);
         }
     }
 }
@@ -71,7 +75,8 @@ impl Batch {
 /// Claims the first free millisecond of a series from `wanted_ms` on. `next_ms` maps each claimed millisecond to the
 /// one to try next.
 fn take_free(next_ms: &mut HashMap<(u128, i64), i64>, series: u128, wanted_ms: i64) -> i64 {
-    let (mut time_ms, mut passed) = (wanted_ms, Vec::new());
+    let mut time_ms = wanted_ms;
+    let mut passed = Vec::new();
     while let Entry::Occupied(taken) = next_ms.entry((series, time_ms)) {
         passed.push(time_ms);
         time_ms = *taken.get();

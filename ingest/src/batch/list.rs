@@ -56,7 +56,8 @@ impl Batch {
     ) -> Result<(), DecodeError> {
         assert_eq!(list.ends.len(), values.len(), "each series needs one value");
         self.forget_stale_bytes();
-        let (offset, first) = (self.bytes.len(), self.timestamps.len());
+        let offset = self.bytes.len();
+        let first = self.timestamps.len();
         for (limit, size, max) in [
             (
                 "max_series_per_request",
@@ -79,7 +80,9 @@ impl Batch {
         self.bytes.extend_from_slice(&list.bytes);
         self.timestamps.resize(first + values.len(), time_ms);
         self.values.extend_from_slice(values);
-        let (exemplars, histograms, mut start) = (self.exemplars.len(), self.histograms.len(), offset);
+        let exemplars = self.exemplars.len();
+        let histograms = self.histograms.len();
+        let mut start = offset;
         self.entries
             .extend(list.ends.iter().zip(first..).map(|(end, sample)| {
                 let labels = std::mem::replace(&mut start, offset + end)..offset + end;
@@ -115,11 +118,15 @@ mod tests {
 
     #[test]
     fn a_list_gives_the_batch_that_its_series_give() {
-        let (mut batch, mut expected, limits) = (Batch::new(), Batch::new(), DecodeLimits::DEFAULT);
+        let mut batch = Batch::new();
+        let mut expected = Batch::new();
+        let limits = DecodeLimits::DEFAULT;
         for (time_ms, values) in [(5, [1.0, 2.0]), (6, [3.0, 4.0])] {
             batch.push_list(&list(), (time_ms, &values), &limits).unwrap();
             for (labels, value) in LABELS.iter().zip(values) {
-                (expected.push_series(labels.iter().copied(), [(time_ms, value)], &limits)).unwrap();
+                expected
+                    .push_series(labels.iter().copied(), [(time_ms, value)], &limits)
+                    .unwrap();
             }
         }
         assert_eq!(content(&batch), content(&expected));

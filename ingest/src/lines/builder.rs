@@ -262,7 +262,8 @@ impl Builder {
                 truncated_bytes: 0,
             };
         }
-        let (mut text, mut truncated_bytes) = (String::new(), sent_bytes);
+        let mut text = String::new();
+        let mut truncated_bytes = sent_bytes;
         // A character that this slice splits lies beyond the limit, because a replacement character is never shorter
         // than the bytes it replaces.
         for chunk in start[..start.len().min(max_bytes + 4)].utf8_chunks() {

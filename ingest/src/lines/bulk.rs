@@ -155,7 +155,8 @@ pub(super) fn decode(
         given.map_or(&b""[..], |(_, value)| value.as_bytes())
     });
     let mut reader = Reader::new(&options);
-    let (mut decoded, mut only_missing) = (DecodedBulk::default(), true);
+    let mut decoded = DecodedBulk::default();
+    let mut only_missing = true;
     let mut lines = text.lines().zip(1u64..);
     let mut buffer = Vec::new();
     // After a failure, rsyslog appends the items of its request to that same request.
@@ -221,7 +222,8 @@ fn is_cut_off(document: &str, body: &str) -> bool {
 /// keys, such as the counter that winston-elasticsearch adds. A second action is refused, because it would have no
 /// effect.
 fn action(line: &str) -> Option<(BulkAction, [Json<'_>; 3])> {
-    let (mut first, mut actions) = (None, 0);
+    let mut first = None;
+    let mut actions = 0;
     let each = |name: &str, value| {
         let action = BulkAction::ALL.into_iter().find(|action| action.name() == name);
         actions += usize::from(action.is_some());
@@ -332,7 +334,8 @@ impl<'a> Reader<'a> {
             }
         }
         let text = message.map_or(document.as_bytes(), |it| it.loose_text(&mut self.buffer));
-        let (has_time, preferred) = (time.is_valid(), builder.fields.len() - plain_fields);
+        let has_time = time.is_valid();
+        let preferred = builder.fields.len() - plain_fields;
         builder.add(source, time, builder.text(text, text.len()), preferred)?;
         Ok(has_time)
     }

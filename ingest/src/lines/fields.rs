@@ -98,7 +98,8 @@ pub(super) fn remove_repeats(fields: &mut Vec<Label>) {
 #[cold]
 pub(super) fn number_repeats(fields: &mut [Label], texts: &mut Texts) -> Result<(), DecodeError> {
     let taken: HashSet<Text> = fields.iter().map(|(name, _)| name.clone()).collect();
-    let (mut last_numbers, mut buffer) = (HashMap::<Text, usize>::new(), String::new());
+    let mut last_numbers = HashMap::<Text, usize>::new();
+    let mut buffer = String::new();
     for (name, _) in fields {
         let number = last_numbers.entry(name.clone()).or_default();
         *number += 1;
@@ -133,7 +134,9 @@ impl Room {
     #[cold]
     pub(super) fn join(self, fields: &mut Vec<Label>, texts: &mut Texts) -> Result<(), DecodeError> {
         let mut left_bytes = self.memory_bytes - FIELD_BYTES - self.joined_name.len();
-        let (mut joined, mut kept, mut position) = (JsonText::new(left_bytes), 0, 0);
+        let mut joined = JsonText::new(left_bytes);
+        let mut kept = 0;
+        let mut position = 0;
         joined.put(b"{");
         fields.retain(|field| {
             let fits = kept + 1 < self.fields && memory_bytes(field) + JOINED_BYTES <= left_bytes;

@@ -95,7 +95,8 @@ impl LineFormat {
             }
             LineFormat::Otlp => otlp::decode(body, &mut builder)?,
             LineFormat::OtlpJson => {
-                let (json, max_bytes) = (valid_text(body, context)?, context.max_memory_bytes);
+                let json = valid_text(body, context)?;
+                let max_bytes = context.max_memory_bytes;
                 let protobuf = push::otlp::lines_to_protobuf(json.as_bytes(), max_bytes, MEMORY_LIMIT)?;
                 otlp::decode(&protobuf, &mut builder)?;
             }
@@ -124,7 +125,8 @@ impl LineFormat {
 /// # Errors
 /// As [`LineFormat::decode`]. A line that should be an action and isn't one makes the whole body unreadable.
 pub fn decode_bulk(body: &[u8], context: &LineContext<'_>) -> Result<DecodedBulk, DecodeError> {
-    let (text, builder) = (valid_text(body, context)?, Builder::new(context, body.len()));
+    let text = valid_text(body, context)?;
+    let builder = Builder::new(context, body.len());
     bulk::decode(&text, body, context.parameters, LineFormat::Bulk as u64, builder)
 }
 

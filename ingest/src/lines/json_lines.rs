@@ -66,7 +66,8 @@ impl<'a> Options<'a> {
             }
         }
         if options.time.is_empty() {
-            (options.time, options.is_time_guessed) = (TIME_FIELDS.into(), true);
+            options.time = TIME_FIELDS.into();
+            options.is_time_guessed = true;
         }
         Ok(options)
     }
@@ -211,7 +212,8 @@ fn find<'a>(
     depth: usize,
     wanted: &mut [Wanted<'a>],
 ) -> Result<(), PushError> {
-    let (length, mut buffer) = (path.len(), Vec::new());
+    let length = path.len();
+    let mut buffer = Vec::new();
     object.walk(&mut |name, value| {
         path.truncate(length);
         path.extend_from_slice(name.loose_text(&mut buffer));
@@ -233,7 +235,8 @@ pub(super) fn labels<'a>(
     extra_labels: &[&str],
     builder: &mut Builder,
 ) -> Result<Vec<Label>, DecodeError> {
-    let (mut labels, mut buffer) = (Vec::new(), Vec::new());
+    let mut labels = Vec::new();
+    let mut buffer = Vec::new();
     for (path, value) in of_line {
         if let Some(value) = value {
             labels.push(builder.label(path, value.loose_text(&mut buffer))?);

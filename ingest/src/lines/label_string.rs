@@ -10,7 +10,8 @@ use crate::{DecodeError, METRIC_NAME_LABEL};
 pub(super) fn read(text: &[u8], builder: &mut Builder) -> Result<Vec<Label>, DecodeError> {
     // Most streams have at most this many labels, including the service that may be added.
     let mut labels = Vec::with_capacity(8);
-    let (mut of_name, mut of_value) = (Vec::new(), Vec::new());
+    let mut of_name = Vec::new();
+    let mut of_value = Vec::new();
     let text = text.trim_ascii();
     let (name, braces) = text.split_at(memchr::memchr(b'{', text).unwrap_or(0));
     if !name.is_empty() {

@@ -27,7 +27,8 @@ pub(super) fn decode(body: &[u8], builder: &mut Builder) -> Result<(), DecodeErr
 
 #[inline]
 fn entry(mut message: Message<'_>, source: &Source, builder: &mut Builder) -> Result<(), DecodeError> {
-    let (mut time_ns, mut text) = (0, &b""[..]);
+    let mut time_ns = 0;
+    let mut text = &b""[..];
     while let Some(field) = message.field()? {
         match field {
             (ENTRY_TIMESTAMP, Field::Bytes(timestamp)) => {

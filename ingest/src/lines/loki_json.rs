@@ -93,7 +93,8 @@ impl Reader<'_> {
     }
 
     fn request<'a, A: MapAccess<'a>>(&mut self, mut fields: A) -> Result<(), A::Error> {
-        let (mut has_streams, mut unknown) = (false, None);
+        let mut has_streams = false;
+        let mut unknown = None;
         while let Some(name) = fields.next_key()?.map(Json::of) {
             if name
                 .loose_text(&mut self.of_name)
@@ -110,7 +111,10 @@ impl Reader<'_> {
     }
 
     fn stream<'a, A: MapAccess<'a>>(&mut self, mut fields: A) -> Result<(), A::Error> {
-        let (mut source, mut early_values, mut has_values, mut unknown) = (None, None, false, None);
+        let mut source = None;
+        let mut early_values = None;
+        let mut has_values = false;
+        let mut unknown = None;
         while let Some(name) = fields.next_key()?.map(Json::of) {
             match (name.loose_text(&mut self.of_name), &source) {
                 (b"stream", _) => {

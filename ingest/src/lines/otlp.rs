@@ -95,7 +95,8 @@ impl Reader<'_> {
     fn resource(&mut self, mut message: Message<'_>) -> Result<Resource, DecodeError> {
         let mut labels = Vec::new();
         while let Some(attribute) = message.next_of(RESOURCE_ATTRIBUTES)? {
-            let ([key], first) = (attribute.parts()?, self.builder.fields.len());
+            let [key] = attribute.parts()?;
+            let first = self.builder.fields.len();
             self.attribute("", attribute, 0)?;
             if LABELS.iter().any(|label| label.as_bytes() == key.bytes()) {
                 for (name, value) in self.builder.fields.split_off(first) {

@@ -22,7 +22,8 @@ pub(super) const NEGATIVE_COUNT: &str = "a count is negative; send what can fall
 pub(super) const NO_VALUE: &[u8] = b"no_label_value";
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
-    let (mut payload, mut position) = (Message::new(body), 0);
+    let mut payload = Message::new(body);
+    let mut position = 0;
     while let Some(message) = payload.next_of(1)? {
         position += 1;
         let [_, name] = message.parts()?;

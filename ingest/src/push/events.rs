@@ -19,7 +19,8 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             .parameter(name)
             .map(|list| list.split(',').collect::<HashSet<_>>())
     };
-    let (label_fields, value_fields) = (list("labels").unwrap_or_default(), list("values"));
+    let label_fields = list("labels").unwrap_or_default();
+    let value_fields = list("values");
     let time_fields = context
         .parameter("time")
         .map_or(TIME_FIELDS.to_vec(), |field| vec![field]);
@@ -30,8 +31,10 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
     let mut labels = LabelSet::default();
     json::records(body, sink, |sink, event| {
         labels.clear();
-        let (mut times, mut values) = ([None; TIME_FIELDS.len()], Vec::new());
-        let (mut skipped, mut has_quoted_number) = (0, false);
+        let mut times = [None; TIME_FIELDS.len()];
+        let mut values = Vec::new();
+        let mut skipped = 0;
+        let mut has_quoted_number = false;
         leaves(event, &mut String::new(), 0, &mut |path, value| {
             sink.spend(path.len())?;
             if label_fields.contains(path) {

@@ -22,7 +22,8 @@ pub(super) fn decode_json_lines(body: &[u8], sink: &mut Sink<'_>) -> Result<(), 
             Ok(())
         })?;
         let name = name.ok_or("`metric` lacks `__name__`")?;
-        let (values, times) = (values.column(sink)?, times.column(sink)?);
+        let values = values.column(sink)?;
+        let times = times.column(sink)?;
         if values.is_empty() || values.len() != times.len() {
             return Err("expected as many `values` as `timestamps`, at least one".into());
         }
@@ -43,7 +44,8 @@ pub(super) fn decode_json_lines(body: &[u8], sink: &mut Sink<'_>) -> Result<(), 
 }
 
 pub(super) fn decode_text(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
-    let (mut labels, mut family) = (LabelSet::default(), Family::default());
+    let mut labels = LabelSet::default();
+    let mut family = Family::default();
     let default_ms = sink.context.given_time_ms()?;
     sink.lines(body, |sink, line| {
         let line = std::str::from_utf8(line).map_err(|_| "it is not UTF-8")?;

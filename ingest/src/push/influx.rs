@@ -35,7 +35,8 @@ pub(super) fn decode(body: &[u8], pairs_backslashes: bool, sink: &mut Sink<'_>) 
                 && memchr::memmem::find(line, br"\\").is_some()
             {
                 sink.spend(beyond(reader.rest).len())?;
-                (reader.rest, reader.pairs_backslashes) = (start, true);
+                reader.rest = start;
+                reader.pairs_backslashes = true;
                 outcome = reader.point(sink);
                 reader.pairs_backslashes = false;
             }

@@ -18,7 +18,8 @@ impl LabelSet {
     /// Adds a label, unless name or value is empty. One beyond [`MAX_LABELS`] is kept, to show that there are too many.
     #[inline]
     pub(super) fn push(&mut self, name: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
-        let (name, value) = (name.as_ref(), value.as_ref());
+        let name = name.as_ref();
+        let value = value.as_ref();
         if name.is_empty() || value.is_empty() || self.spans.len() > MAX_LABELS {
             return;
         }

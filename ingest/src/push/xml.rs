@@ -29,7 +29,9 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         std::str::from_utf8(body).map_err(|error| wrong(error.valid_up_to() as u64, "it is not UTF-8"))?;
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
-    let (mut depth, mut position, mut series) = (0, 0, Series::default());
+    let mut depth = 0;
+    let mut position = 0;
+    let mut series = Series::default();
     loop {
         let event = reader
             .read_event()

@@ -132,10 +132,8 @@ pub(super) fn decode_connector(body: &[u8], sink: &mut Sink<'_>) -> Result<(), D
             let value = value.text().filter(|value| !value.is_empty());
             push("tag_", name, value.as_deref().unwrap_or(of_empty_tags))
         })?;
-        let (timestamp_ms, value) = (
-            time_ms(clock, ns)?,
-            value.number().ok_or("the value is not a number")?,
-        );
+        let timestamp_ms = time_ms(clock, ns)?;
+        let value = value.number().ok_or("the value is not a number")?;
         sink.series(&[name.as_bytes()], &joined(&labels)?)?;
         sink.sample(timestamp_ms, value)
     })

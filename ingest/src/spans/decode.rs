@@ -62,7 +62,8 @@ impl<const N: usize> Fields<'_, N> {
         reader: &mut ValueReader,
         read: fn(Message<'_>, &mut ValueReader) -> Result<Option<T>, DecodeError>,
     ) -> Result<(Vec<T>, u32), DecodeError> {
-        let (mut rest, sent) = (self.message, self.counts[number]);
+        let mut rest = self.message;
+        let sent = self.counts[number];
         let mut list = reader.list(sent)?;
         for _ in 0..sent {
             if list.len() >= reader.limits.attributes {
@@ -148,7 +149,8 @@ impl Decoder {
         scope: Message<'_>,
         schema_url: Message<'_>,
     ) -> Result<Source, DecodeError> {
-        let (reader, scope) = (&mut self.reader, Fields::<5>::of(scope)?);
+        let reader = &mut self.reader;
+        let scope = Fields::<5>::of(scope)?;
         let before_bytes = reader.texts.memory_bytes;
         let (scope_attributes, dropped_scope_attributes) = scope.attributes(3, reader)?;
         let stream = Arc::new(Stream {
@@ -214,7 +216,8 @@ impl Decoder {
         decoded.rejected += 1;
         let position = decoded.spans.len() as u64 + decoded.rejected;
         decoded.first_rejection.get_or_insert_with(|| {
-            let (name, service) = (shown(span.bytes(5)), shown(source.stream.service().as_bytes()));
+            let name = shown(span.bytes(5));
+            let service = shown(source.stream.service().as_bytes());
             format!("span {position} ({name} of the service {service}): {}", why())
         });
     }

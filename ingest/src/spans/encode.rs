@@ -14,12 +14,15 @@ pub(super) type ResourceSpans<'a> = Vec<Vec<&'a Span>>;
 /// Groups spans by resource and scope, in the order in which those first appear.
 pub(super) fn grouped(spans: &[Span]) -> Vec<ResourceSpans<'_>> {
     let mut groups: Vec<ResourceSpans<'_>> = Vec::new();
-    let (mut by_address, mut resources, mut scopes) = (HashMap::new(), HashMap::new(), HashMap::new());
+    let mut by_address = HashMap::new();
+    let mut resources = HashMap::new();
+    let mut scopes = HashMap::new();
     for span in spans {
         // Equal streams may have different addresses, so a stream at a new address is compared by its encoded bytes. It
         // can't be hashed directly, since floats have no hash.
         let (resource, scope) = *by_address.entry(Arc::as_ptr(&span.stream)).or_insert_with(|| {
-            let (mut of_resource, mut of_scope) = (Writer::default(), Writer::default());
+            let mut of_resource = Writer::default();
+            let mut of_scope = Writer::default();
             of_resource.resource(&span.stream, |_| {});
             of_scope.scope(&span.stream, |_| {});
             let resource = *resources.entry(of_resource.0).or_insert_with(|| {

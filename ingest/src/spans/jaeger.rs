@@ -84,7 +84,8 @@ fn translate(
     out.resource
         .attribute(1, SERVICE_NAME, &Value::from(&*text_of(service)?));
     each_tag(process_tags, |key, value| out.resource.attribute(1, key, value))?;
-    let (trace, start_ns) = (trace_id(trace)?, nanoseconds(start)?);
+    let trace = trace_id(trace)?;
+    let start_ns = nanoseconds(start)?;
     out.span.bytes(1, &trace.to_bytes());
     out.span.bytes(2, &span_id(id)?.to_bytes());
     out.span.time(7, start_ns);
@@ -97,10 +98,13 @@ fn translate(
 /// Writes the parent and the links of a span. As in Jaeger, the parent is the first `CHILD_OF` within the trace, or
 /// else the first `FOLLOWS_FROM`, which also becomes a link.
 fn write_references(references: Json<'_>, own_trace: TraceId, out: &mut Writer) -> Result<(), PushError> {
-    let (mut parent, mut predecessor) = (None, None);
+    let mut parent = None;
+    let mut predecessor = None;
     references.items(|reference| {
         let [kind, trace, span] = reference.get(["refType", "traceID", "spanID"])?;
-        let (is_child, trace, span) = (text_of(kind)? == "CHILD_OF", trace_id(trace)?, span_id(span)?);
+        let is_child = text_of(kind)? == "CHILD_OF";
+        let trace = trace_id(trace)?;
+        let span = span_id(span)?;
         if trace == own_trace && is_child && parent.is_none() {
             parent = Some(span);
             return Ok(());
@@ -121,7 +125,9 @@ fn write_references(references: Json<'_>, own_trace: TraceId, out: &mut Writer) 
 }
 
 fn write_tags(tags: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
-    let (mut status, mut has_failed, mut message) = (Status::Unset, false, String::new());
+    let mut status = Status::Unset;
+    let mut has_failed = false;
+    let mut message = String::new();
     each_tag(tags, |key, value| match (key, value) {
         ("error", Value::Bool(true)) => has_failed = true,
         ("otel.status_code", Value::Text(code)) => status = status_of(code),

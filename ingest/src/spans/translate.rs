@@ -109,7 +109,9 @@ pub(super) fn value_of(value: Json<'_>) -> Result<Value, PushError> {
         "true" => Value::Bool(true),
         "false" => Value::Bool(false),
         _ if value.is_string() => Value::from(&*text_of(value)?),
-        raw => (value.integer().map(Value::Int))
+        raw => value
+            .integer()
+            .map(Value::Int)
             .or_else(|| value.number().map(Value::Float))
             .unwrap_or_else(|| raw.into()),
     })

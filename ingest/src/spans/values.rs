@@ -111,7 +111,9 @@ impl ValueReader {
 
     /// Like `attributes`, for a `Resource`. Its service is kept whatever the limits are, since spans are found by it.
     pub(super) fn resource(&mut self, resource: Message<'_>) -> Result<(Vec<Attribute>, usize), DecodeError> {
-        let (mut rest, mut sent, mut service) = (resource, 0, None);
+        let mut rest = resource;
+        let mut sent = 0;
+        let mut service = None;
         while let Some(attribute) = rest.next_of(1)? {
             sent += 1;
             let [key, value] = attribute.parts()?;

@@ -123,7 +123,8 @@ fn translate(span: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
     out.span.text(5, &text_of(name)?);
     let [service] = local.get(["serviceName"])?;
     let [service_tag, service_key] = tags.get([SERVICE_NAME, "otlp.service.name.source"])?;
-    let (service, service_key) = (text_of(service)?, service_key.text());
+    let service = text_of(service)?;
+    let service_key = service_key.text();
     let service_key = service_key.as_deref().unwrap_or(SERVICE_NAME);
     if !service.is_empty() && (service_tag.is_null() || service_key != SERVICE_NAME) {
         out.resource.attribute(1, service_key, &Value::from(&*service));
@@ -205,7 +206,9 @@ fn write_endpoints(
 }
 
 fn write_tags(tags: Json<'_>, kind: Kind, written: &[&str], out: &mut Translated) -> Result<(), PushError> {
-    let (mut status, mut has_failed, mut message) = (Status::Unset, false, String::new());
+    let mut status = Status::Unset;
+    let mut has_failed = false;
+    let mut message = String::new();
     tags.fields(|key, value| {
         if value.is_null() || written.contains(&key) {
             return Ok(());
@@ -272,7 +275,8 @@ type Link<'a> = (TraceId, SpanId, &'a str, Packed<'a>);
 
 fn link_of(tag: &str) -> Option<Link<'_>> {
     let mut parts = tag.splitn(4, '|');
-    let (trace_id, span_id) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+    let trace_id = parts.next()?.parse().ok()?;
+    let span_id = parts.next()?.parse().ok()?;
     Some((trace_id, span_id, parts.next()?, Packed::of(parts.next()?)?))
 }
 

@@ -62,7 +62,8 @@ impl<'a> Line<'a> {
                 Err(self.error("expected a blank or '{' after the metric name"))
             };
         }
-        let (mut at, mut is_quoted) = (self.pos, false);
+        let mut at = self.pos;
+        let mut is_quoted = false;
         while let Some(byte) = self.text.as_bytes().get(at) {
             at += 1;
             match byte {

@@ -22,7 +22,8 @@ fn indexed(query: &str, document: Value) -> Line {
 }
 
 fn described(line: &Line) -> String {
-    let (labels, metadata) = (shown(line.stream.labels()), shown(&line.metadata));
+    let labels = shown(line.stream.labels());
+    let metadata = shown(&line.metadata);
     format!("{labels} | {metadata} | {}", line.text)
 }
 
@@ -145,7 +146,8 @@ fn no_document_is_refused_and_its_id_outlasts_too_many_fields() {
 #[test]
 fn an_item_with_an_id_that_a_request_repeats_is_one_line() {
     let item = |action: &str, text: &str| format!("{{\"index\":{action}}}\n{{\"message\":\"{text}\"}}\n");
-    let (one, two) = (r#"{"_id":"1"}"#, r#"{"_id":"2"}"#);
+    let one = r#"{"_id":"1"}"#;
+    let two = r#"{"_id":"2"}"#;
     let items = [
         (one, "a"),
         (two, "a"),

@@ -123,7 +123,8 @@ fn only_a_request_that_can_not_be_true_twice_has_a_fingerprint() {
 #[test]
 fn a_request_that_is_cut_short_is_refused() {
     for (format, body) in &SAMPLES[..4] {
-        let (all, ends) = (decode(*format, body).lines, 1..body.trim_ascii_end().len());
+        let all = decode(*format, body).lines;
+        let ends = 1..body.trim_ascii_end().len();
         let accepted = Vec::from_iter(ends.filter_map(|end| format.decode(&body[..end], &CONTEXT).ok()));
         // Protobuf can't show that the second of two streams is missing.
         let is_protobuf = matches!(format, LineFormat::Loki | LineFormat::Otlp);

@@ -80,7 +80,8 @@ fn values_are_truncated_below_twenty_maps() {
         let decoded = of_record(&format!(
             r#"{{"body":{value},"attributes":[{{"key":"a","value":{value}}}]}}"#
         ));
-        let (line, innermost) = (&decoded.lines[0], ["7", "\"…[truncated]\""][truncated]);
+        let line = &decoded.lines[0];
+        let innermost = ["7", "\"…[truncated]\""][truncated];
         assert_eq!(
             line.text,
             format!("{}{innermost}{}", r#"{"a":"#.repeat(20), "}".repeat(20))

@@ -310,7 +310,8 @@ fn additions_replace_what_a_body_has_and_are_kept_first() {
 
 /// The messages of a connection that is read in pieces, each with the number of cut bytes.
 fn frames(bytes: &[u8], piece_bytes: usize) -> Vec<(String, usize)> {
-    let (mut framer, mut all) = (Framer::default(), Vec::new());
+    let mut framer = Framer::default();
+    let mut all = Vec::new();
     let mut found = |message: &[u8], cut| all.push((String::from_utf8_lossy(message).into(), cut));
     for mut rest in bytes.chunks(piece_bytes) {
         while !rest.is_empty() {

@@ -71,7 +71,8 @@ pub(crate) fn damaged(body: &[u8], edits: &[(Index, Index, u8, u8)]) -> Vec<u8> 
     let mut damaged = body.to_vec();
     for (place, other, byte, how) in edits {
         let at = place.index(damaged.len() + 1);
-        let (piece, copied) = (*other.get(&PIECES), &body[other.index(body.len())..]);
+        let piece = *other.get(&PIECES);
+        let copied = &body[other.index(body.len())..];
         let (removed, added) = match how % 5 {
             0 => (1, std::slice::from_ref(byte)),
             1 => (usize::from(byte % 16), &[][..]),

@@ -44,7 +44,8 @@ fn read_with(format: Format, body: impl AsRef<[u8]>, query: &str, naming: &Namin
 
 /// A line for each series, as `name{a=b} value@time`, with `+=` before deltas; then what was refused and skipped.
 fn show(batch: &Batch, decoded: Decoded) -> Vec<String> {
-    let (mut lines, mut canonical) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut canonical = Vec::new();
     for (position, series) in (0..).zip(batch.iter()) {
         let mut line = match series.canonicalize(&DecodeLimits::DEFAULT, &mut canonical) {
             Ok(labels) => {
@@ -97,7 +98,8 @@ fn show(batch: &Batch, decoded: Decoded) -> Vec<String> {
 
 /// Index and count of each bucket.
 fn buckets(spans: &[BucketSpan], differences: &[i64], counts: &[f64]) -> Vec<(i64, f64)> {
-    let (mut end, mut count) = (0, 0);
+    let mut end = 0;
+    let mut count = 0;
     let indexes = spans.iter().flat_map(|span| {
         end += i64::from(span.offset) + i64::from(span.length);
         end - i64::from(span.length)..end

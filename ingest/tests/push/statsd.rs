@@ -138,7 +138,8 @@ fn a_wrong_line_is_refused_whole() {
 fn a_value_with_a_time_is_stored_there_and_once() {
     let mut gathered = Gathered::new(1 << 20);
     let lines = b"a:1|g\na:-4|g|T7\na:-5|g|T7\nb:1|c|T8\nb:2|c|T8\nb:4|c|T6";
-    let (naming, mut batch) = (Naming::default(), Batch::new());
+    let naming = Naming::default();
+    let mut batch = Batch::new();
     let mut flush_at = |now_ms| {
         add(&mut gathered, lines);
         let decoded = fill(

@@ -168,7 +168,8 @@ fn deep_values_are_cut_even_in_an_event() {
 #[test]
 fn further_attributes_events_and_links_are_dropped_and_counted() {
     let with = |count: i64, dropped: u32| {
-        let (attributes, dropped_attributes) = (numbered(count), dropped);
+        let attributes = numbered(count);
+        let dropped_attributes = dropped;
         let event = Event {
             attributes: attributes.clone(),
             dropped_attributes,

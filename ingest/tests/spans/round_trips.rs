@@ -49,7 +49,8 @@ fn attributes() -> impl Strategy<Value = Vec<Attribute>> {
 
 prop_compose! {
     fn stream()(lists in [attributes(), attributes()], counts in [count(), count()], texts in [text(), text(), text(), text()]) -> Stream {
-        let ([resource, scope_attributes], [dropped_resource_attributes, dropped_scope_attributes]) = (lists, counts);
+        let [resource, scope_attributes] = lists;
+        let [dropped_resource_attributes, dropped_scope_attributes] = counts;
         let [resource_schema_url, scope_name, scope_version, scope_schema_url] = texts;
         Stream {
             resource, dropped_resource_attributes, resource_schema_url,
@@ -80,7 +81,8 @@ prop_compose! {
         (kind, status) in (select(Kind::ALL), select(Status::ALL)),
         (attributes, events, links) in (attributes(), vec(event(), 0..3), vec(link(), 0..3)),
     ) -> Span {
-        let ([trace_state, name, status_message], [flags, dropped_attributes, dropped_events, dropped_links]) = (texts, counts);
+        let [trace_state, name, status_message] = texts;
+        let [flags, dropped_attributes, dropped_events, dropped_links] = counts;
         Span {
             stream: Arc::default(), trace_id: TraceId(ids.0), span_id: SpanId(ids.1), parent_id: ids.2.map(SpanId),
             start_ns: times.0.min(times.1).max(1), duration_ns: times.0.max(1).abs_diff(times.1.max(1)),

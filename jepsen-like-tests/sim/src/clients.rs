@@ -200,7 +200,9 @@ impl Worker {
             self.send_aside(order.clone());
         }
         while R::now() < until {
-            let (world, request, node) = (self.world.clone(), order.clone(), self.target);
+            let world = self.world.clone();
+            let request = order.clone();
+            let node = self.target;
             let response = call(&self.world, node, self.wait_limit, move |running| {
                 node::write(world, node, running.group.clone(), request, NODE_LIMIT)
             })
@@ -252,10 +254,8 @@ impl Worker {
 
     /// Sends the same command from a second task, which ignores the response.
     fn send_aside(&mut self, order: Order) {
-        let (world, node) = (
-            self.world.clone(),
-            self.random.between(1, self.world.plan.last_node()),
-        );
+        let world = self.world.clone();
+        let node = self.random.between(1, self.world.plan.last_node());
         self.world.spawn(async move {
             let to = world.clone();
             let _ = call(&to, node, CALL_LIMIT, move |running| {
@@ -266,7 +266,8 @@ impl Worker {
     }
 
     fn query(&mut self) -> Query {
-        let (now_ms, pace) = (self.world.now_ms(), self.world.plan.pace);
+        let now_ms = self.world.now_ms();
+        let pace = self.world.plan.pace;
         let selector = operator::selector(&mut self.random, &self.world.plan, 400);
         let window = if self.random.permille(250) {
             (i64::MIN, i64::MAX)
@@ -278,7 +279,11 @@ impl Worker {
             selector,
             window,
             linearizable: self.random.permille(600),
-            choice: (self.world.plan.has_records).then(|| Choice::new(&mut self.random, &TENANTS)),
+            choice: self
+                .world
+                .plan
+                .has_records
+                .then(|| Choice::new(&mut self.random, &TENANTS)),
         }
     }
 
@@ -295,7 +300,8 @@ impl Worker {
             self.client.number, self.requests
         );
         let (acked, shown) = self.world.observer().floor();
-        let (world, request) = (self.world.clone(), query.clone());
+        let world = self.world.clone();
+        let request = query.clone();
         let response = call(&self.world, node, self.wait_limit, move |running| {
             node::read(world, node, running.clone(), request, NODE_LIMIT)
         })

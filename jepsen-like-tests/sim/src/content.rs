@@ -149,7 +149,8 @@ fn encode_part(part: &Part, catalogue: &Catalogue) -> Bytes {
         builder.delta(series, *t, Delta::Float(f64::from(*amount)));
     }
     for (named, t, number) in &part.exemplars {
-        let (value, labels) = (f64::from(*number), trace(*number));
+        let value = f64::from(*number);
+        let labels = trace(*number);
         match named {
             Named::Labels(at) => builder.exemplar(*at as u32, *t, value, &labels),
             Named::Id(id) => builder.known_exemplar(*id, *t, value, &labels),

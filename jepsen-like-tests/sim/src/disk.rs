@@ -139,7 +139,8 @@ impl Disk {
     /// Opens the database as a node does.
     pub fn mount(&self) -> anyhow::Result<Mounted> {
         let image = self.image(self.state.lock().image);
-        let (dir, scratch) = (image.join("db"), image.join("scratch"));
+        let dir = image.join("db");
+        let scratch = image.join("scratch");
         fs::create_dir_all(&dir)?;
         let db = Arc::new(quorate_raft_log::open_database(options()?, &dir, families())?);
         let store = Store::open(db.clone(), &scratch, StoreOptions::default())?;
@@ -183,7 +184,8 @@ impl Disk {
     /// change it. Returns how many unsynced bytes were lost.
     pub fn crash(&self, db: &Db, survival: Survival) -> anyhow::Result<u64> {
         let mut state = self.state.lock();
-        let (old, new) = (self.image(state.image), self.image(state.image + 1));
+        let old = self.image(state.image);
+        let new = self.image(state.image + 1);
         fs::create_dir_all(&new)?;
         // Links SST files and copies the rest, whatever RocksDB's threads are doing. It must not flush.
         Checkpoint::new(db)?.create_checkpoint_with_log_size(new.join("db"), u64::MAX)?;

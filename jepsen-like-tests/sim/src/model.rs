@@ -319,7 +319,9 @@ impl Model {
                 .id_of(part, *named, expected)
                 .filter(|id| *id != UNREGISTERED);
             if let Some(id) = id.filter(|_| time.contains(t)) {
-                let (series, t, number) = (self.ids[id as usize - 1], *t, *number);
+                let series = self.ids[id as usize - 1];
+                let t = *t;
+                let number = *number;
                 taken.push(Exemplar {
                     id,
                     series,
@@ -383,11 +385,13 @@ impl Model {
     }
 
     fn delete(&mut self, index: u64, erasure: &Erasure) {
-        let (start_ms, end_ms) = (erasure.start_ms, erasure.end_ms);
+        let start_ms = erasure.start_ms;
+        let end_ms = erasure.end_ms;
         if start_ms > end_ms {
             return;
         }
-        let (cut_ms, now_ms) = (self.gone_ms(erasure.selector.tenant), self.now_ms);
+        let cut_ms = self.gone_ms(erasure.selector.tenant);
+        let now_ms = self.now_ms;
         let takes_all = |(oldest_ms, newest_ms): (i64, i64)| {
             start_ms <= cut_ms.max(oldest_ms) && (start_ms..=end_ms).contains(&newest_ms)
         };

@@ -62,7 +62,8 @@ impl fmt::Display for MoveCounts {
             "  step           moves   kills of source  target  leader  meta leader"
         )?;
         for step in MoveStep::ALL {
-            let (name, moves) = (format!("{step:?}"), self.reached[step as usize]);
+            let name = format!("{step:?}");
+            let moves = self.reached[step as usize];
             let [source, target, leader, meta] = self.kills(step);
             write!(
                 f,

@@ -54,7 +54,8 @@ pub async fn move_replica(
     }
     world.start(moving.target).await;
     if R::timeout(MOVE_LIMIT, moving.end()).await.is_err() {
-        let (steps, placement) = (moving.steps.lock().clone(), world.meta().placement());
+        let steps = moving.steps.lock().clone();
+        let placement = world.meta().placement();
         world.violate(
             "not_live",
             format!("a move is stuck after {steps:?}: {placement:?}"),
@@ -129,7 +130,8 @@ impl Move {
         };
         let voters = self.world.meta().placement().replicas;
         let voters: Vec<ReplicaId> = voters.iter().map(|held| held.replica).collect();
-        let (log, replica) = (running.log.clone(), running.group.replica());
+        let log = running.log.clone();
+        let replica = running.group.replica();
         let pending = running
             .life
             .spawn(async move { log.has_left(GROUP, replica, &voters, LOOK * 6).await });

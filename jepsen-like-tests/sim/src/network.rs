@@ -402,7 +402,7 @@ impl Network for Link {
         let Some(to) = self.hub.place_of(target.replica) else {
             return Duration::ZERO;
         };
-        (self.hub).impair(|links| {
+        self.hub.impair(|links| {
             links
                 .round_trips
                 .get(&(self.node, to))
@@ -417,7 +417,8 @@ impl Network for Link {
         _: Lane,
         requests: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Responses, NetworkError>> {
-        let (hub, from) = (self.hub.clone(), self.node);
+        let hub = self.hub.clone();
+        let from = self.node;
         async move {
             R::sleep(hub.delay()).await;
             let (to, peer) = hub.find(target)?;
@@ -437,7 +438,8 @@ impl Network for Link {
                         late_duplicate(&duplicating, target, request.clone());
                     }
                     // A connection is reset when it is refused, or when its peer gets another route.
-                    let (bytes, route) = (request.len(), duplicating.connect(from, to, false));
+                    let bytes = request.len();
+                    let route = duplicating.connect(from, to, false);
                     if route.as_ref() != Ok(&path) || !out.send(request, bytes).await {
                         return;
                     }
@@ -476,7 +478,8 @@ impl Network for Link {
         payload: Bytes,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, NetworkError>> {
-        let (hub, from) = (self.hub.clone(), self.node);
+        let hub = self.hub.clone();
+        let from = self.node;
         let call = async move {
             let Some(place) = hub.place_of(target.replica) else {
                 return Err(NetworkError::Unreachable("no such replica".into()));
@@ -530,7 +533,8 @@ impl Network for Link {
         header: Bytes,
         frames: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Bytes, NetworkError>> {
-        let (hub, from) = (self.hub.clone(), self.node);
+        let hub = self.hub.clone();
+        let from = self.node;
         async move {
             let path = hub.connect(from, hub.place_of(target.replica).unwrap_or(CLIENTS), true)?;
             if !hub.carry_along(&path, Size::Other(0)).await {
@@ -598,7 +602,8 @@ fn gated(
         ended: false,
     };
     let frames = stream::unfold(start, move |mut ahead| {
-        let (gate, world) = (gate.clone(), world.clone());
+        let gate = gate.clone();
+        let world = world.clone();
         async move {
             loop {
                 if ahead.ended {

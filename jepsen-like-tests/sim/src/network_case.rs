@@ -183,13 +183,16 @@ impl Case {
             return larger_than_its_group(number);
         }
         let rest = number - Self::NAMED;
-        let (remedies, is_refused, cut) = (REMEDIES[(rest % 3) as usize], rest / 3 % 2 == 1, rest / 6);
+        let remedies = REMEDIES[(rest % 3) as usize];
+        let is_refused = rest / 3 % 2 == 1;
+        let cut = rest / 6;
         let (nodes, mut links) = if number < Self::ALL_OF_THREE {
             (3, links_of(3))
         } else {
             (5, links_of(5))
         };
-        let (mut random, mut bit) = (Random::new(number).fork("links", 0), 0..);
+        let mut random = Random::new(number).fork("links", 0);
+        let mut bit = 0..;
         // With more cuts, hardly any majority would be left.
         let share = random.between(50, 400);
         links.retain(|_| match nodes {

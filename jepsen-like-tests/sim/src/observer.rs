@@ -141,7 +141,8 @@ impl Observer {
         self.last.insert(node, Some(at.index));
         let got: Vec<Expected> = outcome.parts.iter().map(Expected::from).collect();
         if let Some(entry) = self.applied.get(at.index as usize) {
-            let (term, by) = (entry.term, entry.by);
+            let term = entry.term;
+            let by = entry.by;
             if term != at.term {
                 let detail = format!(
                     "index {}: node {by} applied it in term {term}, node {node} in term {}",
@@ -391,7 +392,8 @@ impl Observer {
                 self.acked_samples += 1;
                 let sent = self.sent.entry((series, t)).or_default();
                 let (other, before) = *sent.acked.get_or_insert((value, at.index));
-                let (first, last) = (before.min(at.index), before.max(at.index));
+                let first = before.min(at.index);
+                let last = before.max(at.index);
                 if other != value && !self.model.deleted_between(series, t, first, last) {
                     let detail =
                         format!("series {series} at {t}: {other:x?} and {value:x?} were both acknowledged");

@@ -47,7 +47,8 @@ pub fn order(random: &mut Random, plan: &Plan, now_ms: i64) -> Order {
 
 fn erasure(random: &mut Random, plan: &Plan, now_ms: i64) -> Erasure {
     let mut back = |ms: u64| now_ms - random.below(ms) as i64 * plan.pace;
-    let (a, b) = (back(8_000), back(8_000));
+    let a = back(8_000);
+    let b = back(8_000);
     let (start_ms, end_ms) = match random.below(6) {
         0 => (i64::MIN, i64::MAX),
         1 => (i64::MIN, a),

@@ -420,7 +420,8 @@ impl Plan {
 
     /// The plan of a [`Case`], on a fast network with fast disks.
     pub fn of_network_case(number: u64) -> Self {
-        let (case, plan) = (Case::new(number), Plan::new(number));
+        let case = Case::new(number);
+        let plan = Plan::new(number);
         let us = Duration::from_micros;
         Self {
             nodes: case.voters,
@@ -502,11 +503,14 @@ fn add_moves(faults: &mut Vec<(Duration, Fault)>, seed: u64, nodes: u64, lasts: 
     }
     faults.retain(|(_, fault)| !matches!(fault, Fault::Wipe { .. }));
     for _ in 0..r.between(1, 3) {
-        let (at, source) = (millis(r, 800, lasts.as_millis() as u64 * 2 / 3), victim(r, nodes));
+        let at = millis(r, 800, lasts.as_millis() as u64 * 2 / 3);
+        let source = victim(r, nodes);
         let mut crashes: Vec<MoveCrash> = (0..r.between(0, 4)).map(|_| move_crash(r)).collect();
         if r.permille(200) {
             // The target stays away after its promotion, so that the move is reverted.
-            let (step, party, down) = (MoveStep::Promote, Party::Target, millis(r, 1_500, 4_000));
+            let step = MoveStep::Promote;
+            let party = Party::Target;
+            let down = millis(r, 1_500, 4_000);
             crashes = vec![
                 MoveCrash {
                     step,

@@ -279,7 +279,8 @@ impl Idle {
 
     /// Proposes one entry on the leader.
     fn write(&self) -> NodeJoinHandle<WriteResponse> {
-        let (world, group) = (self.world.clone(), self.running.group.clone());
+        let world = self.world.clone();
+        let group = self.running.group.clone();
         let order = Order::Limits(world.plan.limits);
         self.running
             .life
@@ -306,7 +307,8 @@ impl Idle {
     }
 
     async fn follower_absent(&self) -> Result<(), Broken> {
-        let (hub, links) = (&self.world.hub, self.links(&self.followers[..1], Lost::Both));
+        let hub = &self.world.hub;
+        let links = self.links(&self.followers[..1], Lost::Both);
         hub.cut(&links);
         let written = self.write().await;
         // This is the length of the fault. The group may be quiet earlier, before the follower counts as absent.
@@ -358,7 +360,8 @@ impl Idle {
         R::sleep(WAKES_WITHIN).await;
         let before = sent();
         R::sleep(WAKES_WITHIN).await;
-        let (of_node, own) = (sent()[0] - before[0], sent()[1] - before[1]);
+        let of_node = sent()[0] - before[0];
+        let own = sent()[1] - before[1];
         let detail = format!("the leader sent {of_node} node heartbeats and {own} of its own");
         require(of_node == 0, "hung_disk_hidden", detail)
     }

@@ -93,7 +93,8 @@ impl Replication {
 
     /// Says what is wrong, if too few voters have the newest acknowledged entry.
     pub fn shortfall(&self) -> Option<String> {
-        let (entry, (_, voters)) = (self.acknowledged?, self.voters.as_ref()?);
+        let entry = self.acknowledged?;
+        let (_, voters) = self.voters.as_ref()?;
         let has_it = |voter: &&ReplicaId| self.extents.get(*voter).is_some_and(|extent| extent.has(entry));
         let holders: Vec<&ReplicaId> = voters.iter().filter(has_it).collect();
         (holders.len() * 2 <= voters.len()).then(|| {

@@ -81,7 +81,9 @@ pub fn run(plan: Plan, catalogue: &Arc<Catalogue>, options: RunOptions) -> anyho
     let directory = tempfile::Builder::new()
         .prefix("quorate-sim-")
         .tempdir_in(scratch())?;
-    let (seed, root, catalogue) = (plan.seed, directory.path().to_owned(), catalogue.clone());
+    let seed = plan.seed;
+    let root = directory.path().to_owned();
+    let catalogue = catalogue.clone();
     let simulation = async move {
         let life = Life::current().unwrap_or_else(|| panic!("the world has no life"));
         let world = World::new(plan, &root, life, catalogue, options.keep_trace)?;
@@ -192,7 +194,8 @@ async fn propose_limits(world: &Arc<World>) {
         let Some((node, running)) = world.leader().and_then(|n| Some((n, world.running(n)?))) else {
             continue;
         };
-        let (to, group) = (world.clone(), running.group.clone());
+        let to = world.clone();
+        let group = running.group.clone();
         let proposed = running
             .life
             .spawn(async move { node::write(to, node, group, Order::Limits(limits), CONVERGE_LIMIT).await });
@@ -335,7 +338,8 @@ async fn flush_all(world: &Arc<World>) {
         let Some(running) = world.running(node) else {
             continue;
         };
-        let (life, world) = (running.life.clone(), world.clone());
+        let life = running.life.clone();
+        let world = world.clone();
         let flushed = life.spawn(async move { node::flush_and_purge(&world, node, &running).await });
         let _ = flushed.await;
     }

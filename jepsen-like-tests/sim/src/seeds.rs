@@ -137,7 +137,8 @@ pub fn run_seeds(
 ) -> anyhow::Result<Summary> {
     let started = Instant::now();
     let catalogue = Arc::new(Catalogue::new());
-    let (next, stop) = (AtomicU64::new(seeds.start), AtomicBool::new(false));
+    let next = AtomicU64::new(seeds.start);
+    let stop = AtomicBool::new(false);
     let summary: Mutex<Summary> = Mutex::default();
     let work = || -> anyhow::Result<()> {
         while !stop.load(SeqCst) && limit.is_none_or(|limit| started.elapsed() < limit) {

@@ -137,7 +137,8 @@ mod tests {
     fn only_what_the_failure_needs_is_left() {
         let seed = busy_seed();
         let whole = Plan::new(seed);
-        let (first, second) = (whole.faults[1].clone(), whole.faults[4].clone());
+        let first = whole.faults[1].clone();
+        let second = whole.faults[4].clone();
         let client = whole.clients[1].number;
         let fails = |plan: Plan| {
             let needed = plan.faults.contains(&first)

@@ -18,7 +18,8 @@ pub(crate) fn vote_message(bytes: &[u8]) -> Option<(u64, u64, bool)> {
         }
         None
     };
-    let (term, candidate) = (varint()?, varint()?);
+    let term = varint()?;
+    let candidate = varint()?;
     let flag = *rest.get(1)?;
     (*version == 1).then_some((term, candidate, flag == 1))
 }

@@ -23,7 +23,8 @@ fn two_runs_of_a_seed_are_identical_to_the_byte() {
             let other = scope.spawn(|| recorded(plan.clone()));
             (recorded(plan.clone()), other.join().unwrap())
         });
-        let (trace, again) = (first.trace.unwrap(), second.trace.unwrap());
+        let trace = first.trace.unwrap();
+        let again = second.trace.unwrap();
         for (number, (line, other)) in trace.lines().zip(again.lines()).enumerate() {
             assert_eq!(line, other, "seed {seed}, line {number} of the trace");
         }
@@ -41,6 +42,7 @@ fn two_runs_of_a_seed_are_identical_to_the_byte() {
 
 #[test]
 fn seeds_differ() {
-    let (one, two) = (recorded(Plan::new(1)), recorded(Plan::new(2)));
+    let one = recorded(Plan::new(1));
+    let two = recorded(Plan::new(2));
     assert_ne!(one.digest, two.digest);
 }

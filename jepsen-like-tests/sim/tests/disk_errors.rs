@@ -176,7 +176,8 @@ fn child_node_at_work() {
         Ok(node) => node,
         Err(error) => return println!("the node does not start: {error}"),
     };
-    let (from, to) = (node.replica(FROM).unwrap(), node.replica(TO).unwrap());
+    let from = node.replica(FROM).unwrap();
+    let to = node.replica(TO).unwrap();
     node.append(&from, 4..=5);
     node.flush(&from);
     node.purge(3);
@@ -338,7 +339,8 @@ fn a_node_starts_again_after_any_call_to_the_disk_failed() {
     let next = AtomicUsize::new(0);
     // Each worker returns how its processes ended, and what was wrong afterwards.
     let work = || {
-        let (mut ends, mut wrong) = (BTreeMap::<String, u64>::new(), Vec::new());
+        let mut ends = BTreeMap::<String, u64>::new();
+        let mut wrong = Vec::new();
         loop {
             let Some((call, (error, errno))) = faults.get(next.fetch_add(1, Relaxed)).copied() else {
                 return (ends, wrong);

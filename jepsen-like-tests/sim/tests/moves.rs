@@ -26,7 +26,9 @@ fn plan(seed: u64, crashes: Vec<MoveCrash>) -> Plan {
         cancel_after: None,
     };
     plan.faults = vec![(Duration::from_millis(300), moving)];
-    (plan.nodes, plan.lasts, plan.series) = (3, Duration::from_secs(1), 4);
+    plan.nodes = 3;
+    plan.lasts = Duration::from_secs(1);
+    plan.series = 4;
     plan.conditions.loss_permille = 0;
     plan.clients.truncate(1);
     plan
@@ -35,7 +37,8 @@ fn plan(seed: u64, crashes: Vec<MoveCrash>) -> Plan {
 #[test]
 #[ignore = "long: make test-long"]
 fn a_move_ends_whoever_crashes_in_whichever_step() {
-    let (catalogue, mut seeds) = (Arc::new(Catalogue::new()), 0..);
+    let catalogue = Arc::new(Catalogue::new());
+    let mut seeds = 0..;
     for step in MoveStep::ALL {
         for party in Party::ALL {
             let mut crashes = vec![crash(step, party, 300)];
@@ -47,10 +50,8 @@ fn a_move_ends_whoever_crashes_in_whichever_step() {
             }
             let seed = seeds.next().unwrap();
             let outcome = run(plan(seed, crashes), &catalogue, RunOptions::default()).unwrap();
-            let (moves, what) = (
-                outcome.counts.moves,
-                format!("{party:?} at {step:?}, seed {seed}"),
-            );
+            let moves = outcome.counts.moves;
+            let what = format!("{party:?} at {step:?}, seed {seed}");
             assert!(outcome.violation.is_none(), "{what}: {:?}", outcome.violation);
             assert_eq!(moves.kills(step)[party as usize], 1, "{what}:\n{moves}");
             assert_eq!(moves.finished + moves.undone, 1, "{what}:\n{moves}");

@@ -17,7 +17,8 @@ fn check_seeds(seeds: Range<u64>, threads: usize) -> Summary {
         );
     }
     // Each of these events must have happened, or the runs prove nothing about it.
-    let (records, (_, flushes, snapshots, _)) = (summary.records, summary.others);
+    let records = summary.records;
+    let (_, flushes, snapshots, _) = summary.others;
     let counts = [
         flushes,
         snapshots,

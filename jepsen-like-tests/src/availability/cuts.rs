@@ -23,7 +23,8 @@ pub struct Cut {
 impl Cut {
     /// All ways to cut the six links of three nodes, of both sorts, in a random order. Cutting nothing is one of them.
     pub fn all_of_three(rng: &mut StdRng) -> Vec<Cut> {
-        let (links, mut all) = (Link::among(&[1, 2, 3]), Vec::new());
+        let links = Link::among(&[1, 2, 3]);
+        let mut all = Vec::new();
         for bits in 0..1 << links.len() {
             for sort in [Impairment::Lost, Impairment::Refused] {
                 let cut = links.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
@@ -65,7 +66,9 @@ impl FromStr for Cut {
             "closed" => Impairment::Closed,
             _ => bail!("expected lost, refused or closed, found {sort:?}"),
         };
-        let (known, mut impairments, mut nodes) = (Link::among(&[1, 2, 3, 4, 5]), Vec::new(), 3);
+        let known = Link::among(&[1, 2, 3, 4, 5]);
+        let mut impairments = Vec::new();
+        let mut nodes = 3;
         for name in links.split(',') {
             let link = known.iter().find(|link| link.to_string() == name);
             let link = link

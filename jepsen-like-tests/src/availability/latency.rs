@@ -30,10 +30,8 @@ const LEADS_AGAIN: Duration = Duration::from_secs(120);
 /// had time to adapt to the links.
 pub fn regions(options: &Options, measured: Duration) -> Result<Report> {
     let faults = |experiment: &Experiment<'_>| {
-        let (context, links) = (
-            &experiment.context,
-            Impairment::slow(Link::among(&NODES), BETWEEN_REGIONS),
-        );
+        let context = &experiment.context;
+        let links = Impairment::slow(Link::among(&NODES), BETWEEN_REGIONS);
         let span_us = span_after(context, RECOVERY, measured);
         say(format_args!(
             "{:?} of {}",
@@ -51,7 +49,8 @@ pub fn regions(options: &Options, measured: Duration) -> Result<Report> {
         let times_ms = write_times_ms(history, &NODES, &span_us);
         let failed =
             times_ms.iter().filter(|ms| ms.is_infinite()).count() + failed_appends(history, &span_us);
-        let (p50_ms, p99_ms) = (quantile_ms(&times_ms, 0.5), quantile_ms(&times_ms, 0.99));
+        let p50_ms = quantile_ms(&times_ms, 0.5);
+        let p99_ms = quantile_ms(&times_ms, 0.99);
         let p50 = format!(
             "p50 of {} writes in round trips ({p50_ms:.0} ms; p99 {p99_ms:.0} ms)",
             times_ms.len()
@@ -76,7 +75,8 @@ pub fn regions(options: &Options, measured: Duration) -> Result<Report> {
 /// a shard.
 pub fn distant(options: &Options, measured: Duration) -> Result<Report> {
     let faults = |experiment: &Experiment<'_>| {
-        let (context, mut cases) = (&experiment.context, Vec::new());
+        let context = &experiment.context;
+        let mut cases = Vec::new();
         let distances = DISTANCES_MS.map(Some).into_iter().chain([None]);
         for (node, distance_ms) in NODES.into_iter().cycle().zip(distances) {
             let (name, kind, impairments) = match distance_ms {
@@ -111,7 +111,8 @@ pub fn distant(options: &Options, measured: Duration) -> Result<Report> {
         |cases, history| {
             let compare = |(name, others, quiet_us, impaired_us): (String, Vec<u64>, _, _)| {
                 let p99_ms = |span_us| quantile_ms(&write_times_ms(history, &others, span_us), 0.99);
-                let (quiet_ms, impaired_ms) = (p99_ms(&quiet_us), p99_ms(&impaired_us));
+                let quiet_ms = p99_ms(&quiet_us);
+                let impaired_ms = p99_ms(&impaired_us);
                 let name = format!(
                     "one node {name}: p99 of writes at the others ({impaired_ms:.0} ms), times the quiet one ({quiet_ms:.0} ms)"
                 );

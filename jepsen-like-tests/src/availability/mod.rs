@@ -86,7 +86,8 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (availability, verdict) = (&self.availability, &self.verdict);
+        let availability = &self.availability;
+        let verdict = &self.verdict;
         writeln!(
             f,
             "{} faults were checked, {} of them with a connected majority; {} samples were acknowledged",
@@ -198,13 +199,12 @@ fn measure<T>(
     })?;
     let brokers = options.kafka.then(|| Brokers::start(&mut testbed)).transpose()?;
     testbed.start_all()?;
-    let (runtime, recorder) = (Runtime::new()?, Recorder::to_file(&directory.join(HISTORY))?);
+    let runtime = Runtime::new()?;
+    let recorder = Recorder::to_file(&directory.join(HISTORY))?;
     let outcome = (|| {
         let _cpu_monitor = CpuMonitor::start(&recorder);
-        let (context, nodes) = (
-            FaultContext::new(&testbed, recorder.clone(), runtime.handle().clone())?,
-            testbed.nodes(),
-        );
+        let context = FaultContext::new(&testbed, recorder.clone(), runtime.handle().clone())?;
+        let nodes = testbed.nodes();
         verify::heal(&testbed, &context).context("at the start")?;
         let services = runtime.block_on(Services::start(&testbed, brokers, &recorder))?;
         let workload = runtime

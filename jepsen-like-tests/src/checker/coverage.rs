@@ -26,8 +26,10 @@ pub fn fired(history: &[Operation]) -> BTreeMap<FaultKind, u64> {
 pub fn check_coverage(history: &[Operation]) -> Vec<Violation> {
     let mut violations = Vec::new();
     let mut wished: Option<BTreeSet<FaultKind>> = None;
-    let (mut begun, mut healed) = (BTreeMap::new(), BTreeSet::new());
-    let (mut acked, mut read) = (false, false);
+    let mut begun = BTreeMap::new();
+    let mut healed = BTreeSet::new();
+    let mut acked = false;
+    let mut read = false;
     for operation in history {
         match &operation.action {
             Action::Plan { wished: kinds, .. } => wished.get_or_insert_default().extend(kinds),

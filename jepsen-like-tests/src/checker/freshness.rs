@@ -239,7 +239,8 @@ mod tests {
     }
 
     fn query(script: &mut Script, level: Level, seen: Option<u64>) {
-        let (node, began_us) = (2, script.now_us + 1);
+        let node = 2;
+        let began_us = script.now_us + 1;
         let newest = seen.map(|seen| (FIRST_PROBE, seen)).into_iter().collect();
         let error = None;
         script.add(

@@ -101,7 +101,8 @@ impl Breach {
 impl fmt::Display for Breach {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sample = |entry: &Entry| {
-            let (writer, series) = (entry.series.writer, entry.series.number);
+            let writer = entry.series.writer;
+            let series = entry.series.number;
             format!(
                 "the sample at {} of series {series} of writer {writer}",
                 entry.timestamp_ms

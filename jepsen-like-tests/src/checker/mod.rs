@@ -296,7 +296,8 @@ mod tests {
         let path = directory.path().join("history.jsonl");
         let script = whole_run(|entries| _ = entries.pop());
         crate::history::write_lines(&script.operations, std::fs::File::create(&path).unwrap()).unwrap();
-        let (file, memory) = (check_file(&path).unwrap(), check_history(&script.operations));
+        let file = check_file(&path).unwrap();
+        let memory = check_history(&script.operations);
         assert_eq!((file.lost, file.by_checker), (1, memory.by_checker));
     }
 

@@ -10,7 +10,8 @@ use crate::history::{Action, Level, Operation};
 /// Checks linearizable reads against all responses before them: by log indexes, and by the newest probes.
 pub fn check_order(history: &[Operation]) -> Vec<Violation> {
     // `applied` is keyed by shard, and `probes` by the writer of a probe.
-    let (mut applied, mut probes) = (Marks::default(), Marks::default());
+    let mut applied = Marks::default();
+    let mut probes = Marks::default();
     for operation in history {
         match &operation.action {
             Action::Read(read) => {

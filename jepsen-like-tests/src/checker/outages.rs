@@ -54,7 +54,9 @@ fn blame(detail: String) -> Violation {
 }
 
 fn outages(history: &[Operation]) -> Vec<Range<u64>> {
-    let (mut outages, mut current, mut began_us) = (Vec::new(), None, None);
+    let mut outages = Vec::new();
+    let mut current = None;
+    let mut began_us = None;
     for operation in history {
         match &operation.action {
             Action::Fault {

@@ -56,7 +56,8 @@ impl Placement {
                 continue;
             }
             for series in &response.series {
-                let (writer, number) = (series.writer, series.number);
+                let writer = series.writer;
+                let number = series.number;
                 learn(SeriesId { writer, number }, epoch, shard.shard, "a read");
             }
         }

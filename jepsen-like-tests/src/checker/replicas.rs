@@ -56,8 +56,11 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
 /// Checks that what the nodes returned matches what the shards hold, with each series and sample counted once.
 fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Option<Violation> {
     let mut last: BTreeMap<u32, &Found> = BTreeMap::new();
-    let (mut node, mut strangers, mut kept) = (None, 0, None);
-    let (mut of_spans, mut of_services) = ((0, 0), (0, 0));
+    let mut node = None;
+    let mut strangers = 0;
+    let mut kept = None;
+    let mut of_spans = (0, 0);
+    let mut of_services = (0, 0);
     // The last node's result stands for all, because the others are compared with the same samples.
     for operation in history {
         match &operation.action {
@@ -123,7 +126,8 @@ mod tests {
     fn script(sums: &[(u64, Vec<GroupSum>)], series: u32) -> Vec<Operation> {
         let mut script = Script::default();
         for (node, groups) in sums {
-            let (node, groups) = (*node, groups.clone());
+            let node = *node;
+            let groups = groups.clone();
             script.add(Stage::Info, Action::Checksums { node, groups });
         }
         let group = Group {

@@ -303,7 +303,9 @@ impl Check<'_, '_> {
     }
 
     fn missing(&mut self, id: SeriesId, candidate: &Candidate) {
-        let (node, level, query) = (self.read.node, self.read.level, self.read.query.clone());
+        let node = self.read.node;
+        let level = self.read.level;
+        let query = self.read.query.clone();
         let entry = entry(id, candidate.timestamp_ms, candidate.bits);
         self.violations.push(match candidate.must {
             Some(Why::Prefix) => Violation::Prefix {

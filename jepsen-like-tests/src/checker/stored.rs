@@ -159,7 +159,8 @@ impl WriterChecker<'_> {
     /// Checks the usual case: one batch at a timestamp, which is either present or absent in all of the series.
     fn one(&mut self, series: &[(u32, u32)], known: &BatchOutcome, is_there: bool) {
         let batch = known.batch;
-        let (low, end) = (batch.first_series(), batch.first_series() + batch.series);
+        let low = batch.first_series();
+        let end = batch.first_series() + batch.series;
         let covered = || {
             let within = series
                 .iter()
@@ -198,7 +199,9 @@ impl WriterChecker<'_> {
         let of_series = contenders
             .iter()
             .filter_map(|known| Some((known, known.batch.bits_of(series)?)));
-        let (mut there, mut wanted, mut sent) = (Vec::new(), Vec::new(), Vec::new());
+        let mut there = Vec::new();
+        let mut wanted = Vec::new();
+        let mut sent = Vec::new();
         let timestamp_ms = contenders.first().map_or(0, |known| known.batch.timestamp_ms);
         for (known, bits) in of_series {
             let is_there = group.holds(known.batch.number);

@@ -33,7 +33,8 @@ pub(super) struct Script {
 impl Script {
     pub(super) fn add(&mut self, stage: Stage, action: Action) {
         self.now_us += 1_000;
-        let (index, time_us) = (self.operations.len() as u64, self.now_us);
+        let index = self.operations.len() as u64;
+        let time_us = self.now_us;
         self.operations.push(Operation {
             index,
             time_us,
@@ -95,7 +96,9 @@ impl Script {
     }
 
     pub(super) fn fault(&mut self, id: u64, kind: FaultKind, phase: Phase, victims: &[u64]) {
-        let (victims, detail, orphaned) = (victims.to_vec(), String::new(), Vec::new());
+        let victims = victims.to_vec();
+        let detail = String::new();
+        let orphaned = Vec::new();
         self.add(
             Stage::Info,
             Action::Fault {

@@ -185,7 +185,10 @@ mod tests {
     fn nothing_is_lost_by_sorting() {
         let recorder = Recorder::default();
         for number in 0..10 {
-            let (batch, receipts, counts, error) = (batch(number, number as i64), vec![], None, None);
+            let batch = batch(number, number as i64);
+            let receipts = vec![];
+            let counts = None;
+            let error = None;
             recorder.record(
                 Stage::Invoke,
                 Action::Write {

@@ -404,9 +404,13 @@ mod tests {
             },
         );
         recorder.record(Stage::Info, Action::Restart { node: 2 });
-        let (id, kind, detail) = (7, FaultKind::PowerCutAll, "all at once".to_owned());
+        let id = 7;
+        let kind = FaultKind::PowerCutAll;
+        let detail = "all at once".to_owned();
         for phase in [Phase::Begin, Phase::End] {
-            let (victims, orphaned, detail) = (vec![1, 2, 3], Vec::new(), detail.clone());
+            let victims = vec![1, 2, 3];
+            let orphaned = Vec::new();
+            let detail = detail.clone();
             let fault = Action::Fault {
                 id,
                 kind,

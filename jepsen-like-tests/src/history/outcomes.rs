@@ -153,7 +153,8 @@ impl WriterOutcomes {
             self.by_time
                 .partition_point(|at| self.batches[*at as usize].batch.timestamp_ms <= ms)
         };
-        let (first, end) = (position(after_ms), position(until_ms));
+        let first = position(after_ms);
+        let end = position(until_ms);
         self.by_time
             .get(first..end.max(first))
             .unwrap_or_default()
@@ -163,7 +164,8 @@ impl WriterOutcomes {
 
     /// Batches that may write to a series, in the order of timestamps.
     pub fn of_series(&self, series: u32) -> impl Iterator<Item = &BatchOutcome> {
-        let (mut first, mut end) = (0, self.by_time.len());
+        let mut first = 0;
+        let mut end = self.by_time.len();
         if let Some(known) = self.batches.first()
             && Kind::of(known.batch.writer) == Kind::Churn
         {
@@ -226,7 +228,8 @@ impl BatchOutcome {
         let is_first = counts.is_some_and(|counts| counts.duplicate == 0);
         let mut own: Vec<Commit> = Vec::with_capacity(receipts.len());
         for receipt in receipts {
-            let (shard, index) = (receipt.shard, receipt.index);
+            let shard = receipt.shard;
+            let index = receipt.index;
             match own.iter_mut().find(|commit| commit.shard == shard) {
                 Some(commit) => {
                     commit.all_at = commit.all_at.max(index);
@@ -369,7 +372,10 @@ mod tests {
             timestamp_ms: number as i64,
         };
         for number in 0..30 {
-            let (batch, receipts, counts, error) = (churn(number), Vec::new(), None, None);
+            let batch = churn(number);
+            let receipts = Vec::new();
+            let counts = None;
+            let error = None;
             recorder.record(
                 Stage::Invoke,
                 Action::Write {

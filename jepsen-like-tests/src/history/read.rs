@@ -225,7 +225,8 @@ impl Query {
     /// Returns the start and the end of the lookback window of each step of a range query. Only the last step's window
     /// equals the query's. The others are earlier.
     pub fn steps(&self) -> impl Iterator<Item = (i64, i64)> + use<> {
-        let (after_ms, until_ms) = (self.after_ms, self.until_ms);
+        let after_ms = self.after_ms;
+        let until_ms = self.until_ms;
         let step_ms = self.step_ms();
         (0..STEPS)
             .rev()

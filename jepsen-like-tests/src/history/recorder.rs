@@ -52,7 +52,8 @@ impl Recorder {
     pub fn record(&self, stage: Stage, action: Action) {
         let mut inner = self.lock();
         // The time is taken under the lock, so that times grow with the index.
-        let (index, time_us) = (inner.operations.len() as u64, self.now_us());
+        let index = inner.operations.len() as u64;
+        let time_us = self.now_us();
         let operation = Operation {
             index,
             time_us,

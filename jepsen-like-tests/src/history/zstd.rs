@@ -127,7 +127,8 @@ impl<R: BufRead> Read for Decoder<R> {
                 .context
                 .decompress_stream(&mut out, &mut input)
                 .map_err(failed)?;
-            let (taken, given) = (input.pos(), out.pos());
+            let taken = input.pos();
+            let given = out.pos();
             self.input.consume(taken);
             self.complete = left == 0;
             if given > 0 {

@@ -132,7 +132,8 @@ impl Progress {
             "moves are left"
         );
         for member in &status.members {
-            let (id, is_running) = (member.id, machines.is_running(member.id));
+            let id = member.id;
+            let is_running = machines.is_running(member.id);
             // Nothing is balanced while a node counts as down, so the lack of moves would say nothing.
             ensure!(
                 member.up == is_running,

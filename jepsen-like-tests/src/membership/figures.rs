@@ -144,7 +144,8 @@ impl Traffic {
 
     /// Compares what was copied with the minimum that is needed to get from the first status to the shares of `after`.
     pub(super) fn moved(&self, after: &MembershipStatus) -> Moved {
-        let (shares, all_bytes) = (shares(after), bytes(after).values().sum::<f64>());
+        let shares = shares(after);
+        let all_bytes = bytes(after).values().sum::<f64>();
         let all_replicas: f64 = replicas(after).values().sum();
         // A move that began and ended between two polls counts as one of average size.
         let size = |shard| self.sizes.get(shard).copied().unwrap_or(1.0 / all_replicas);
@@ -205,7 +206,8 @@ pub(super) struct Writes {
 
 impl Writes {
     pub(super) fn of(outcomes: &Outcomes, span_us: &Range<u64>) -> Writes {
-        let (mut times_ms, mut samples) = (Vec::new(), 0.0);
+        let mut times_ms = Vec::new();
+        let mut samples = 0.0;
         for known in outcomes
             .batches()
             .filter(|known| span_us.contains(&known.sent_us))
@@ -339,7 +341,8 @@ mod tests {
                 error: None,
             },
         };
-        let (ok, failed) = (Stage::Ok, Stage::Info);
+        let ok = Stage::Ok;
+        let failed = Stage::Info;
         let history = [
             (1, 0, 1, ok),
             (1, 1, 2, failed),

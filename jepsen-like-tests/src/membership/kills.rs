@@ -77,7 +77,9 @@ pub async fn run(programs: &Programs, options: Options, directory: &Path) -> Res
 
 async fn run_all(programs: &Programs, options: Options, directory: &Path, tally: &mut Tally) -> Result<()> {
     let mut rng = StdRng::seed_from_u64(options.seed);
-    let (mut time_left, mut operations_left, mut clusters) = (options.duration, options.operations, 0);
+    let mut time_left = options.duration;
+    let mut operations_left = options.operations;
+    let mut clusters = 0;
     while !time_left.is_zero() && operations_left > 0 {
         clusters += 1;
         let demand = Demand {
@@ -89,7 +91,8 @@ async fn run_all(programs: &Programs, options: Options, directory: &Path, tally:
         };
         let own = directory.join(format!("cluster-{clusters}"));
         let mut run = Run::start(programs, SHAPE, demand, &own).await?;
-        let (began, mut subject) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut subject = 0;
         for operation in CYCLE.into_iter().cycle().take(operations_left) {
             subject = match operation {
                 Operation::Join => run.machines.ids.iter().max().map_or(1, |highest| highest + 1),
@@ -128,7 +131,8 @@ async fn interrupt(
         Operation::Undrain => Change::Undrain(subject),
         Operation::Remove => Change::Remove(vec![subject]),
     };
-    let (began, mut kills) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut kills = Vec::new();
     let mut wanted = tally.rarest(operation, Step::Invited, rng);
     // The rules group stays in the step `Switching` for 10 s, and would otherwise get nearly all kills at that step.
     let spares_rules = rng.random_ratio(3, 4);

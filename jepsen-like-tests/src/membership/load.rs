@@ -72,7 +72,8 @@ pub async fn run(programs: &Programs, options: Options, directory: &Path) -> Res
         {
             probe.stop().await?;
         }
-        let (name, began_us) = (change.to_string(), recorder.now_us());
+        let name = change.to_string();
+        let began_us = recorder.now_us();
         changes.push(run.measure(change).await?);
         periods.push((name, began_us..recorder.now_us()));
         probe_new_nodes(&mut probes, &run.machines, &recorder)?;
@@ -108,10 +109,12 @@ fn probe_new_nodes(
 fn report_clients(recorder: &Recorder, periods: &[(String, Range<u64>)]) {
     let history = recorder.operations();
     let outcomes = Outcomes::of(&history);
-    let (mut quiet_ms, mut worst_ms) = (None, 0.0_f64);
+    let mut quiet_ms = None;
+    let mut worst_ms = 0.0_f64;
     say("period                 samples/s  p99 of writes  unacknowledged  queries  failed  longest outage");
     for (name, span_us) in periods {
-        let (writes, queries) = (Writes::of(&outcomes, span_us), Queries::of(&history, span_us));
+        let writes = Writes::of(&outcomes, span_us);
+        let queries = Queries::of(&history, span_us);
         say(format_args!(
             "{name:<22} {:>9.0} {:>11.1} ms {:>15} {:>8} {:>7} {:>13.2} s",
             writes.samples_per_second,

@@ -158,7 +158,8 @@ impl Machines {
 
     /// Replaces the program of one node after another, and finalizes the upgrade.
     pub(super) async fn upgrade(&mut self, program: &Path) -> Result<()> {
-        (self.program, self.is_release) = (program.to_owned(), false);
+        self.program = program.to_owned();
+        self.is_release = false;
         for id in self.ids.clone() {
             let at = self.position(id)?;
             let mut process = self.take_process(at, id)?;
@@ -233,11 +234,10 @@ impl Machines {
         let Node { id, http, grpc, .. } = self.all[at].address.clone();
         let node = self.node(at)?;
         node.starts += 1;
-        let (directory, flags) = (node.directory.clone(), node.flags.clone());
-        let (data_dir, log) = (
-            directory.join("data"),
-            directory.join(format!("start-{}.log", node.starts)),
-        );
+        let directory = node.directory.clone();
+        let flags = node.flags.clone();
+        let data_dir = directory.join("data");
+        let log = directory.join(format!("start-{}.log", node.starts));
         let server = Server {
             id,
             http,
@@ -342,7 +342,8 @@ impl Machines {
                 if !node.is_leaving || !process.log_tail().contains(REMOVED) {
                     bail!("crashed: {exit:#}");
                 }
-                (node.process, node.is_ready) = (None, false);
+                node.process = None;
+                node.is_ready = false;
             }
         }
         Ok(())

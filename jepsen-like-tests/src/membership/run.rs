@@ -132,7 +132,8 @@ impl Run {
     /// Makes a change, and waits until neither replicas nor leaders move. Prints and returns what was moved.
     pub(super) async fn measure(&mut self, change: Change) -> Result<Moved> {
         let mut traffic = Traffic::new(self.membership().await?);
-        let (began, name) = (Instant::now(), change.to_string());
+        let began = Instant::now();
+        let name = change.to_string();
         let mut progress = Progress::begin(change, &mut self.machines).await?;
         let after = loop {
             let status = progress.next(&mut self.machines, POLL).await?;
@@ -152,7 +153,8 @@ impl Run {
 
     /// Leaves the cluster alone for a time, and returns how many replicas it moves nevertheless.
     pub(super) async fn rest(&mut self, time: Duration) -> Result<usize> {
-        let (mut traffic, until) = (Traffic::new(self.membership().await?), Instant::now() + time);
+        let mut traffic = Traffic::new(self.membership().await?);
+        let until = Instant::now() + time;
         while Instant::now() < until {
             tokio::time::sleep(POLL).await;
             self.machines.reap()?;

@@ -153,7 +153,8 @@ impl Steps {
     }
 
     fn of_subject(&mut self, status: &MembershipStatus) -> Option<Moment> {
-        let (subject, group) = (Some(self.subject), None);
+        let subject = Some(self.subject);
+        let group = None;
         if status.removed.contains(&self.subject) && !std::mem::replace(&mut self.was_removed, true) {
             return Some(Moment {
                 step: Step::Removed,

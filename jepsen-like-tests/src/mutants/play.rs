@@ -215,7 +215,8 @@ async fn led_by_another(stage: &Stage, nodes: &[u64], than: u64) -> Result<()> {
 async fn forgotten_lease(stage: &Stage) -> Result<()> {
     let leader = stage.leader_of(1).await?;
     let others = stage.others(leader);
-    let (candidate, voter) = (others[0], others[1]);
+    let candidate = others[0];
+    let voter = others[1];
     probe(stage, leader, 0).await?;
     same_log(stage).await?;
     // If the voter still reached the candidate, the leader would hand over to it.
@@ -306,7 +307,8 @@ async fn look(stage: &Stage, node: u64) {
 async fn forgotten_vote(stage: &Stage) -> Result<bool> {
     let leader = stage.leader_of(1).await?;
     let others = stage.others(leader);
-    let (voter, candidate) = (others[0], others[1]);
+    let voter = others[0];
+    let candidate = others[1];
     stage.testbed.disk_fault(voter, DiskFault::Hang)?;
     stage.testbed.cut(&between(leader, voter))?;
     stage.testbed.cut(&between(leader, candidate))?;
@@ -381,7 +383,9 @@ async fn crash_in_flush(stage: &Stage) -> Result<()> {
 /// Makes one node miss writes. Of the two that have them, one then loses its disk and the other goes down. The two
 /// remaining nodes must not act as a majority.
 async fn wiped_disk_meets_straggler(stage: &Stage) -> Result<()> {
-    let (straggler, wiped, away) = (3, 2, 1);
+    let straggler = 3;
+    let wiped = 2;
+    let away = 1;
     stage.testbed.kill(straggler)?;
     stage.acknowledged(60).await?;
     stage.testbed.kill(away)?;
@@ -444,7 +448,8 @@ async fn far_clock(stage: &Stage) -> Result<()> {
 /// Sends requests to a node that can't reach one of the leaders, so that a part of each fails temporarily. Another part
 /// of some requests is refused permanently. Returns the batches that were given up because of a 400.
 async fn parts_fail(stage: &Stage) -> Result<Vec<Batch>> {
-    let (first, second) = (stage.leader_of(1).await?, leader_of_2_elsewhere(stage).await?);
+    let first = stage.leader_of(1).await?;
+    let second = leader_of_2_elsewhere(stage).await?;
     ensure!(first != second, "node {first} leads both shards");
     stage.refuse_in_a_circle(first, second)?;
     let http = Http::new(&stage.node(first)?.http, Duration::from_secs(10));
@@ -518,7 +523,8 @@ async fn late_samples(stage: &Stage) -> Result<u64> {
     };
     let mut outdated = 0;
     for round in 0..16 {
-        let (at_ms, value) = (end_ms - round * 7 * STEP_MS, round as f64);
+        let at_ms = end_ms - round * 7 * STEP_MS;
+        let value = round as f64;
         let written = client
             .write(vec![Series::new("late").sample(at_ms, value)])
             .await?;
@@ -534,7 +540,8 @@ async fn late_samples(stage: &Stage) -> Result<u64> {
 /// Runs the load of `months` until the retention of all tenants was shortened. Records what every node holds after that
 /// is undone.
 async fn months(stage: &Stage) -> Result<()> {
-    let (nodes, recorder) = (stage.testbed.nodes(), &stage.recorder);
+    let nodes = stage.testbed.nodes();
+    let recorder = &stage.recorder;
     let retention = RetentionWorkload::start_months(&nodes, stage.seed, recorder).await?;
     let shortest = Order::Retention {
         tenant: None,
@@ -561,7 +568,8 @@ async fn months(stage: &Stage) -> Result<()> {
 /// Returns the leader of shard 2. If that node leads shard 1 too, the leadership of shard 2 is moved to another node
 /// first.
 async fn leader_of_2_elsewhere(stage: &Stage) -> Result<u64> {
-    let (first, second) = (stage.leader_of(1).await?, stage.leader_of(2).await?);
+    let first = stage.leader_of(1).await?;
+    let second = stage.leader_of(2).await?;
     if first != second {
         return Ok(second);
     }

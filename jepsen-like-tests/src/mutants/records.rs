@@ -48,7 +48,8 @@ pub(super) async fn cut_off(stage: &Stage) -> Result<()> {
 
 /// Makes a leader die after it has written the counts of span metrics, but before its group has recorded that.
 pub(super) async fn crash_in_metrics(stage: &Stage) -> Result<()> {
-    let (load, testbed) = (start(stage, Spans).await?, &stage.testbed);
+    let load = start(stage, Spans).await?;
+    let testbed = &stage.testbed;
     testbed.kill_all()?;
     for id in testbed.ids() {
         testbed.start_node_with(id, &[("QUORATE_CRASH_AT".into(), CRASH_POINT.into())])?;

@@ -201,7 +201,8 @@ impl Stage {
 
 /// Returns both directions of the link between two nodes.
 pub(super) fn between(left: u64, right: u64) -> [(Peer, Peer); 2] {
-    let (left, right) = (Peer::Node(left), Peer::Node(right));
+    let left = Peer::Node(left);
+    let right = Peer::Node(right);
     [(left, right), (right, left)]
 }
 

@@ -104,7 +104,8 @@ pub(super) async fn check(stage: &Stage, played: Result<Extra>) -> Result<(Findi
         findings.add("outdated", extra.outdated);
         findings.add("vote_lost", extra.is_vote_lost.into());
     }
-    let (history, extra) = (Arc::new(history), Arc::new(played.unwrap_or_default()));
+    let history = Arc::new(history);
+    let extra = Arc::new(played.unwrap_or_default());
     let mut looks = JoinSet::new();
     for node in &nodes {
         for level in &levels {

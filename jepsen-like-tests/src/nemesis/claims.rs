@@ -100,7 +100,8 @@ impl Table {
         let Some(at) = self.entries.iter().position(|entry| entry.ticket == ticket) else {
             return false;
         };
-        let (mine, others) = (&self.entries[at], &self.entries);
+        let mine = &self.entries[at];
+        let others = &self.entries;
         let blocked = others
             .iter()
             .filter(|other| other.granted || other.ticket < ticket)

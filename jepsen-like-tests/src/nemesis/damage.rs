@@ -48,7 +48,8 @@ impl Damage {
 
     pub(super) fn rot(context: &FaultContext<'_>, rng: &mut StdRng) -> Damage {
         let files = [Rot::Wal(some_wal(rng)), Rot::Sst, Rot::Manifest];
-        let (what, seed) = (files[rng.random_range(0..files.len())], rng.random());
+        let what = files[rng.random_range(0..files.len())];
+        let seed = rng.random();
         Self::of(context.some_node(rng), Harm::Rot { what, seed })
     }
 

@@ -265,7 +265,8 @@ impl Fault for Impair {
     }
 
     fn during(&mut self, context: &FaultContext<'_>, hold: Duration) -> Result<()> {
-        let (pairs, mut rng) = (self.flapping_pairs(), StdRng::seed_from_u64(self.seed));
+        let pairs = self.flapping_pairs();
+        let mut rng = StdRng::seed_from_u64(self.seed);
         let until = Instant::now() + hold;
         let is_over = || Instant::now() >= until;
         while !is_over() {

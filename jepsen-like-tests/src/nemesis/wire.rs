@@ -23,7 +23,8 @@ pub(super) struct Disturb {
 impl Disturb {
     /// Packets take up to a third of an election timeout longer.
     pub(super) fn delay(context: &FaultContext<'_>, rng: &mut StdRng) -> Disturb {
-        let (delay_ms, jitter_ms) = (rng.random_range(5..=80), rng.random_range(0..=40));
+        let delay_ms = rng.random_range(5..=80);
+        let jitter_ms = rng.random_range(0..=40);
         let disturbance = Disturbance {
             delay_ms,
             jitter_ms,

@@ -38,7 +38,8 @@ pub(super) fn check_and_repair(
         note_reports(stage, &waiting, result)?;
     }
     readings.extend(stage.stop_readers());
-    let (ended, serving) = (stage.ended(), serving(stage, &waiting));
+    let ended = stage.ended();
+    let serving = serving(stage, &waiting);
 
     let mut allowance = mistake.allowance;
     if let (Some((node, kept_us)), Some(span)) = (mistake.only_copy, &mut allowance.if_reported)

@@ -32,7 +32,9 @@ impl Readers {
         let (stop, stopped) = watch::channel(false);
         let mut tasks = JoinSet::new();
         for node in nodes {
-            let (node, recorder, mut stopped) = (node.clone(), recorder.clone(), stopped.clone());
+            let node = node.clone();
+            let recorder = recorder.clone();
+            let mut stopped = stopped.clone();
             tasks.spawn(async move {
                 let mut readings = Vec::new();
                 let reading = async {

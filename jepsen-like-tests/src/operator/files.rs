@@ -137,7 +137,8 @@ mod tests {
 
     #[test]
     fn records_end_where_they_were_written() {
-        let (mut segment, mut ends) = (Vec::new(), Vec::new());
+        let mut segment = Vec::new();
+        let mut ends = Vec::new();
         // The second record leaves less than a header's space in its block, and the third spans several blocks.
         for bytes in [10, BLOCK - 27, 3 * BLOCK, 1] {
             segment.extend(framed(segment.len() as u64, bytes));

@@ -199,7 +199,8 @@ fn young_images(stage: &mut Stage) -> Result<Mistake> {
         )
     };
     stage.lead_from(newest)?;
-    let (from_us, before) = (stage.recorder.now_us(), terms(stage)?);
+    let from_us = stage.recorder.now_us();
+    let before = terms(stage)?;
     take_images(stage, &[first, second], Taken::Paused, None)?;
     stage.write_for_a_while()?;
     if terms(stage)? != before || before.iter().any(|(_, leads)| !leads) {

@@ -100,7 +100,9 @@ impl ScenarioResult {
 /// Formats the result as one line, followed by lines with the details if it is a failure.
 impl fmt::Display for ScenarioResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (scenario, seed, seconds) = (self.scenario, self.seed, self.took.as_secs());
+        let scenario = self.scenario;
+        let seed = self.seed;
+        let seconds = self.took.as_secs();
         write!(
             f,
             "scenario {scenario} seed {seed}: {} acknowledged samples in {seconds} s",
@@ -200,7 +202,8 @@ pub fn play_all(
     options: &ScenarioOptions,
     done: impl FnMut(ScenarioResult) + Send,
 ) {
-    let (scenarios, done) = (Mutex::new((0..).zip(scenarios)), Mutex::new(done));
+    let scenarios = Mutex::new((0..).zip(scenarios));
+    let done = Mutex::new(done);
     let next = || scenarios.lock().next();
     std::thread::scope(|scope| {
         for _ in 0..LANES {

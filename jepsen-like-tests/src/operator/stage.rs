@@ -118,7 +118,8 @@ impl Stage {
 
     /// Adds a line to `steps.log`, with the time both as in the nodes' logs and as in the history.
     pub(super) fn note(&self, step: impl std::fmt::Display) {
-        let (now, now_us) = (jiff::Timestamp::now(), self.recorder.now_us());
+        let now = jiff::Timestamp::now();
+        let now_us = self.recorder.now_us();
         // A failed write is ignored, because the log only helps to understand a failure.
         let _unwritten = writeln!(&self.steps, "{now:.3} {now_us:>10} {step}");
     }
@@ -260,7 +261,8 @@ impl Stage {
             let _inside = self.runtime.enter();
             client_of_all(&self.testbed.nodes()).max_attempts(3).connect()?
         };
-        let (wanted, from) = (self.rng.random_range(15..45), self.recorder.len());
+        let wanted = self.rng.random_range(15..45);
+        let from = self.recorder.len();
         let mut is_acked = false;
         wait::until("acknowledgements", WAIT_LIMIT, || {
             if gives_up(self) {
@@ -309,7 +311,8 @@ impl Stage {
         let nodes = self.testbed.nodes();
         for writer in FIRST_OWN_WRITER..FIRST_OWN_WRITER + FILLERS {
             let _inside = self.runtime.enter();
-            let (client, recorder) = (client_of_all(&nodes).connect()?, self.recorder.clone());
+            let client = client_of_all(&nodes).connect()?;
+            let recorder = self.recorder.clone();
             fillers.spawn(async move {
                 let first_ms = now_ms();
                 let mut number = 0;
@@ -366,7 +369,8 @@ impl Stage {
 
     /// Returns a moment such that these nodes have applied all that was acknowledged before it.
     pub(super) fn caught_up(&self, ids: &[u64]) -> Result<u64> {
-        let (now_us, observer) = (self.recorder.now_us(), self.observer()?);
+        let now_us = self.recorder.now_us();
+        let observer = self.observer()?;
         let running: Vec<u64> = NODES.into_iter().filter(|id| !self.down.contains(id)).collect();
         let mut committed = vec![0; self.shards as usize];
         for id in running {

@@ -105,7 +105,9 @@ impl Writers {
             .map(|address| Http::new(address, TIMEOUT))
             .collect();
         let threads = self.idle.drain(..).enumerate().map(|(at, writer)| {
-            let (servers, stop, any_acked) = (servers.clone(), stop.clone(), any_acked.clone());
+            let servers = servers.clone();
+            let stop = stop.clone();
+            let any_acked = any_acked.clone();
             std::thread::spawn(move || write(writer, &servers, at, &stop, &any_acked))
         });
         let threads = threads.collect();

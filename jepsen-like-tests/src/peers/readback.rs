@@ -23,7 +23,8 @@ pub fn read_all(
     window_ms: (i64, i64),
 ) -> Result<Vec<Entry>> {
     let http = Http::new(address, TIMEOUT);
-    let (from_ms, to_ms) = (window_ms.0 - MARGIN_MS, window_ms.1 + MARGIN_MS);
+    let from_ms = window_ms.0 - MARGIN_MS;
+    let to_ms = window_ms.1 + MARGIN_MS;
     let mut all = Vec::new();
     for writer in writers {
         let selector = SeriesId::selector_of(*writer);
@@ -46,7 +47,8 @@ fn range_selector(http: &Http, selector: &str, from_ms: i64, to_ms: i64) -> Resu
     for series in data["result"].as_array().context("no result")? {
         let id = series_of(&series["metric"])?;
         for sample in series["values"].as_array().context("no values")? {
-            let (time_s, value) = (sample[0].as_f64(), sample[1].as_str());
+            let time_s = sample[0].as_f64();
+            let value = sample[1].as_str();
             let value: f64 = value.context("no value")?.parse()?;
             entries.push(Entry {
                 series: id,

@@ -114,10 +114,8 @@ impl Chart<'_> {
     }
 
     fn bar(&self, markup: &mut Markup, fault: &FaultWindow, class: &str, y: f64) {
-        let (from, to) = (
-            self.x(fault.from_s),
-            self.x(fault.to_s.unwrap_or(self.timeline.end_s)),
-        );
+        let from = self.x(fault.from_s);
+        let to = self.x(fault.to_s.unwrap_or(self.timeline.end_s));
         let class = match fault.to_s {
             Some(_) => class.to_owned(),
             None => format!("{class} open"),
@@ -139,10 +137,8 @@ impl Chart<'_> {
     /// Shades a panel where there were faults.
     fn shade(&self, markup: &mut Markup, top: f64, height: f64) {
         for fault in &self.timeline.faults {
-            let (from, to) = (
-                self.x(fault.from_s),
-                self.x(fault.to_s.unwrap_or(self.timeline.end_s)),
-            );
+            let from = self.x(fault.from_s);
+            let to = self.x(fault.to_s.unwrap_or(self.timeline.end_s));
             let class = format!("shade {}", Family::of(fault.kind).name());
             let attributes: &[super::markup::Attribute] = &[
                 ("class", &class),
@@ -190,10 +186,8 @@ impl Chart<'_> {
     fn latency(&mut self, markup: &mut Markup) {
         let top = self.panel(markup, "Time to acknowledgement: p50 and, above it, p99", PANEL);
         self.shade(markup, top, PANEL);
-        let (low, high) = (
-            f64::from(LATENCY_DECADES.start),
-            f64::from(LATENCY_DECADES.end - 1),
-        );
+        let low = f64::from(LATENCY_DECADES.start);
+        let high = f64::from(LATENCY_DECADES.end - 1);
         let y = |ms: f64| top + PANEL * (1.0 - ((ms.max(1e-6).log10() - low) / (high - low)).clamp(0.0, 1.0));
         for decade in LATENCY_DECADES {
             let ms = 10_f64.powi(decade);
@@ -223,12 +217,14 @@ impl Chart<'_> {
                 }
                 Some(y) => {
                     path.push_str(&format!("M{} {}", Px(x), Px(y)));
-                    (drawing, alone) = (true, true);
+                    drawing = true;
+                    alone = true;
                 }
                 None => {
                     // With round caps a line of no length is a dot.
                     path.push_str(if alone { "h0" } else { "" });
-                    (drawing, alone) = (false, false);
+                    drawing = false;
+                    alone = false;
                 }
             }
         }
@@ -246,7 +242,8 @@ impl Chart<'_> {
     fn hover(&self, markup: &mut Markup, top: f64) {
         for (at, bucket) in self.timeline.buckets.iter().enumerate() {
             let from_s = at as f64 * self.timeline.bucket_s;
-            let (from, to) = (self.x(from_s), self.x(from_s + self.timeline.bucket_s));
+            let from = self.x(from_s);
+            let to = self.x(from_s + self.timeline.bucket_s);
             let latency = match (bucket.p50_ms, bucket.p99_ms) {
                 (Some(p50), Some(p99)) => format!(", p50 {}, p99 {}", Millis(p50), Millis(p99)),
                 _ => String::new(),
@@ -312,7 +309,8 @@ impl Chart<'_> {
 
     fn span(&self, markup: &mut Markup, shard: u32, span: &LeaderSpan, y: f64) {
         let Some(node) = span.node else { return };
-        let (from, to) = (self.x(span.from_s), self.x(span.to_s));
+        let from = self.x(span.from_s);
+        let to = self.x(span.to_s);
         let class = format!("leader node{}", node % NODE_COLOURS);
         let attributes: &[super::markup::Attribute] = &[
             ("class", &class),
@@ -322,7 +320,8 @@ impl Chart<'_> {
             ("height", &(LEADER_LANE - 3.0)),
         ];
         markup.element("rect", attributes, |rect| {
-            let (from, to) = (Clock(span.from_s), Clock(span.to_s));
+            let from = Clock(span.from_s);
+            let to = Clock(span.to_s);
             let text = format_args!("shard {shard}: node {node} in term {}, {from} to {to}", span.term);
             rect.leaf("title", &[], text);
         });

@@ -133,7 +133,9 @@ pub(crate) struct Clock(pub(crate) f64);
 impl Display for Clock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let all = self.0.max(0.0) as u64;
-        let (hours, minutes, seconds) = (all / 3_600, all / 60 % 60, all % 60);
+        let hours = all / 3_600;
+        let minutes = all / 60 % 60;
+        let seconds = all % 60;
         match hours {
             0 => write!(f, "{minutes}:{seconds:02}"),
             _ => write!(f, "{hours}:{minutes:02}:{seconds:02}"),

@@ -93,7 +93,8 @@ fn failed() -> RunSummary {
 
 /// Names of the elements of a page, in order; an error if they don't nest or something is not escaped.
 fn elements(page: &str) -> Result<Vec<String>, String> {
-    let (mut names, mut open) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut open = Vec::new();
     let page = page.strip_prefix("<!DOCTYPE html>\n").ok_or("no doctype")?;
     for (at, piece) in page.split('<').enumerate().skip(1) {
         let (tag, text) = piece
@@ -227,7 +228,8 @@ fn the_verdict_and_the_way_to_repeat_it_are_said() {
 fn it_is_written_where_it_is_wanted() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("run.html");
-    let (summary, history) = (failed(), eventful());
+    let summary = failed();
+    let history = eventful();
     write(&path, &summary, &history).unwrap();
     assert_eq!(std::fs::read_to_string(&path).unwrap(), page(&summary, &history));
     // For looking at it: QUORATE_REPORT_SAMPLES=directory.

@@ -321,7 +321,8 @@ fn check_cluster(
 
 /// Runs the nemesis, and monitors the cluster meanwhile.
 fn run_faults(options: &RunOptions, context: &FaultContext<'_>) -> (Result<()>, Injected, Vec<String>) {
-    let (stop_faults, stop_monitors) = (AtomicBool::new(false), AtomicBool::new(false));
+    let stop_faults = AtomicBool::new(false);
+    let stop_monitors = AtomicBool::new(false);
     let nemesis = Nemesis::new(context, options.mix, options.seed, options.duration, &stop_faults);
     std::thread::scope(|scope| {
         let leaders = scope.spawn(|| monitor::leaders(context, &stop_monitors));

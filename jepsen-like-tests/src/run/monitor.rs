@@ -107,7 +107,8 @@ mod tests {
     #[test]
     fn the_newest_term_counts_and_in_it_whoever_leads() {
         let old = view(1, 3, Some(1));
-        let (follower, leader) = (view(2, 4, None), view(3, 4, Some(3)));
+        let follower = view(2, 4, None);
+        let leader = view(3, 4, Some(3));
         assert_eq!(
             newest_leaders(&[old.clone(), follower.clone(), leader]),
             [(4, Some(3), 4)]

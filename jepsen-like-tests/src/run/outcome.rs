@@ -192,7 +192,8 @@ impl RunResult {
             wished: same.len() as u64,
             fired: self.fired.get(&same[0]).copied().unwrap_or_default(),
         };
-        let (network, medium) = (options.mix.wire, options.medium);
+        let network = options.mix.wire;
+        let medium = options.medium;
         let load = if let Some(archived) = &self.archived {
             format!("months of short-lived series, spans and lines; {archived}")
         } else if options.mix.months {

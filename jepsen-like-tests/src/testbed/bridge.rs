@@ -32,7 +32,8 @@ impl Bridge {
         );
         for node in nodes {
             command::run("ip", &["netns", "add", &names.namespace(*node)])?;
-            let (port, namespace) = (names.port(*node), names.namespace(*node));
+            let port = names.port(*node);
+            let namespace = names.namespace(*node);
             let _infallible = writeln!(
                 outer,
                 "link add name {port} type veth peer name eth0 address {} netns {namespace}\n\

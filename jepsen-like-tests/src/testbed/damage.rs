@@ -52,7 +52,9 @@ pub(super) fn tear_log_tail(data: &Path, wal: Wal, tear: Tear) -> Result<String>
 pub(crate) fn framed(at: u64, payload_bytes: usize) -> Vec<u8> {
     // The payload has no zeros, because zeros stand for lost bytes.
     let payload: Vec<u8> = (0..payload_bytes).map(|place| (place % 251) as u8 + 1).collect();
-    let (mut rest, mut record, mut begun) = (&payload[..], Vec::new(), false);
+    let mut rest = &payload[..];
+    let mut record = Vec::new();
+    let mut begun = false;
     while !rest.is_empty() {
         let left = BLOCK - (at as usize + record.len()) % BLOCK;
         if left < HEADER {
@@ -72,7 +74,8 @@ pub(crate) fn framed(at: u64, payload_bytes: usize) -> Vec<u8> {
         record.extend((part.len() as u16).to_le_bytes());
         record.push(kind);
         record.extend(part);
-        (rest, begun) = (after, true);
+        rest = after;
+        begun = true;
     }
     record
 }

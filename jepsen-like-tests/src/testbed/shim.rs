@@ -32,9 +32,11 @@ mod at {
 
 /// Compiles the shim into `directory`.
 pub(super) fn compile(directory: &Path) -> Result<PathBuf> {
-    let (source, library) = (directory.join("faults.c"), directory.join("faults.so"));
+    let source = directory.join("faults.c");
+    let library = directory.join("faults.so");
     std::fs::write(&source, SOURCE)?;
-    let (from, to) = (source.to_str(), library.to_str());
+    let from = source.to_str();
+    let to = library.to_str();
     let (from, to) = from.zip(to).context("the directory's path is not text")?;
     command::run(
         "cc",
@@ -243,8 +245,11 @@ mod tests {
                 .unwrap()
                 .as_secs_f64()
         };
-        let (real_s, monotonic, uptime) = (since_1970(), Instant::now(), uptime_s());
-        let (lock, condition) = (Mutex::new(()), Condvar::new());
+        let real_s = since_1970();
+        let monotonic = Instant::now();
+        let uptime = uptime_s();
+        let lock = Mutex::new(());
+        let condition = Condvar::new();
         let mut waits = 0;
         // Half a second of the shown clock at a time.
         while uptime_s() - uptime < 0.99 {

@@ -71,7 +71,8 @@ impl Switch {
     pub(super) fn create(names: &Names, nodes: &[u64], seed: u64) -> Result<Switch> {
         let mut ports = Vec::new();
         for node in nodes {
-            let (port, namespace) = (names.port(*node), names.namespace(*node));
+            let port = names.port(*node);
+            let namespace = names.namespace(*node);
             command::run("ip", &["netns", "add", &namespace])?;
             ports.push(Port::open(Peer::Node(*node), &port, names)?);
             let address = in_hex(names.hardware_address(Some(*node)));
@@ -350,7 +351,8 @@ impl Forwarding {
             return;
         }
         self.sequence += 1;
-        let (sequence, frame) = (self.sequence, frame.to_vec());
+        let sequence = self.sequence;
+        let frame = frame.to_vec();
         self.held.push(Reverse(Held {
             due,
             sequence,

@@ -52,8 +52,10 @@ impl Alerts {
             Ok(client.set_rules("rules.yml", RULES).await?)
         })
         .await?;
-        let (events, (stop, stopped)) = (Events::default(), watch::channel(false));
-        let (mut webhook, mut causes) = (JoinSet::new(), JoinSet::new());
+        let events = Events::default();
+        let (stop, stopped) = watch::channel(false);
+        let mut webhook = JoinSet::new();
+        let mut causes = JoinSet::new();
         let noted = events.clone();
         webhook.spawn(quorate_mocks::serve(listener, move |incoming| {
             receive(incoming, noted.clone())
@@ -132,7 +134,8 @@ async fn receive(incoming: Incoming, events: Events) -> Response {
     };
     match event_of(&request) {
         Ok(event) => {
-            let (id, at_ms) = (request.header("idempotency-key").to_owned(), now_ms());
+            let id = request.header("idempotency-key").to_owned();
+            let at_ms = now_ms();
             events
                 .lock()
                 .entry(event)

@@ -68,7 +68,8 @@ impl Load {
         let interval = Duration::from_secs_f64(f64::from(series * count) / samples_per_second as f64);
         let mut writers = JoinSet::new();
         for (writer, target) in MANY_WRITERS.zip(targets.into_iter().cycle()) {
-            let (recorder, mut stopped) = (recorder.clone(), stopped.clone());
+            let recorder = recorder.clone();
+            let mut stopped = stopped.clone();
             writers.spawn(async move {
                 // The writers are staggered, because they would otherwise all send at the same moment.
                 tokio::select! {

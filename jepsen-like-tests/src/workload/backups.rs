@@ -40,7 +40,8 @@ impl Backups {
         back_up(&client).await.context("the first backup")?;
         let (stop, stopped) = watch::channel(false);
         // The compiler can't prove that these calls may move between threads.
-        let (runtime, own) = (tokio::runtime::Handle::current(), client.clone());
+        let runtime = tokio::runtime::Handle::current();
+        let own = client.clone();
         let task = tokio::task::spawn_blocking(move || runtime.block_on(repeat(own, store, stopped)));
         Ok(Backups { client, stop, task })
     }

@@ -37,7 +37,9 @@ impl Deltas {
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = stop.clone();
         let sender = std::thread::spawn(move || {
-            let (mut nodes, mut delta, mut sum) = (nodes.iter().cycle(), 0, 0);
+            let mut nodes = nodes.iter().cycle();
+            let mut delta = 0;
+            let mut sum = 0;
             while !stopped.load(Ordering::Relaxed) {
                 delta += 1;
                 let body = request(delta, now_ms()).to_string();

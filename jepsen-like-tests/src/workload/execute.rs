@@ -29,14 +29,16 @@ pub(super) async fn execute(
     let expression = query.expression();
     let (response, report) = match query.form {
         Form::Raw => {
-            let (start_ms, end_ms) = (query.after_ms + 1, query.until_ms);
+            let start_ms = query.after_ms + 1;
+            let end_ms = query.until_ms;
             let response = client.read(&expression, start_ms, end_ms, read).await?;
             (of_series(response.series), response.report)
         }
         Form::Steps => {
             let steps: Vec<(i64, i64)> = query.steps().collect();
             let times = || steps.iter().map(|(_, until_ms)| *until_ms);
-            let (start_ms, end_ms) = (times().min().unwrap_or(0), times().max().unwrap_or(0));
+            let start_ms = times().min().unwrap_or(0);
+            let end_ms = times().max().unwrap_or(0);
             let step_ms = times().nth(1).map_or(1, |second_ms| second_ms - start_ms).max(1);
             let window = RangeWindow {
                 start_ms,

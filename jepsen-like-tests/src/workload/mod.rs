@@ -138,7 +138,8 @@ pub fn start_appends(
         writers: LOAD_WRITERS,
         series: LOAD_SERIES,
     };
-    let ((stop, stopped), mut tasks) = (watch::channel(false), JoinSet::new());
+    let (stop, stopped) = watch::channel(false);
+    let mut tasks = JoinSet::new();
     let mut catalogue = Catalogue::default();
     (0..load.writers).for_each(|writer| catalogue.add(writer, load.series));
     readers::start(

@@ -36,7 +36,8 @@ pub(super) fn start(
     for node in nodes {
         targets.extend(Target::of_node(node)?);
     }
-    let (recorder, stopped) = (recorder.clone(), stopped.clone());
+    let recorder = recorder.clone();
+    let stopped = stopped.clone();
     tasks.spawn(async move {
         let mut rounds = Rounds::new(writer, seed);
         let mut pace = Pace::new(INTERVAL, stopped);
@@ -115,7 +116,8 @@ mod tests {
     #[test]
     fn contenders_have_one_time_and_different_values() {
         let mut rounds = Rounds::new(Kind::Overwrite.writer(0), 3);
-        let (mut old, mut bits) = (0, std::collections::HashSet::new());
+        let mut old = 0;
+        let mut bits = std::collections::HashSet::new();
         for at in 0..300 {
             let contenders = rounds.next(1_000 + at);
             let time = contenders[0].timestamp_ms;

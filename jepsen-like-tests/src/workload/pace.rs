@@ -84,7 +84,8 @@ impl Pace {
     /// Waits until the next request is due, and returns its permit. Returns `None` when it is time to stop.
     pub(super) async fn next(&mut self) -> Option<OwnedSemaphorePermit> {
         let permits = self.permits.clone();
-        let (due, interval) = (self.due, self.interval);
+        let due = self.due;
+        let interval = self.interval;
         let permit = async {
             tokio::time::sleep_until(due).await;
             permits.acquire_owned().await.ok()

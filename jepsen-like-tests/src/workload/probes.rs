@@ -90,7 +90,8 @@ impl Probes {
         let client = node.client().max_attempts(1).timeout(QUERY_TIMEOUT).connect()?;
         let (stop, stopped) = watch::channel(false);
         let mut tasks = JoinSet::new();
-        let (level, recorder) = (Level::Linearizable, recorder.clone());
+        let level = Level::Linearizable;
+        let recorder = recorder.clone();
         tasks.spawn(query_steadily(
             node.id,
             level,
@@ -169,7 +170,8 @@ async fn write_steadily(
         };
         batch.number += 1;
         batch.timestamp_ms = now_ms().max(batch.timestamp_ms + 1);
-        let (client, recorder) = (client.clone(), recorder.clone());
+        let client = client.clone();
+        let recorder = recorder.clone();
         recorder.record(
             Stage::Invoke,
             Action::Write {
@@ -205,7 +207,8 @@ async fn query_steadily(
         let Ok(permit) = permits.clone().acquire_owned().await else {
             break;
         };
-        let (client, recorder) = (client.clone(), recorder.clone());
+        let client = client.clone();
+        let recorder = recorder.clone();
         tokio::spawn(async move {
             let began_us = recorder.now_us();
             let (stage, newest, error) = match newest(&client, level).await {

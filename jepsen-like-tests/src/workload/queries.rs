@@ -221,7 +221,9 @@ mod tests {
             catalogue.add(kind.writer(1), 20);
         }
         let mut queries = QueryGenerator::new(catalogue.clone(), 5);
-        let (mut forms, mut operators, mut several) = (BTreeSet::new(), BTreeSet::new(), 0);
+        let mut forms = BTreeSet::new();
+        let mut operators = BTreeSet::new();
+        let mut several = 0;
         for _ in 0..2_000 {
             let query = queries.next(1_000_000, 2_000_000).unwrap();
             assert!(query.after_ms < query.until_ms);

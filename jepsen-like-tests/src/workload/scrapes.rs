@@ -61,7 +61,8 @@ impl Scrapes {
             Vec::from_iter(0..targets),
             listener.local_addr()?
         );
-        let (client, stalls) = (client.with_tenant(tenant)?, Arc::default());
+        let client = client.with_tenant(tenant)?;
+        let stalls = Arc::default();
         let mut tasks = JoinSet::new();
         tasks.spawn(serve(listener));
         tasks.spawn(probe(client.clone(), Arc::clone(&stalls)));

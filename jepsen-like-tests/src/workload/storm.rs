@@ -28,7 +28,8 @@ pub(super) fn start(
     for node in nodes {
         targets.extend(Target::of_node(node)?);
     }
-    let (recorder, stopped) = (recorder.clone(), stopped.clone());
+    let recorder = recorder.clone();
+    let stopped = stopped.clone();
     tasks.spawn(async move {
         let mut batches = Batches::new(writer, SERIES, 0);
         let mut pace = Pace::new(INTERVAL, stopped);

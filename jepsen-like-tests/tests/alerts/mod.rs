@@ -217,7 +217,8 @@ async fn a_storm_is_delivered_though_its_leader_dies() -> Result<()> {
     let config = "route: {receiver: all, group_by: [round], group_wait: 0s}\n\
                   receivers: [{name: all, webhook_configs: [{url: 'http://$http/'}]}]";
     receivers.configure(&client, config).await?;
-    let (now_ms, padding) = (now_ms()?, "x".repeat(1_000));
+    let now_ms = now_ms()?;
+    let padding = "x".repeat(1_000);
     let series = (0..ALERTS).map(|round| {
         let series = Series::new("broken").label("round", round.to_string());
         series.label("padding", &padding).sample(now_ms, 1.0)

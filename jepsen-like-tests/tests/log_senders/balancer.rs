@@ -71,7 +71,9 @@ impl Balancer {
         let mut state = self.state.lock();
         // Some senders retry once by default, which would hide a recipe's missing setting.
         let failures = if fault == Fault::Unavailable { 2 } else { 1 };
-        (state.fault, state.failures_due, state.has_recovered) = (Some(fault), failures, false);
+        state.fault = Some(fault);
+        state.failures_due = failures;
+        state.has_recovered = false;
     }
 
     /// Fails until the sender has hit the expected fault, if there is one, and has written successfully since.

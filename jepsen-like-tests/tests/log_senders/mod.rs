@@ -86,7 +86,8 @@ fn rsyslog_queues_on_disk_while_no_node_responds() -> Result<()> {
 
 /// Gives each sender an address that leads to the first node.
 fn prepare(servers: &mut [Server], directory: &Path) -> Result<Vec<Running>> {
-    let (selected, syslog) = (programs::selected(), ports::free_address()?);
+    let selected = programs::selected();
+    let syslog = ports::free_address()?;
     ensure!(!selected.is_empty(), "QUORATE_TEST_SENDERS selects no sender");
     if selected.iter().any(|sender| sender.way == Way::Syslog) {
         servers[0]
@@ -215,7 +216,8 @@ impl Scene<'_> {
         let at_restart = self.written.load(Ordering::SeqCst);
 
         // Each node enforces the rate on its own, so only the first one responds with 503.
-        let (flooded, retries) = (Http::new(&first.http, LIMIT), self.grpc_retries());
+        let flooded = Http::new(&first.http, LIMIT);
+        let retries = self.grpc_retries();
         write_filler(&flooded, BURST_SECONDS)?;
         let flood = || write_filler(&flooded, 1).map(drop);
         meanwhile(PACE, flood, || {
@@ -258,7 +260,8 @@ impl Scene<'_> {
 
     /// Waits until each sender has stored a line that is written from now on.
     fn await_new_lines(&mut self, what: &str) -> Result<()> {
-        let (reader, next) = (self.reader, self.written.load(Ordering::SeqCst));
+        let reader = self.reader;
+        let next = self.written.load(Ordering::SeqCst);
         self.await_each(what, |running| {
             let stored = lines::newest(reader, running.sender.name, 1)?;
             ensure!(stored.range(next..).next().is_some(), "it has stored none");

@@ -181,7 +181,8 @@ impl Sender {
     pub(super) fn start(&self, site: &Site) -> Result<Vec<Process>> {
         std::fs::create_dir(&site.directory)?;
         File::create(site.input())?;
-        let (mut processes, mut address) = (Vec::new(), site.address.clone());
+        let mut processes = Vec::new();
+        let mut address = site.address.clone();
         if self.program == NodeBehindNginx {
             address = ports::free_address()?;
             processes.push(nginx(site, &address)?);
@@ -223,7 +224,8 @@ impl Sender {
             Syslog => recipe(self.recipe, &[("5514", site.port())])?,
             _ => site.with_address(self.recipe)?,
         };
-        let (directory, input) = (&site.directory, site.input());
+        let directory = &site.directory;
+        let input = site.input();
         let config = format!(
             "global(workDirectory={directory:?})\n\
              module(load=\"imfile\")\n\
@@ -239,7 +241,8 @@ impl Sender {
     }
 
     fn syslog_ng(&self, site: &Site) -> Result<Command> {
-        let (root, directory) = (path_in("QUORATE_TEST_SHIPPERS")?, &site.directory);
+        let root = path_in("QUORATE_TEST_SHIPPERS")?;
+        let directory = &site.directory;
         let address = match self.way {
             Syslog => ("5514", site.port()),
             _ => (HTTP, site.address.as_str()),
@@ -309,7 +312,8 @@ fn libraries() -> Result<PathBuf> {
 
 /// A program of the packages that `make test-senders` has unpacked.
 fn unpacked(program: &str) -> Result<Command> {
-    let (root, libraries) = (path_in("QUORATE_TEST_SHIPPERS")?, libraries()?);
+    let root = path_in("QUORATE_TEST_SHIPPERS")?;
+    let libraries = libraries()?;
     // Some packages have their libraries below /lib.
     let below_lib = root.join("lib").join(libraries.file_name().unwrap());
     let path = std::env::join_paths([libraries, below_lib, root.join("usr/lib/syslog-ng")])?;

@@ -50,7 +50,8 @@ async fn a_pair_and_aggregates_outlive_a_server_and_a_node() -> Result<()> {
             Prometheus::start(cluster.directory(), replica, |_| config.to_string())?,
         );
     }
-    let (stop, mut senders) = (watch::Sender::new(false), JoinSet::new());
+    let stop = watch::Sender::new(false);
+    let mut senders = JoinSet::new();
     for tenant in 0..TENANTS {
         senders.spawn(aggregate(
             apply(&cluster, &tenant.to_string(), AGGREGATION).await?,
@@ -171,7 +172,9 @@ fn check_pair(stored: &[(i64, f64)], scraped: &[(i64, f64)]) -> Result<()> {
 
 /// Sends counters, each request twice and to changing nodes. Then checks their aggregates.
 async fn aggregate(client: Client, stop: watch::Receiver<bool>) -> Result<()> {
-    let (mut rounds, mut acknowledged, mut time_ms) = (0, 0, 0);
+    let mut rounds = 0;
+    let mut acknowledged = 0;
+    let mut time_ms = 0;
     while acknowledged == 0 || !*stop.borrow() {
         tokio::time::sleep(Duration::from_millis(300)).await;
         time_ms = now_ms();

@@ -44,7 +44,8 @@ impl ItemRef {
 
     /// Reads what [`Self::encode_all`] has written.
     pub fn decode_all(bytes: &[u8]) -> Option<Vec<ItemRef>> {
-        let (mut reader, mut items) = (Reader::new(bytes), Vec::new());
+        let mut reader = Reader::new(bytes);
+        let mut items = Vec::new();
         while !reader.is_empty() {
             items.push(ItemRef::decode(&mut reader)?);
         }
@@ -96,7 +97,8 @@ impl Directory {
 
     /// Returns the last frame that begins at or before `key`, or else the first frame. The rows must be sorted.
     pub fn frame_of_key(&self, key: &[u8]) -> usize {
-        let (mut low, mut high) = (0, self.frames());
+        let mut low = 0;
+        let mut high = self.frames();
         while high - low > 1 {
             let middle = low.midpoint(high);
             if self.first_key(middle) <= key {

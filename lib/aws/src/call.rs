@@ -97,7 +97,8 @@ impl<'a> Call<'a> {
 
     /// The request, signed at `now_ms` since the Unix epoch.
     pub fn signed(&self, credentials: &Credentials, now_ms: i64) -> HttpRequest {
-        let (mut request, (_, host, path)) = (self.unsigned(), self.place());
+        let mut request = self.unsigned();
+        let (_, host, path) = self.place();
         let now = Timestamp::from_millisecond(now_ms).unwrap_or_default();
         let time = now.strftime("%Y%m%dT%H%M%SZ").to_string();
         request.headers.push(("X-Amz-Date", time.clone()));
@@ -133,7 +134,8 @@ impl<'a> Call<'a> {
                 let key = hmac::Key::new(hmac::HMAC_SHA256, &key);
                 hmac::sign(&key, part.as_bytes()).as_ref().to_vec()
             });
-        let (access_key, signature) = (&credentials.access_key, hex(&signature));
+        let access_key = &credentials.access_key;
+        let signature = hex(&signature);
         let authorization = format!(
             "AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={names}, Signature={signature}"
         );

@@ -175,7 +175,8 @@ fn index(arguments: &[Value], budget: &mut Budget) -> Result<Value, ExecError> {
             }
             (Value::Nil, ..) => return Err(ExecError::IndexOfNil),
             (other, ..) => {
-                let (other, key) = (other.type_name(), key.type_name());
+                let other = other.type_name();
+                let key = key.type_name();
                 return Err(ExecError::NotIndexable { item: other, key });
             }
         };
@@ -200,7 +201,8 @@ fn slice(arguments: &[Value], budget: &mut Budget) -> Result<Value, ExecError> {
             .ok_or(ExecError::IndexOutOfRange(*bound)),
         Some(other) => Err(ExecError::SliceIndexType(other.type_name())),
     };
-    let (start, end) = (bound(0, 0)?, bound(1, length)?);
+    let start = bound(0, 0)?;
+    let end = bound(1, length)?;
     if start > end {
         return Err(ExecError::SliceBounds { start, end });
     }

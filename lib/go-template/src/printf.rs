@@ -305,7 +305,8 @@ fn integer(number: i64, verb: char, flags: &Flags) -> Option<String> {
 
 fn float(number: f64, verb: char, flags: &Flags) -> Option<String> {
     let precision = flags.precision.map(|precision| precision.min(MAX_DECIMALS));
-    let (size, decimals) = (number.abs(), precision.unwrap_or(6));
+    let size = number.abs();
+    let decimals = precision.unwrap_or(6);
     let digits = match verb {
         'f' | 'F' => format!("{size:.decimals$}"),
         'e' | 'E' => format_exponent(size, decimals),

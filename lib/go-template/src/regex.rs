@@ -86,7 +86,8 @@ impl Searches {
             0
         };
         let pass = size.work_of(text).saturating_mul(1 + restarts);
-        let (mut matches, mut matched_bytes) = (text.len() + 1, text.len());
+        let mut matches = text.len() + 1;
+        let mut matched_bytes = text.len();
         if matches.saturating_mul(replacement.len()) > UNMEASURED_BYTES {
             budget.work(pass.saturating_mul(2))?;
             budget.room_for(2 * text.len())?;
@@ -149,7 +150,8 @@ impl Size {
     /// compiled.
     fn of(pattern: &str) -> Size {
         let mut size = Size::default();
-        let (mut repeats, mut branches) = (false, false);
+        let mut repeats = false;
+        let mut branches = false;
         // `open` has the number of positions before each open group, and `last` that of the item that a repetition
         // would repeat.
         let mut open = Vec::new();

@@ -91,7 +91,8 @@ mod tests {
 
     /// Makes ten writes of a quarter of a piece, and returns the numbers of those that were followed by a sync.
     fn synced_after() -> Vec<usize> {
-        let (mut pacer, mut synced) = (Pacer::default(), Vec::new());
+        let mut pacer = Pacer::default();
+        let mut synced = Vec::new();
         for write in 1..=10 {
             let sync = || {
                 synced.push(write);

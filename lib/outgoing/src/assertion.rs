@@ -74,7 +74,8 @@ fn rsa_key(pem: &str) -> Option<EncodingKey> {
         PrivateKeyDer::Pkcs8(key) => {
             let wrapped = yasna::parse_der(key.secret_pkcs8_der(), |reader| {
                 reader.read_sequence(|fields| {
-                    let (_version, _algorithm) = (fields.next().read_der()?, fields.next().read_der()?);
+                    let _version = fields.next().read_der()?;
+                    let _algorithm = fields.next().read_der()?;
                     let wrapped = fields.next().read_bytes()?;
                     let _attributes = fields.read_optional(|field| field.read_der())?;
                     Ok(wrapped)

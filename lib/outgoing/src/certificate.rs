@@ -38,7 +38,8 @@ impl Certificate {
         let read = yasna::parse_der(der, |reader| {
             reader.read_sequence(|reader| {
                 let certificate = reader.next().read_sequence(signed_part)?;
-                let (_algorithm, _signature) = (reader.next().read_der()?, reader.next().read_der()?);
+                let _algorithm = reader.next().read_der()?;
+                let _signature = reader.next().read_der()?;
                 Ok(certificate)
             })
         });
@@ -105,7 +106,10 @@ impl Certificate {
 fn signed_part(reader: &mut BERReaderSeq<'_, '_>) -> ASN1Result<Certificate> {
     let _version = reader.read_optional(|reader| reader.read_tagged(Tag::context(0), |it| it.read_u8()))?;
     let mut next = || reader.next().read_der();
-    let (_serial, _algorithm, issuer, _validity) = (next()?, next()?, next()?, next()?);
+    let _serial = next()?;
+    let _algorithm = next()?;
+    let issuer = next()?;
+    let _validity = next()?;
     let mut certificate = Certificate {
         issuer,
         subject: next()?,

@@ -119,7 +119,8 @@ impl Client {
     /// # Errors
     /// If TLS can't be set up at all.
     pub fn over_socket(path: &Path) -> Result<Client, Error> {
-        let (config, folder) = (HttpConfig::default(), Path::new(""));
+        let config = HttpConfig::default();
+        let folder = Path::new("");
         let transport = Transport::new(None, config.proxy(), folder, false)?;
         Ok(Client {
             transport: Arc::new(transport.over_socket(path.to_owned())),
@@ -135,7 +136,8 @@ impl Client {
     /// If there is no response, or none that may be read to its end.
     pub fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, Error>> {
         Box::pin(async move {
-            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_response_bytes);
+            let deadline = Deadline::after(request.timeout);
+            let max_bytes = request.max_response_bytes;
             let (from, answer) = self.follow(request, deadline).await?;
             let (head, body) = answer.into_parts();
             Ok(Response {
@@ -176,10 +178,12 @@ impl Client {
         body_timeout: Duration,
     ) -> BoxFuture<'_, Result<(Response, bool), Error>> {
         Box::pin(async move {
-            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_response_bytes);
+            let deadline = Deadline::after(request.timeout);
+            let max_bytes = request.max_response_bytes;
             let (head, body) = self.follow(request, deadline).await?.1.into_parts();
             let (body, is_whole) = read_start(body, max_bytes, deadline.within(body_timeout)).await;
-            let (status, headers) = (head.status, head.headers);
+            let status = head.status;
+            let headers = head.headers;
             Ok((
                 Response {
                     status,
@@ -198,7 +202,8 @@ impl Client {
         deadline: Deadline,
     ) -> Result<(Target, http::Response<Incoming>), Error> {
         let first = Target::parse(&request.url)?;
-        let (mut to, mut is_trusted) = (first.clone(), true);
+        let mut to = first.clone();
+        let mut is_trusted = true;
         for _ in 0..=MAX_REDIRECTS {
             let answer = self.ask(&to, &request, is_trusted, deadline).await?;
             let Some(location) = self.leads_on(&answer) else {

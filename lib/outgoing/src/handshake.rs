@@ -99,7 +99,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for Records<S> {
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let Records { stream, place } = self.get_mut();
-        let (before, has_room) = (into.filled().len(), into.remaining() > 0);
+        let before = into.filled().len();
+        let has_room = into.remaining() > 0;
         ready!(Pin::new(stream).poll_read(context, into))?;
         let new = &into.filled()[before..];
         if new.is_empty() && has_room && place.head_bytes + place.missing_bytes > 0 {
@@ -155,7 +156,8 @@ mod tests {
         ]
         .concat();
         for size in 1..=bytes.len() {
-            let (mut place, mut passed) = (RecordCursor::default(), 0);
+            let mut place = RecordCursor::default();
+            let mut passed = 0;
             for part in bytes.chunks(size) {
                 place.pass(part);
                 passed += part.len();

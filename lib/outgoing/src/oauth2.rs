@@ -156,7 +156,8 @@ impl TokenSource {
             let (second, answer) = self.ask(&secret, true, deadline).await?;
             if second == 200 {
                 *in_form = true;
-                (status, body) = (second, answer);
+                status = second;
+                body = answer;
             }
         }
         let refuse = |why: String| Error::Token {

@@ -32,7 +32,8 @@ impl Proxies {
         environment: impl Fn(&str) -> Option<String>,
     ) -> Result<Proxies, Error> {
         let given = |text: Option<&str>| text.filter(|text| !text.is_empty()).map(str::to_owned);
-        let (url, except) = (given(keys.url), given(keys.except));
+        let url = given(keys.url);
+        let except = given(keys.except);
         if url.is_none() && !keys.from_environment {
             return Ok(Proxies::default());
         }
@@ -53,7 +54,8 @@ impl Proxies {
         for proxy in plain.iter().chain(&encrypted) {
             check(proxy)?;
         }
-        let (mut places, mut hosts) = (Vec::new(), Vec::new());
+        let mut places = Vec::new();
+        let mut hosts = Vec::new();
         for entry in except.iter().flat_map(|list| list.split(',')).map(str::trim) {
             match host_and_port(entry) {
                 Some((host, port)) => places.push((only(host), port)),

@@ -154,7 +154,8 @@ impl Transport {
         let connections = self.current.lock().connections.clone();
         let sent = deadline.keep(to, connections.request(request)).await?;
         sent.map_err(|error| {
-            let (server, host) = (to.server(), to.uri.host().unwrap_or_default());
+            let server = to.server();
+            let host = to.uri.host().unwrap_or_default();
             if error.is_connect() {
                 let why = explain(&error, host).to_string();
                 return Error::Connect { server, why };

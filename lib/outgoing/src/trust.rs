@@ -156,7 +156,8 @@ impl ServerCertVerifier for Servers {
         if trusted.listed.iter().any(|listed| listed == certificate) {
             verify_listed(certificate, &parsed, now)?;
         } else {
-            let (authorities, algorithms) = (&trusted.authorities, self.algorithms.all);
+            let authorities = &trusted.authorities;
+            let algorithms = self.algorithms.all;
             verify_server_cert_signed_by_trust_anchor(&parsed, authorities, between, now, algorithms)
                 .map_err(|error| match error {
                     Error::InvalidCertificate(

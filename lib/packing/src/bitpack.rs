@@ -14,7 +14,8 @@ pub(super) fn pack(values: &[u64], width: u32, out: &mut Vec<u8>) {
         return;
     }
     let mask = u64::MAX >> (64 - width);
-    let (mut word, mut used) = (0u64, 0u32);
+    let mut word = 0u64;
+    let mut used = 0u32;
     for value in values {
         let value = value & mask;
         word |= value << used;
@@ -55,7 +56,8 @@ fn unpack_lanes<const WIDTH: usize>(mut bytes: &[u8], groups: &mut [[u64; LANES]
             }
         };
         for (lane, out) in lanes.iter_mut().enumerate() {
-            let (byte, shift) = (lane * WIDTH / 8, lane * WIDTH % 8);
+            let byte = lane * WIDTH / 8;
+            let shift = lane * WIDTH % 8;
             let word = group[byte..]
                 .first_chunk()
                 .map_or(0, |word| u64::from_le_bytes(*word));

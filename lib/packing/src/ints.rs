@@ -113,7 +113,8 @@ impl IntsEncoder {
             0 => residuals.extend_from_slice(values),
             1 => residuals.extend(values.windows(2).map(|two| two[1].wrapping_sub(two[0]))),
             _ => residuals.extend(values.windows(3).map(|three| {
-                let (a, b) = (three[1].wrapping_sub(three[0]), three[2].wrapping_sub(three[1]));
+                let a = three[1].wrapping_sub(three[0]);
+                let b = three[2].wrapping_sub(three[1]);
                 b.wrapping_sub(a)
             })),
         }
@@ -188,7 +189,8 @@ fn likely_orders(values: &[i64]) -> [bool; 3] {
     let step = away(*last) / values.len().saturating_sub(1).max(1) as f64;
     let mean = values.iter().map(|value| away(*value)).sum::<f64>() / values.len() as f64;
     let mut strayed = [0f64; 3];
-    let (mut value, mut difference) = (first, 0f64);
+    let mut value = first;
+    let mut difference = 0f64;
     for (place, next) in values.iter().enumerate() {
         let next_difference = next.wrapping_sub(value) as f64;
         strayed[0] += (away(*next) - mean).abs();
@@ -198,7 +200,8 @@ fn likely_orders(values: &[i64]) -> [bool; 3] {
         if place > 1 {
             strayed[2] += (next_difference - difference).abs();
         }
-        (value, difference) = (*next, next_difference);
+        value = *next;
+        difference = next_difference;
     }
     [
         strayed[0] <= 1.5 * strayed[1],
@@ -261,7 +264,9 @@ fn plan_from(block: &[i64], base: i64) -> Plan {
     };
     // Tracks the values wider than the width, the bytes that their high bits take at seven to a byte, and, by their
     // width modulo seven, how many of them need another byte when the width falls.
-    let (mut patches, mut high_bytes, mut by_rest) = (0u64, 0u64, [0u64; 7]);
+    let mut patches = 0u64;
+    let mut high_bytes = 0u64;
+    let mut by_rest = [0u64; 7];
     for width in (0..widest).rev() {
         let count = u64::from(lengths[width as usize + 1]);
         let rest = (width as usize + 1) % 7;
@@ -344,7 +349,8 @@ pub fn decode_column<T: Copy + Default>(
         1
     };
     out.reserve(count);
-    let (mut value, mut step) = (start.wrapping_add(step), step);
+    let mut value = start.wrapping_add(step);
+    let mut step = step;
     out.extend([start, value].into_iter().take(order).map(&convert));
     if flags & CONSTANT != 0 && order == 0 {
         out.resize(out.len() + count, convert(first));

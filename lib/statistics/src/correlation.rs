@@ -19,7 +19,8 @@ impl Samples<'_> {
 
     /// Interpolates the value at `time_ms`, which must be later than sample `next - 1` and no later than sample `next`.
     fn interpolated(&self, next: usize, time_ms: i64) -> Option<f64> {
-        let (next_ms, value) = (self.time_ms(next)?, self.values[next]);
+        let next_ms = self.time_ms(next)?;
+        let value = self.values[next];
         if next_ms == time_ms {
             return Some(value);
         }
@@ -42,7 +43,9 @@ impl Moments {
     /// Pairs the two series at the time of each sample of either. The other series must have a sample at that time too,
     /// or one on each side to interpolate between. Returns `None` if that gives fewer than two pairs.
     pub fn of(a: Samples<'_>, b: Samples<'_>) -> Option<Moments> {
-        let (mut moments, mut next_a, mut next_b) = (Moments::default(), 0, 0);
+        let mut moments = Moments::default();
+        let mut next_a = 0;
+        let mut next_b = 0;
         // Subtracting the first value preserves the precision of small variations in large values.
         let first = (*a.values.first()?, *b.values.first()?);
         while let Some((a_ms, b_ms)) = a.time_ms(next_a).zip(b.time_ms(next_b)) {
@@ -61,7 +64,8 @@ impl Moments {
 
     /// Welford's update.
     fn add(&mut self, a: f64, b: f64) {
-        let (from_a, from_b) = (a - self.means.0, b - self.means.1);
+        let from_a = a - self.means.0;
+        let from_b = b - self.means.1;
         let weight = self.count / (self.count + 1.0);
         self.count += 1.0;
         self.means = (

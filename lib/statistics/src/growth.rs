@@ -20,10 +20,8 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     let start = |part: usize| parts[(part - part % day).saturating_sub(1)];
     let within_day = Vec::from_iter(parts.iter().enumerate().map(|(part, value)| value - start(part)));
     let typical = |part: usize| {
-        let (typical, last) = (
-            SimilarDays::of(&within_day, part).typical(),
-            within_day[7 * day + part],
-        );
+        let typical = SimilarDays::of(&within_day, part).typical();
+        let last = within_day[7 * day + part];
         // If a weekday has values in only one week, the adjacent days would outweigh it and hide that growth pauses on
         // it.
         if within_day[part].is_nan() && last.abs() < typical.abs() {
@@ -60,7 +58,8 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     earlier.retain(|speed| *speed > -NO_CHANGE);
     let has_repeated = earlier.iter().any(|speed| *speed > NO_CHANGE) || (earlier.is_empty() && !has_slope);
     let grown = |part: usize| {
-        let (weekday, share) = (part / day, (part % day + 1) as f64 / day as f64);
+        let weekday = part / day;
+        let share = (part % day + 1) as f64 / day as f64;
         let unevenly = typical(part) - share * typical_days[weekday];
         let today = share * expected[weekday] + if unevenly.is_nan() { 0.0 } else { unevenly };
         speed * (expected[..weekday].iter().sum::<f64>() + today)

@@ -54,10 +54,8 @@ pub(crate) fn of(values: &[f64], residuals: &[f64], deviations: &[f64], swing: O
 /// Returns the signed deviation that all of these reach in the same direction, or NaN if one is missing.
 fn lasting(deviations: &[f64]) -> f64 {
     let others = deviations[1..].iter().copied();
-    let (least, most) = (
-        others.clone().fold(deviations[0], lesser),
-        others.fold(deviations[0], greater),
-    );
+    let least = others.clone().fold(deviations[0], lesser);
+    let most = others.fold(deviations[0], greater);
     let sum: f64 = deviations.iter().sum();
     if sum.is_nan() {
         sum

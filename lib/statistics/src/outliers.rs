@@ -29,7 +29,8 @@ pub struct Shape([f64; PARTS]);
 impl Shape {
     /// The shape of the samples in the `range_ms` before their origin. `None` if none is usable.
     pub fn of(samples: Samples<'_>, range_ms: i64) -> Option<Shape> {
-        let (mut sums, mut counts) = ([0.0; PARTS], [0.0; PARTS]);
+        let mut sums = [0.0; PARTS];
+        let mut counts = [0.0; PARTS];
         let parts_per_ms = PARTS as f64 / range_ms as f64;
         for (at, value) in samples
             .values
@@ -45,10 +46,8 @@ impl Shape {
         // Series with few samples that are scraped at different instants would otherwise have no part in common.
         let known: Vec<usize> = (0..PARTS).filter(|part| is_usable(means[*part])).collect();
         for pair in known.windows(2) {
-            let (first, slope) = (
-                means[pair[0]],
-                (means[pair[1]] - means[pair[0]]) / (pair[1] - pair[0]) as f64,
-            );
+            let first = means[pair[0]];
+            let slope = (means[pair[1]] - means[pair[0]]) / (pair[1] - pair[0]) as f64;
             (pair[0] + 1..pair[1]).for_each(|part| means[part] = first + slope * (part - pair[0]) as f64);
         }
         (!known.is_empty()).then_some(Shape(means))
@@ -64,7 +63,8 @@ impl Shape {
 
     /// The mean absolute difference in the parts that both have, or else the difference of the medians.
     fn distance(&self, other: &Shape) -> f64 {
-        let (mut sum, mut count) = (0.0, 0u32);
+        let mut sum = 0.0;
+        let mut count = 0u32;
         for (a, b) in self.0.iter().zip(&other.0) {
             let difference = (a - b).abs();
             sum += difference.max(0.0);

@@ -68,7 +68,8 @@ impl SimilarDays {
 
     /// The best single prediction; NaN if the weekday has no value.
     pub(crate) fn typical(self) -> f64 {
-        let ([one, other], [before, after]) = (self.same_weekday, self.adjacent);
+        let [one, other] = self.same_weekday;
+        let [before, after] = self.adjacent;
         match (one.is_nan(), other.is_nan()) {
             (true, true) => f64::NAN,
             (false, false) if !(before + after).is_nan() => {
@@ -82,8 +83,10 @@ impl SimilarDays {
 
     /// The range of the values without the lowest and the highest, if none is missing.
     pub(crate) fn middle(self) -> Option<(f64, f64)> {
-        let ([a, b], [c, d]) = (self.same_weekday, self.adjacent);
-        let (one, other) = (a.min(b).max(c.min(d)), a.max(b).min(c.max(d)));
+        let [a, b] = self.same_weekday;
+        let [c, d] = self.adjacent;
+        let one = a.min(b).max(c.min(d));
+        let other = a.max(b).min(c.max(d));
         (!(a + b + c + d).is_nan()).then_some((one.min(other), one.max(other)))
     }
 
@@ -114,6 +117,7 @@ pub(crate) fn from_other_days(parts: &[f64]) -> Vec<f64> {
 
 /// Returns the values one day before and one day after a part, wrapping around at the ends of the week.
 fn adjacent(week: &[f64], part: usize) -> [f64; 2] {
-    let (all, day) = (week.len(), week.len() / 7);
+    let all = week.len();
+    let day = week.len() / 7;
     [part + all - day, part + day].map(|at| week[if at < all { at } else { at - all }])
 }

@@ -40,7 +40,8 @@ pub(crate) fn median_of<const N: usize>(values: [f64; N]) -> f64 {
     {
         return greater(lesser(c, greater(a, b)), lesser(a, b));
     }
-    let (mut known, mut count) = ([0.0; N], 0);
+    let mut known = [0.0; N];
+    let mut count = 0;
     for value in values.into_iter().filter(|value| !value.is_nan()) {
         known[count] = value;
         count += 1;

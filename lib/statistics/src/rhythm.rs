@@ -30,7 +30,8 @@ pub(crate) fn swing(values: &[f64]) -> Option<f64> {
         &mut present(days().map(|first| change(first, DAY_HOURS))),
         1.0 / 3.0,
     );
-    let (week, weekly_change) = (&hours[WEEK_HOURS..], change(WEEK_HOURS, WEEK_HOURS));
+    let week = &hours[WEEK_HOURS..];
+    let weekly_change = change(WEEK_HOURS, WEEK_HOURS);
     let rounding = MIN_SWING * week.iter().fold(0.0, |max: f64, hour| max.max(hour.abs()));
     let is_small = |change: f64, swing: f64| swing > rounding && change < MAX_CHANGE * swing;
     let repeats = is_small(daily_change, daily_swing) || is_small(weekly_change, spread(week));

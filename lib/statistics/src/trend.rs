@@ -91,7 +91,8 @@ impl Trend {
         let width = WIDTH as f64;
         let place = (ahead - (width - 1.0) / 2.0).rem_euclid(WEEK as f64) / width;
         let of = |part: usize| self.daily.get(part) + self.weekly.get(part);
-        let (before, after) = (of(place as usize), of(place as usize + 1));
+        let before = of(place as usize);
+        let after = of(place as usize + 1);
         before + (after - before) * place.fract()
     }
 
@@ -103,7 +104,8 @@ impl Trend {
     fn persisting(&self, points: f64) -> f64 {
         let mut before = (0.0, 1.0);
         for (horizon, share) in HORIZONS.into_iter().zip(self.persistence) {
-            let (horizon, share) = (horizon as f64, f64::from(share));
+            let horizon = horizon as f64;
+            let share = f64::from(share);
             if points <= horizon {
                 return before.1 + (share - before.1) * (points - before.0) / (horizon - before.0);
             }
@@ -149,7 +151,8 @@ struct Course {
 impl Course {
     fn of(values: &[f64]) -> Course {
         let (earlier, week) = values.split_at(WEEK);
-        let (slope, parts) = (slope(week), pattern::parts::<WIDTH>(values));
+        let slope = slope(week);
+        let parts = pattern::parts::<WIDTH>(values);
         if let Some(mut grown) = growth::by_weekday(&parts, slope != 0.0) {
             let each_part = grown[WEEK_PARTS - 1] / WEEK_PARTS as f64;
             let numbered = grown.iter_mut().zip(1u32..);

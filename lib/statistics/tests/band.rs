@@ -18,7 +18,8 @@ fn band(series: impl Fn(i64) -> f64, point: i64) -> Option<Band> {
 
 /// The points at which an alert with `for: 15m` fires.
 fn firing(series: impl Fn(i64) -> f64, points: Range<i64>) -> Vec<i64> {
-    let (mut firing, mut run) = (Vec::new(), 0);
+    let mut firing = Vec::new();
+    let mut run = 0;
     for start in points.step_by(PERIOD) {
         let band = band(&series, start).unwrap();
         for point in start..start + PERIOD as i64 {
@@ -66,7 +67,8 @@ fn the_load_of_the_night_is_unusual_at_noon_and_the_reverse() {
 
 #[test]
 fn the_band_ends_where_the_score_is_one() {
-    let (band, time_ms) = (band(traffic, 72).unwrap(), 72 * POINT_MS);
+    let band = band(traffic, 72).unwrap();
+    let time_ms = 72 * POINT_MS;
     assert!((band.expected(time_ms) - 140.0).abs() < 3.0);
     assert_eq!(band.score(time_ms, band.expected(time_ms)), Some(0.0));
     assert!((band.score(time_ms, band.upper(time_ms)).unwrap() - 1.0).abs() < 1e-12);
@@ -300,11 +302,9 @@ fn the_band_is_ordered_for_any_history() {
     for seed in 0..300i64 {
         let pick = |what: i64, count: f64| ((noise(seed * 10 + what) + 3.0) * 1e3 % count) as i64;
         let scale = [1e-300, -1.0, 1.0, 1e9, 1e296][pick(0, 5.0) as usize];
-        let (first, gap, every) = (
-            -D - 13 - pick(1, 4_000.0),
-            -pick(2, 4_000.0),
-            1 + pick(3, 3.0) * pick(4, 9.0),
-        );
+        let first = -D - 13 - pick(1, 4_000.0);
+        let gap = -pick(2, 4_000.0);
+        let every = 1 + pick(3, 3.0) * pick(4, 9.0);
         let series = |point: i64| match point {
             _ if point < first || point % every != 0 || (gap..gap + pick(5, 2_500.0)).contains(&point) => {
                 f64::NAN

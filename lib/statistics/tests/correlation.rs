@@ -14,10 +14,8 @@ fn of(a: (&[i64], &[f64]), b: (&[i64], &[f64])) -> Option<Moments> {
 #[test]
 fn large_offsets_cancel_nothing() {
     for offset in [0.0, 1e15] {
-        let (a, b) = (
-            [1.0, 2.0, 3.0, 4.0].map(|a| a + offset),
-            [1.0, 3.0, 2.0, 4.0].map(|b| b - offset),
-        );
+        let a = [1.0, 2.0, 3.0, 4.0].map(|a| a + offset);
+        let b = [1.0, 3.0, 2.0, 4.0].map(|b| b - offset);
         let moments = of((&[1, 2, 3, 4], &a), (&[1, 2, 3, 4], &b)).unwrap();
         assert!((moments.covariance() - 1.0).abs() < 1e-15 && (moments.correlation() - 0.8).abs() < 1e-15);
     }
@@ -25,10 +23,8 @@ fn large_offsets_cancel_nothing() {
 
 #[test]
 fn samples_at_other_times_are_interpolated() {
-    let (a, b) = (
-        (&[0, 10, 20][..], &[0.0, 10.0, 20.0][..]),
-        (&[5, 15, 25][..], &[-5.0, -15.0, -25.0][..]),
-    );
+    let a = (&[0, 10, 20][..], &[0.0, 10.0, 20.0][..]);
+    let b = (&[5, 15, 25][..], &[-5.0, -15.0, -25.0][..]);
     // The pairs are at 5, 10, 15 and 20.
     assert_eq!(of(a, b).unwrap().covariance(), -31.25);
     assert_eq!(of(b, a).unwrap().correlation(), -1.0);

@@ -77,7 +77,8 @@ fn knows_the_weekend_after_eight_days() {
 
 /// A disk's free space, which falls by 10 between 8 and 18 o'clock of each working day.
 fn office_disk(point: i64) -> f64 {
-    let ((day, time), week) = (weekday(point), point.div_euclid(7 * D));
+    let (day, time) = weekday(point);
+    let week = point.div_euclid(7 * D);
     let today = if day < 5 {
         (time - 96).clamp(0, 120) as f64 / 120.0
     } else {

@@ -22,7 +22,8 @@ pub(crate) fn explain(error: &Error, text: &str, otherwise: &str) -> SyntaxError
         Error::ExternalMessage { source, .. } => match &**source {
             ExternalMessageSource::Parser(scan) => {
                 if let Some(line) = line_of_tab(scan, text) {
-                    (explained.line, explained.column) = (line, 1);
+                    explained.line = line;
+                    explained.column = 1;
                 }
                 of_syntax(scan.kind())
             }

@@ -19,7 +19,8 @@ pub(crate) fn repaired(text: &str) -> Option<String> {
     let deepest = text.lines().map(indent).max()?.min(MAX_INDENT);
     let text = text.trim_start_matches('\u{feff}');
     let mut repaired = text.to_owned();
-    let (mut read_bytes, mut tabs) = (0, Vec::new());
+    let mut read_bytes = 0;
+    let mut tabs = Vec::new();
     while read_bytes < MAX_READ_BYTES {
         let error = match brackets(&repaired) {
             Ok(brackets) => {
@@ -59,7 +60,9 @@ pub(crate) fn repaired(text: &str) -> Option<String> {
 fn brackets(text: &str) -> Result<Vec<Range<usize>>, ScanError> {
     let mut options = Options::default();
     options.set_emit_comments(false);
-    let (mut found, mut start, mut depth) = (Vec::new(), 0, 0_usize);
+    let mut found = Vec::new();
+    let mut start = 0;
+    let mut depth = 0_usize;
     for event in Parser::new_from_str_with_options(text, options) {
         let (event, span) = event?;
         let at = span.start.byte_offset().unwrap_or_default();
@@ -73,7 +76,8 @@ fn brackets(text: &str) -> Result<Vec<Range<usize>>, ScanError> {
                 style: StructureStyle::Flow,
                 ..
             } => {
-                (start, depth) = (at, 1);
+                start = at;
+                depth = 1;
             }
             Event::SequenceEnd { .. } | Event::MappingEnd { .. } if depth > 0 => {
                 depth -= 1;

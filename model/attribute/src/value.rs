@@ -41,7 +41,8 @@ pub struct Attribute {
 impl Attribute {
     /// An attribute with this key and value.
     pub fn new(key: impl Into<Text>, value: impl Into<Value>) -> Attribute {
-        let (key, value) = (key.into(), value.into());
+        let key = key.into();
+        let value = value.into();
         Attribute { key, value }
     }
 

@@ -43,7 +43,8 @@ impl LineStream {
     /// dropped.
     pub fn new(mut labels: Vec<Label>, metadata: Vec<Label>) -> LineStream {
         labels.retain(|(_, value)| !value.is_empty());
-        let (labels, metadata) = (sorted(labels), sorted(metadata));
+        let labels = sorted(labels);
+        let metadata = sorted(metadata);
         let texts = labels.iter().flat_map(|(name, value)| [name, value]);
         let of_labels = texts.fold(0, |seed, text| xxh3_64_with_seed(text.as_bytes(), seed));
         let service = labels.iter().find(|(name, _)| **name == *SERVICE_NAME);

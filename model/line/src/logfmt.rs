@@ -106,7 +106,8 @@ mod tests {
     #[test]
     fn values_have_the_escapes_of_json_and_an_apostrophe_and_keys_are_valid_text() {
         let mut pairs = Pairs::of("a=\"\\'\\u00e4\\ud83d\\ude00\" b=\"\\x41\" c\u{fffd}=1 ü=2");
-        let (mut buffer, mut read) = (Vec::new(), Vec::new());
+        let mut buffer = Vec::new();
+        let mut read = Vec::new();
         while let Some(pair) = pairs.read(&mut buffer).transpose() {
             read.push(pair.map_or_else(
                 |error| error.what.to_owned(),

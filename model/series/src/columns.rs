@@ -128,7 +128,8 @@ impl SampleColumns {
         let Some([start_before, start]) = self.starts_up_to(index) else {
             return false;
         };
-        let (time_before, time) = (self.timestamps[index - 1], self.timestamps[index]);
+        let time_before = self.timestamps[index - 1];
+        let time = self.timestamps[index];
         // OpenTelemetry marks an unknown start by the sample's own timestamp.
         if start == 0 || start >= time {
             return false;

@@ -67,7 +67,8 @@ impl Labels {
         }
         let mut bytes = Vec::new();
         for (name, value) in &pairs {
-            let (name, value) = (name.as_ref(), value.as_ref());
+            let name = name.as_ref();
+            let value = value.as_ref();
             if name.is_empty() {
                 return Err(LabelError::EmptyName);
             }
@@ -163,7 +164,8 @@ impl<'a> Iterator for CanonicalPairs<'a> {
     #[inline(always)]
     fn next(&mut self) -> Option<LabelPair<'a>> {
         let mut reader = Reader::new(self.0);
-        let (name, value) = (reader.bytes()?, reader.bytes()?);
+        let name = reader.bytes()?;
+        let value = reader.bytes()?;
         let (bytes, rest) = self.0.split_at_checked(reader.position())?;
         self.0 = rest;
         Some(LabelPair { bytes, name, value })

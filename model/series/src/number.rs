@@ -88,10 +88,8 @@ fn push_exponent(out: &mut String, value: f64) {
 /// A sample's timestamp in vectors and matrices: seconds, with three decimals unless they are zero.
 pub fn push_timestamp(out: &mut String, timestamp_ms: i64) {
     let sign = if timestamp_ms < 0 { "-" } else { "" };
-    let (seconds, rest) = (
-        timestamp_ms.unsigned_abs() / 1_000,
-        timestamp_ms.unsigned_abs() % 1_000,
-    );
+    let seconds = timestamp_ms.unsigned_abs() / 1_000;
+    let rest = timestamp_ms.unsigned_abs() % 1_000;
     out.push_str(sign);
     push_integer(out, seconds);
     if rest > 0 {

@@ -206,7 +206,8 @@ mod tests {
         fn a_column_reads_as_single_numbers_do(
             bytes in proptest::collection::vec(prop_oneof![any::<u8>(), Just(0), Just(0x80)], 0..40),
         ) {
-            let (mut one, mut other) = (Reader::new(&bytes), Reader::new(&bytes));
+            let mut one = Reader::new(&bytes);
+            let mut other = Reader::new(&bytes);
             while let Some(value) = one.varint() {
                 prop_assert_eq!((other.varint_of_column(), other.position()), (Some(value), one.position()));
             }

@@ -22,7 +22,8 @@ pub fn separate_shared_ids(trace: &mut [Span]) {
     let mut new_ids = HashMap::new();
     for (server, new_id) in servers.into_iter().zip(unused) {
         new_ids.insert(server.span_id, new_id);
-        (server.parent_id, server.span_id) = (Some(server.span_id), new_id);
+        server.parent_id = Some(server.span_id);
+        server.span_id = new_id;
     }
     for span in others {
         span.parent_id = span.parent_id.map(|id| new_ids.get(&id).copied().unwrap_or(id));

@@ -50,7 +50,8 @@ pub fn await_replicas(
     async move {
         if !mutant!("ready_without_vote") {
             // Only an up-to-date meta state names all replicas of this node.
-            let (group, replica) = (META_GROUP, meta.replica);
+            let group = META_GROUP;
+            let replica = meta.replica;
             catch_up(&host, &meta, vec![LogKey { group, replica }], &readiness).await;
             catch_up(&host, &meta, replicas_of(&meta, own).await, &readiness).await;
         }

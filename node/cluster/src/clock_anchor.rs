@@ -111,7 +111,8 @@ mod tests {
     /// CLK-1
     #[test]
     fn a_jump_between_comparisons_is_refused_at_once() {
-        let (start, anchor) = (Instant::now(), ClockAnchor::default());
+        let start = Instant::now();
+        let anchor = ClockAnchor::default();
         anchor.compared(at(start, 0, 0), of_three(3, 3));
         assert_eq!(anchor.distrusts(at(start, 500, 0)), None);
         assert_eq!(anchor.distrusts(at(start, 500, MAX_CLOCK_SKEW_MS)), None);
@@ -127,7 +128,8 @@ mod tests {
 
     #[test]
     fn a_jump_is_refused_while_a_node_is_down() {
-        let (start, anchor) = (Instant::now(), ClockAnchor::default());
+        let start = Instant::now();
+        let anchor = ClockAnchor::default();
         anchor.compared(at(start, 0, 0), of_three(3, 3));
         // The one other node that responds disagrees: nobody knows who is wrong, but this clock jumped.
         for second in 1..=20 {
@@ -145,7 +147,8 @@ mod tests {
 
     #[test]
     fn nothing_is_stamped_before_a_majority_agreed() {
-        let (start, anchor) = (Instant::now(), ClockAnchor::default());
+        let start = Instant::now();
+        let anchor = ClockAnchor::default();
         assert!(anchor.distrusts(at(start, 0, 0)).is_some());
         anchor.compared(at(start, 0, 0), of_three(1, 1));
         anchor.compared(at(start, 1_000, 0), of_three(2, 1));
@@ -165,7 +168,8 @@ mod tests {
 
     #[test]
     fn both_clocks_jumping_together_are_refused_until_compared() {
-        let (start, anchor) = (Instant::now(), ClockAnchor::default());
+        let start = Instant::now();
+        let anchor = ClockAnchor::default();
         anchor.compared(at(start, 0, 0), of_three(3, 3));
         assert!(anchor.distrusts(at(start, YEAR_MS as u64, 0)).is_some());
         // On its own, the node can't tell whether a year has really passed.

@@ -48,7 +48,8 @@ pub(crate) fn meta_family(db: &Db) -> io::Result<Arc<BoundColumnFamily<'_>>> {
 /// The replicas that have keys of the form `prefix replica[8 BE] …` in [`META_CF`].
 pub(crate) fn replicas_under(db: &Db, prefix: &[u8]) -> io::Result<Vec<ReplicaId>> {
     let mut keys = db.raw_iterator_cf(&meta_family(db)?);
-    let (mut replicas, mut next) = (Vec::new(), Some(ReplicaId::MIN));
+    let mut replicas = Vec::new();
+    let mut next = Some(ReplicaId::MIN);
     while let Some(from) = next {
         keys.seek([prefix, &from.to_be_bytes()].concat());
         keys.status().map_err(io::Error::other)?;
@@ -68,12 +69,15 @@ mod tests {
 
     #[test]
     fn a_cleared_cache_has_no_block_and_takes_them_again() {
-        let (dir, cache) = (tempfile::tempdir().unwrap(), BlockCache::new(16 << 20));
-        let (mut options, mut tables) = (Options::default(), BlockBasedOptions::default());
+        let dir = tempfile::tempdir().unwrap();
+        let cache = BlockCache::new(16 << 20);
+        let mut options = Options::default();
+        let mut tables = BlockBasedOptions::default();
         tables.set_block_cache(cache.cache());
         options.set_block_based_table_factory(&tables);
         options.create_if_missing(true);
-        let (db, row) = (Db::open(&options, dir.path()).unwrap(), [7; 10_000]);
+        let db = Db::open(&options, dir.path()).unwrap();
+        let row = [7; 10_000];
         db.put(b"key", row).unwrap();
         db.flush().unwrap();
         for _ in 0..2 {

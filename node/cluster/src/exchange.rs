@@ -125,8 +125,10 @@ mod tests {
     #[tokio::test]
     async fn responses_find_their_requests_in_any_order() {
         let (link, mut sent) = numbers(2);
-        let (one, two) = (asked(&link, "one"), asked(&link, "two"));
-        let (first, second) = (sent.recv().await.unwrap(), sent.recv().await.unwrap());
+        let one = asked(&link, "one");
+        let two = asked(&link, "two");
+        let first = sent.recv().await.unwrap();
+        let second = sent.recv().await.unwrap();
         link.answered(second.0, second.1);
         link.answered(second.0, "again");
         link.answered(99, "to nobody");

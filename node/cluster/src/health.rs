@@ -114,7 +114,8 @@ impl Gate {
     fn follow_claim(&self, peers: &Peers, yield_file: Option<PathBuf>) {
         let own = peers.own();
         let why = peers.claim().map(|claim| {
-            let (member, at) = (claim.by.node_id, claim.by.grpc);
+            let member = claim.by.node_id;
+            let at = claim.by.grpc;
             format!(
                 "node {own} has founded a second cluster, probably because it started without its data, and serves no \
                  requests: node {member} at {at} looks for it as a member of another one. If the volumes of this cluster's \
@@ -298,7 +299,8 @@ fn compare_clocks(voters: &[u64], ahead_ms: &BTreeMap<u64, i64>) -> (Comparison,
 fn median(ahead_ms: &mut [i64]) -> i64 {
     ahead_ms.sort_unstable();
     let middle = ahead_ms.len().saturating_sub(1) / 2;
-    let (low, high) = (ahead_ms.get(middle), ahead_ms.get(ahead_ms.len() / 2));
+    let low = ahead_ms.get(middle);
+    let high = ahead_ms.get(ahead_ms.len() / 2);
     match (low, high) {
         (Some(low), Some(high)) if high.abs() < low.abs() => *high,
         (Some(low), _) => *low,

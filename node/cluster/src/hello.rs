@@ -48,7 +48,8 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         connectivity: Some(peers.own_report(is_padded)),
         shortage: shortage_to_proto(peers.shortage(peers.own())),
     };
-    let (began, mut client) = (now(), PeerClient::new(channel));
+    let began = now();
+    let mut client = PeerClient::new(channel);
     let mut call = std::pin::pin!(response_within(
         CALL_TIMEOUT,
         client.hello(peers.request(request, Some(CALL_TIMEOUT)))
@@ -144,7 +145,10 @@ pub fn serve_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, now
         led: peers.own_led(),
         stalled: peers.own_stalled(),
         shortage: shortage_to_proto(peers.shortage(peers.own())),
-        bootstrap: (binding.identity().is_none()).then(|| binding.bootstrap_terms(peers.claim().is_some())),
+        bootstrap: binding
+            .identity()
+            .is_none()
+            .then(|| binding.bootstrap_terms(peers.claim().is_some())),
         ..binding.hello(request, now_ms)
     }
 }

@@ -149,7 +149,8 @@ impl Identity {
         // A damaged copy is written again when the database is opened.
         let copy = read(dir, COPY_FILE)?.and_then(|bytes| decode(&bytes).ok());
         let copy = copy.filter(|_| !mutant!("founds_over_data"));
-        let (stored, dir) = (read(dir, IDENTITY_FILE)?, dir.to_path_buf());
+        let stored = read(dir, IDENTITY_FILE)?;
+        let dir = dir.to_path_buf();
         let identity = match (&stored, &copy) {
             (_, Some(copy)) if stored.as_ref().is_none_or(Vec::is_empty) => copy.clone(),
             (Some(bytes), _) => decode(bytes).map_err(|what| IdentityError::Corrupt {
@@ -291,7 +292,8 @@ impl DataDir {
     /// Replaces a small file durably: it is written aside, synced and renamed, and then its folder is synced.
     pub fn replace(&self, name: &str, encoded: Result<Vec<u8>, String>) -> Result<(), IdentityError> {
         let path = self.dir.join(name);
-        let (aside, folder) = (path.with_extension("new"), path.parent().unwrap_or(&self.dir));
+        let aside = path.with_extension("new");
+        let folder = path.parent().unwrap_or(&self.dir);
         let replace = || {
             if !folder.is_dir() {
                 fs::create_dir_all(folder)?;
@@ -394,7 +396,8 @@ mod tests {
     #[test]
     fn a_deleted_or_emptied_identity_is_restored_from_its_copy() {
         let tmp = tempfile::tempdir().unwrap();
-        let (dir, file) = (DataDir::open(tmp.path()).unwrap(), tmp.path().join(IDENTITY_FILE));
+        let dir = DataDir::open(tmp.path()).unwrap();
+        let file = tmp.path().join(IDENTITY_FILE);
         dir.check_empty().unwrap();
         dir.bind(&with_origin()).unwrap();
         let bytes = fs::read(&file).unwrap();

@@ -43,7 +43,8 @@ impl ClusterInstance {
 
     /// Whether one of the two instances descends from the other through recoveries.
     pub fn differs_by_recovery(&self, other: &ClusterInstance) -> bool {
-        let (own, other) = (self.to_string(), other.to_string());
+        let own = self.to_string();
+        let other = other.to_string();
         is_recovered_from(&own, &other) || is_recovered_from(&other, &own)
     }
 

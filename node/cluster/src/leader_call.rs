@@ -79,9 +79,11 @@ async fn call_in_turn<T, F: Future<Output = Result<T, CallError>>>(
     deadline: Instant,
     ask: &impl Fn(u64) -> F,
 ) -> Result<T, ApiError> {
-    let (mut nodes, mut redirects) = (VecDeque::from(directory.candidates(attempt)?), 0);
+    let mut nodes = VecDeque::from(directory.candidates(attempt)?);
+    let mut redirects = 0;
     // The first candidate, and a node that a response names, are assumed to be the leader. The others are guesses.
-    let (mut last, mut is_guess) = (None, false);
+    let mut last = None;
+    let mut is_guess = false;
     while let Some(node) = nodes.pop_front() {
         let CallError { error, leader } = match ask(node).await {
             Ok(response) => return Ok(response),
@@ -93,7 +95,8 @@ async fn call_in_turn<T, F: Future<Output = Result<T, CallError>>>(
         }
         is_guess = true;
         if let Some(leader) = leader.filter(|leader| *leader != node && redirects < MAX_REDIRECTS) {
-            (redirects, is_guess) = (redirects + 1, false);
+            redirects = redirects + 1;
+            is_guess = false;
             nodes.retain(|other| *other != leader);
             nodes.push_front(leader);
         }
@@ -109,7 +112,8 @@ pub(crate) async fn retry<T, F: Future<Output = Result<T, ApiError>>>(
     attempt: impl Fn(u32) -> F,
     hopeless: impl Fn(u32, &ApiError) -> Option<ApiError>,
 ) -> Result<T, ApiError> {
-    let (started, mut number) = (Instant::now(), 0);
+    let started = Instant::now();
+    let mut number = 0;
     loop {
         let error = match attempt(number).await {
             Ok(response) => return Ok(response),
@@ -161,7 +165,8 @@ mod tests {
         within: Duration,
         respond: impl Fn(u64) -> Result<(), (ErrorCode, Option<u64>)>,
     ) -> (Vec<(u64, u128)>, Result<(), ErrorCode>) {
-        let (started, asked) = (Instant::now(), Mutex::new(Vec::new()));
+        let started = Instant::now();
+        let asked = Mutex::new(Vec::new());
         let ask = |node| {
             asked.lock().push((node, started.elapsed().as_millis()));
             ready(

@@ -41,7 +41,8 @@ pub fn monitor_links(peers: Arc<Peers>, listener: SocketAddr, uses_relays: bool)
 }
 
 async fn check_suspects(peers: &Peers, uses_relays: bool) {
-    let (mut checks, mut checked) = (FuturesUnordered::new(), BTreeSet::new());
+    let mut checks = FuturesUnordered::new();
+    let mut checked = BTreeSet::new();
     loop {
         for node in peers.suspects().all() {
             if checked.insert(node) {

@@ -121,7 +121,8 @@ mod tests {
     #[test]
     fn a_file_that_is_damaged_or_of_another_instance_is_ignored() {
         let tmp = tempfile::tempdir().unwrap();
-        let (dir, identity) = (DataDir::open(tmp.path()).unwrap(), Identity::default());
+        let dir = DataDir::open(tmp.path()).unwrap();
+        let identity = Identity::default();
         sample().write(&dir, &identity).unwrap();
         assert_eq!(MemberList::read(&dir, &identity).unwrap(), Some(sample()));
         let other = Identity {

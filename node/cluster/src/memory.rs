@@ -229,7 +229,9 @@ impl MemoryBudget {
 pub async fn monitor_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) {
     tracing::info!(budget_bytes = memory.bytes(), "memory budget");
     limit_kept_memory((memory.bytes() / BUDGET_PER_KEPT_BYTE).clamp(KEPT_BYTES.0, KEPT_BYTES.1));
-    let (mut trimmed, mut left, mut was_wanted) = (Instant::now(), 0, false);
+    let mut trimmed = Instant::now();
+    let mut left = 0;
+    let mut was_wanted = false;
     let mut due = trimmed + TRIM_INTERVAL;
     loop {
         // What a flush or a query has freed stays resident until the allocator is made to return it.
@@ -239,15 +241,18 @@ pub async fn monitor_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) 
         // memory then.
         if is_wanted || (was_wanted && trimmed.elapsed() >= TRIM_PAUSE) || Instant::now() >= due {
             was_wanted = is_wanted;
-            let (trimming, began) = (memory.clone(), Instant::now());
+            let trimming = memory.clone();
+            let began = Instant::now();
             let _ = tokio::task::spawn_blocking(move || trimming.trim()).await;
-            (trimmed, left) = (Instant::now(), resident_bytes().unwrap_or(0));
+            trimmed = Instant::now();
+            left = resident_bytes().unwrap_or(0);
             due = trimmed + TRIM_INTERVAL.max((trimmed - began) * TRIM_INTERVAL_FACTOR);
         }
         match resident_bytes() {
             Some(resident) => {
                 if memory.note(resident) {
-                    let (budget, shedding) = (memory.bytes(), memory.sheds());
+                    let budget = memory.bytes();
+                    let shedding = memory.sheds();
                     tracing::warn!(resident, budget, shedding, "memory crossed the budget");
                 }
             }

@@ -132,16 +132,22 @@ impl PeerDiscovery {
         request: FindMemberRequest,
         proof: CallerProof,
     ) -> Result<FindMemberResponse, Status> {
-        let (own, identity) = (self.peers.own(), self.binding.identity());
-        let is_of_cluster =
-            (identity.as_ref()).is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
+        let own = self.peers.own();
+        let identity = self.binding.identity();
+        let is_of_cluster = identity
+            .as_ref()
+            .is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
         // A removed caller is told so here. If all members that it knew have left or moved, it makes no other call that
         // could inform it.
         if let Some(caller) = request.caller.as_ref().filter(|_| is_of_cluster) {
             self.peers.check_not_removed(caller.node_id, None)?;
         }
         let is_invalid = |node: u64| [0, own].contains(&node) || self.peers.is_removed(node);
-        if request.wanted != own || (request.caller.as_ref()).is_some_and(|caller| is_invalid(caller.node_id))
+        if request.wanted != own
+            || request
+                .caller
+                .as_ref()
+                .is_some_and(|caller| is_invalid(caller.node_id))
         {
             return Ok(FindMemberResponse::default());
         }

@@ -179,7 +179,9 @@ impl OpenShard {
     /// Writes the cluster's limits into the shard's log when they differ, and the time when it is behind, because
     /// applying an entry may depend only on the log. Returns false if the limits were there already.
     async fn propose_limits_and_time(&self) -> bool {
-        let (replica, gate, shard) = (&self.replica, &self.kind.gate, self.replica.id());
+        let replica = &self.replica;
+        let gate = &self.kind.gate;
+        let shard = self.replica.id();
         // The reconciler's view may be older than limits that a command has put into the log since.
         let Some(view) = self.kind.view.get() else {
             return true;
@@ -312,7 +314,8 @@ mod tests {
     }
 
     fn new_shard() -> (TempDir, Arc<Shard>) {
-        let (dir, mut options) = (tempfile::tempdir().unwrap(), rocksdb::Options::default());
+        let dir = tempfile::tempdir().unwrap();
+        let mut options = rocksdb::Options::default();
         options.create_if_missing(true);
         options.create_missing_column_families(true);
         let db =
@@ -331,7 +334,8 @@ mod tests {
         let mut cluster = crate::meta::test_cluster();
         cluster.level = level::REMOVAL_TIME;
         cluster.limits.retention_ms = YEAR_MS.unsigned_abs();
-        let (view, (_dir, shard)) = (View::new(&cluster).unwrap(), new_shard());
+        let view = View::new(&cluster).unwrap();
+        let (_dir, shard) = new_shard();
         let entries = missing_limits(&shard, &view, || Ok::<_, ()>(START_MS)).unwrap();
         for (index, entry) in (1..).zip(entries) {
             shard.apply(LogPosition { term: 1, index }, &entry).unwrap();
@@ -342,7 +346,8 @@ mod tests {
     /// CLK-2
     #[test]
     fn a_shard_follows_the_removal_time_once_the_format_level_allows_it() {
-        let ((_dir, shard), mut index) = (new_shard(), 0);
+        let (_dir, shard) = new_shard();
+        let mut index = 0;
         let mut reconcile = |view: View, now_ms: i64| {
             let limits = missing_limits(&shard, &view, || Ok::<_, ()>(now_ms)).unwrap();
             let time = missing_time(&shard, &view, now_ms).filter(|_| limits.is_empty());

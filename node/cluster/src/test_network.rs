@@ -55,7 +55,8 @@ struct Endpoint(Arc<TestNetwork>, u64);
 
 impl Endpoint {
     fn log_of(&self, target: Target) -> Result<RaftLog, NetworkError> {
-        let (Endpoint(network, from), to) = (self, target.replica);
+        let Endpoint(network, from) = self;
+        let to = target.replica;
         let is_cut = network
             .cut_off
             .lock()

@@ -188,7 +188,8 @@ impl Node {
             zone: String::new(),
             weight: 1.0,
         };
-        let (shards, view) = (Arc::<Shards>::default(), Arc::<CurrentView>::default());
+        let shards = Arc::<Shards>::default();
+        let view = Arc::<CurrentView>::default();
         let meta_kind = MetaKind {
             db: db.clone(),
             log: log.clone(),

@@ -47,7 +47,8 @@ impl Admission {
                 state.refused = Some(need);
                 return false;
             };
-            (state.permit, state.gate) = (Some(permit), None);
+            state.permit = Some(permit);
+            state.gate = None;
         }
         state.has_read_archive = true;
         true

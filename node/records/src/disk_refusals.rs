@@ -27,7 +27,9 @@ pub(crate) fn admit(node: &Node, replica: &Replica, store: &Store, part: &[u8]) 
     let Some(fill) = node.fills.get(replica.id()) else {
         return Ok(());
     };
-    let (signal, disk_key, records) = (node.spec.signal, node.spec.disk_key, node.records());
+    let signal = node.spec.signal;
+    let disk_key = node.spec.disk_key;
+    let records = node.records();
     let mut refused = fill.refused.iter();
     if let Some(tenant) = refused.find(|tenant| tenant_of_part(signal, part) == Some(tenant)) {
         node.metrics.disk_limit_refusals.inc();

@@ -38,7 +38,8 @@ pub(crate) async fn run(node: &Node, NodeLogs { log, space }: NodeLogs) {
     let mut closed_after: HashMap<ReplicaId, u64> = HashMap::new();
     loop {
         next_tick(CHECK_INTERVAL).await;
-        let (stores, mut purged) = (node.stores(), Vec::new());
+        let stores = node.stores();
+        let mut purged = Vec::new();
         closed_after.retain(|id, _| stores.iter().any(|(replica, _)| replica.replica() == *id));
         for (replica, store) in stores {
             let Some(index) = store.last_flushed_deletion() else {
@@ -54,7 +55,8 @@ pub(crate) async fn run(node: &Node, NodeLogs { log, space }: NodeLogs) {
         if purged.is_empty() {
             continue;
         }
-        let (began, space) = (Instant::now(), space.clone());
+        let began = Instant::now();
+        let space = space.clone();
         let erased = async {
             // A purge needs no sync, so it may still wait in the queue of the journal.
             log.write_rider(Vec::new()).await?;

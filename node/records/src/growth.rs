@@ -28,7 +28,8 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Renews the lease, puts added groups into use and logs the switches. Never returns, and runs no timer until the
 /// cluster stores records of the signal.
 pub(crate) async fn run(writer: Arc<Writer>) {
-    let (node, count) = (&*writer.node, writer.node.placement().await.count());
+    let node = &*writer.node;
+    let count = writer.node.placement().await.count();
     tokio::join!(renew_lease(node), add_groups(&writer), log_switches(node, count));
 }
 
@@ -82,7 +83,8 @@ async fn switch(writer: &Writer, view: &View) -> Result<(), ApiError> {
         return Ok(());
     };
     // Reads ask all groups of the placement, so one without a quorum would fail them.
-    let (request, deadline) = (Call::<()>::new(Request::HasQuorum), Instant::now() + TIMEOUT);
+    let request = Call::<()>::new(Request::HasQuorum);
+    let deadline = Instant::now() + TIMEOUT;
     let ask = |group: &GroupId| writer.at_leader(*group, &request, deadline, has_quorum);
     try_join_all(added.iter().map(ask)).await?;
 
@@ -123,7 +125,8 @@ pub(crate) fn borrowed_bytes(node: &Node, share_bytes: u64) -> u64 {
     if groups().count() <= placement.first_count() as usize {
         return 0;
     }
-    let (own, stores) = (node.services.peers.own(), node.stores());
+    let own = node.services.peers.own();
+    let stores = node.stores();
     let bytes_of = |group: GroupId| {
         let found = stores.iter().find(|(replica, _)| replica.id() == group);
         found.map_or(0, |(_, store)| store.stats().disk_bytes)
@@ -150,7 +153,8 @@ mod tests {
 
     #[test]
     fn full_groups_give_way_only_as_fast_as_added_ones_fill() {
-        let (limit_bytes, share_bytes) = (600, 100);
+        let limit_bytes = 600;
+        let share_bytes = 100;
         let mut old_bytes = limit_bytes / 2;
         for added_bytes in (0..=share_bytes).step_by(10) {
             let groups = [[old_bytes; 2].as_slice(), &[added_bytes; 4]].concat();

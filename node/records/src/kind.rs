@@ -117,7 +117,8 @@ impl RecordKind {
 
 fn key_of(name: &str) -> Option<LogKey> {
     let (group, replica) = name.split_once('-')?;
-    let (group, replica) = (group.parse().ok()?, replica.parse().ok()?);
+    let group = group.parse().ok()?;
+    let replica = replica.parse().ok()?;
     Some(LogKey { group, replica })
 }
 

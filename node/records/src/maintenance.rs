@@ -71,7 +71,8 @@ fn first_share((group, groups): (usize, usize), (node, nodes): (usize, usize)) -
 }
 
 fn first_flush_bytes(node: &Node, group: GroupId) -> u64 {
-    let (groups, peers) = (node.record_groups(), &node.services.peers);
+    let groups = node.record_groups();
+    let peers = &node.services.peers;
     let nodes = peers.nodes();
     let share = first_share(
         (
@@ -87,14 +88,16 @@ fn first_flush_bytes(node: &Node, group: GroupId) -> u64 {
 }
 
 async fn flush(node: &Node) {
-    let (config, memory) = (&node.services.config.flush, &node.services.memory);
+    let config = &node.services.config.flush;
+    let memory = &node.services.memory;
     let disk = node.services.gate.room().disk();
     let mut flushed: HashMap<ReplicaId, Flushed> = HashMap::new();
     loop {
         next_tick(CHECK_INTERVAL).await;
         let stores = node.stores();
         flushed.retain(|id, _| stores.iter().any(|(replica, _)| replica.replica() == *id));
-        let (mut records, mut disk_bytes) = (0, 0);
+        let mut records = 0;
+        let mut disk_bytes = 0;
         for (replica, store) in stores {
             let _flushing = node.services.flushing.lock().await;
             let spare_bytes = memory.bytes().saturating_sub(memory.resident());
@@ -127,7 +130,8 @@ async fn flush(node: &Node) {
                 purge_after_flush(replica.group(), flushed.await).await;
             }
             let stats = store.stats();
-            (records, disk_bytes) = (records + stats.records, disk_bytes + stats.disk_bytes);
+            records = records + stats.records;
+            disk_bytes = disk_bytes + stats.disk_bytes;
         }
         node.metrics.stored.set(records.cast_signed());
         node.metrics.disk_bytes.set(disk_bytes.cast_signed());
@@ -143,7 +147,9 @@ async fn compact(node: &Node) {
         failed_at.retain(|_, at| at.elapsed() < COMPACTION_BACKOFF);
         let block_bytes = max_group_bytes(node) / MIN_BLOCKS;
         for (replica, store) in node.stores() {
-            let (id, group, stopping) = (replica.replica(), replica.id(), stopping.clone());
+            let id = replica.replica();
+            let group = replica.id();
+            let stopping = stopping.clone();
             if failed_at.contains_key(&id) {
                 continue;
             }
@@ -192,7 +198,8 @@ async fn expire(node: &Node) {
 }
 
 async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(), ApiError> {
-    let (view, now_ms) = (node.services.view.known()?, node.services.gate.stamp()?);
+    let view = node.services.view.known()?;
+    let now_ms = node.services.gate.stamp()?;
     let clock = view.removal_clock(now_ms);
     // Otherwise new records would get arrival times in the future, and would be kept until then.
     if view.level >= level::REMOVAL_TIME

@@ -116,7 +116,8 @@ mod tests {
         let encoded = |request: Request<u8, u8>| Call::<Changed, _, _>::new(request).encode().unwrap();
         let write = GroupChange::Write(Blob(Bytes::from_static(b"p")));
         assert_eq!(*encoded(Request::Change(write)), *b"\0\0\x01p");
-        let (tenant, deletion) = ("t".to_owned(), 9);
+        let tenant = "t".to_owned();
+        let deletion = 9;
         assert_eq!(
             *encoded(Request::Change(GroupChange::Delete { tenant, deletion })),
             *b"\0\x01\x01t\x09"

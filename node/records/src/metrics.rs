@@ -18,7 +18,9 @@ pub(crate) struct GroupMetrics {
 
 impl GroupMetrics {
     pub(crate) fn new(spec: &SignalSpec, of_node: &Metrics) -> GroupMetrics {
-        let (record, records, disk_key) = (spec.record, spec.signal.records, spec.disk_key);
+        let record = spec.record;
+        let records = spec.signal.records;
+        let disk_key = spec.disk_key;
         let metrics = GroupMetrics::default();
         let gauges = [
             (

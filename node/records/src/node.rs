@@ -133,7 +133,8 @@ impl Node {
             return Ok(());
         }
         self.renew_lease(deadline).await.map_err(|error| {
-            let (own, name) = (self.services.peers.own(), self.spec.group_name);
+            let own = self.services.peers.own();
+            let name = self.spec.group_name;
             let what = format!("node {own} may not know all {name}s: {}", error.message);
             ApiError::new(error.code, what)
         })

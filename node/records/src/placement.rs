@@ -185,7 +185,8 @@ impl Placement {
     /// Returns each group of a key, with the minute from which that group takes the key's records. A switch moves keys
     /// only to added groups, and only as many as are needed to give all groups equal shares.
     fn moves(&self, tenant: &str, key: u128) -> impl Iterator<Item = (u64, GroupId)> {
-        let (seed, first_id) = (xxh3_64(tenant.as_bytes()), *self.spec.groups.start());
+        let seed = xxh3_64(tenant.as_bytes());
+        let first_id = *self.spec.groups.start();
         let draw = move |seed, count| (xxh3_64_with_seed(&key.to_be_bytes(), seed) % u64::from(count)) as u32;
         let mut count_before = self.first_count;
         let later = self.switches.iter().filter_map(move |&Switch { minute, count }| {

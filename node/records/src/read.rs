@@ -168,7 +168,8 @@ impl Reads {
         read: &Read<S::Query>,
         deadline: Instant,
     ) -> Result<S::Response, ApiError> {
-        let (client, services) = (&self.node.client(group), &self.node.services);
+        let client = &self.node.client(group);
+        let services = &self.node.services;
         let holders = || {
             let mut holders = Holders::of(&*services.view.known()?, group, &services.peers)?;
             // During an election all other replicas fail, and a frozen leader would then hold the read until its deadline.
@@ -212,7 +213,8 @@ impl Reads {
         read: Read<S::Query>,
     ) -> Result<S::Response, ApiError> {
         let services = &self.node.services;
-        let (began, timeout) = (Instant::now(), Duration::from_millis(read.timeout_ms));
+        let began = Instant::now();
+        let timeout = Duration::from_millis(read.timeout_ms);
         let replica = services
             .replicas
             .get(group)
@@ -246,7 +248,8 @@ impl Reads {
             began,
             timeout,
         };
-        let (tenant, stop_at) = (&attempt.read.tenant, attempt.after(SEARCH_SHARE));
+        let tenant = &attempt.read.tenant;
+        let stop_at = attempt.after(SEARCH_SHARE);
         let admission = Arc::new(if S::is_for_rule(&attempt.read.query) {
             Admission::unrestricted(None)
         } else {
@@ -289,17 +292,20 @@ impl Reads {
         attempt: &Attempt<S::Query>,
         admission: Arc<Admission>,
     ) -> Result<S::Response, ApiError> {
-        let (services, stop_at) = (&self.node.services, attempt.after(SEARCH_SHARE));
-        let (store, read) = (attempt.store.clone(), attempt.read.clone());
+        let services = &self.node.services;
+        let stop_at = attempt.after(SEARCH_SHARE);
+        let store = attempt.store.clone();
+        let read = attempt.read.clone();
         let canceled = CancellationToken::new();
         let _cancels_when_dropped = canceled.clone().drop_guard();
         let stop = Arc::new(move || canceled.is_cancelled() || Instant::now() >= stop_at);
-        let (lease, refusal) = (
-            services.query_memory.lease_for_part(&read.tenant, stop_at),
-            Arc::new(OnceLock::new()),
-        );
-        let (_ends_wait_when_dropped, refused) = (lease.cancel_on_drop(), refusal.clone());
-        let (admitting, ending, moving) = (admission.clone(), admission.clone(), lease.clone());
+        let lease = services.query_memory.lease_for_part(&read.tenant, stop_at);
+        let refusal = Arc::new(OnceLock::new());
+        let _ends_wait_when_dropped = lease.cancel_on_drop();
+        let refused = refusal.clone();
+        let admitting = admission.clone();
+        let ending = admission.clone();
+        let moving = lease.clone();
         let admit = move |need: Need| {
             let is_admitted = admitting.admit(need);
             if is_admitted {

@@ -39,7 +39,8 @@ pub(crate) struct Restorer {
 
 impl Restorer {
     fn lock_of(&self, group: GroupId, tenant: &str) -> Arc<Lock> {
-        let (mut locks, key) = (self.locks.lock(), (group, tenant.to_owned()));
+        let mut locks = self.locks.lock();
+        let key = (group, tenant.to_owned());
         locks.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
             let new = Arc::default();
             locks.retain(|_, lock| lock.strong_count() > 0);
@@ -56,7 +57,8 @@ impl Restorer {
         records: &[S::Record],
         purpose: Purpose,
     ) -> Result<u64, ApiError> {
-        let (view, tenant) = (writer.node.services.view.known()?, &*caller.tenant);
+        let view = writer.node.services.view.known()?;
+        let tenant = &*caller.tenant;
         if view.level < level::RESTORED_SPANS && !purpose.is_live() {
             let what = format!(
                 "restoring {} needs the newest formats; run `quorate cluster finalize` first",
@@ -112,7 +114,8 @@ impl Restorer {
         replica: Arc<Replica>,
         restore: Restore,
     ) -> Result<u64, ApiError> {
-        let (node, purpose) = (&writer.node, restore.purpose);
+        let node = &writer.node;
+        let purpose = restore.purpose;
         if let Some(store) = store_of(&replica).filter(|store| store.uses_archive()) {
             // Fill the cache before taking the lock. Under the lock, an object store that hangs would also block the
             // tenant's recent records.

@@ -151,7 +151,8 @@ impl<S: GroupSignal> RecordGroups<S> {
         // deletion.
         S::condition(&deletion, self.node.services.view.known()?.level)?;
         let delete = |group| {
-            let (tenant, deletion) = (caller.tenant.to_string(), deletion.clone());
+            let tenant = caller.tenant.to_string();
+            let deletion = deletion.clone();
             self.writer
                 .change::<S>(group, GroupChange::Delete { tenant, deletion }, caller.deadline)
         };

@@ -65,7 +65,8 @@ mod tests {
 
     #[test]
     fn a_wait_ends_with_the_earlier_parts_of_its_group() {
-        let (submitted, part) = (Submitted::default(), Bytes::from_static(b"part"));
+        let submitted = Submitted::default();
+        let part = Bytes::from_static(b"part");
         let earlier = submitted.track(1, part.clone());
         assert_eq!(earlier, part);
         assert!(submitted.ended(2).now_or_never().is_some());

@@ -110,7 +110,8 @@ impl Writer {
     }
 
     pub(crate) fn admit(&self, tenant: &str, units: u64) -> Result<(), ApiError> {
-        let (rate, name) = (self.node.spec.rate, self.node.spec.rate.name);
+        let rate = self.node.spec.rate;
+        let name = self.node.spec.rate.name;
         let per_second = self.node.services.view.known()?.limit(rate, tenant);
         let taken = self.rates.take(tenant, units, per_second, Instant::now());
         taken.map_err(|wait_ms| {
@@ -178,7 +179,8 @@ impl Writer {
         deadline: Instant,
         here: impl Fn(Arc<Replica>) -> F,
     ) -> Result<R, ApiError> {
-        let (leaders, here) = (&self.node.services.leaders, &here);
+        let leaders = &self.node.services.leaders;
+        let here = &here;
         let try_at = |leader| async move {
             match leader {
                 Leader::Here(replica) => Ok(here(replica).await?),

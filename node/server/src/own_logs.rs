@@ -57,7 +57,8 @@ impl Logged {
         // Each line gets a later time than the last, because equal lines with the same time would be mistaken for a
         // resend.
         let time_ns = now_ns.max(waiting.last_ns + 1);
-        (waiting.bytes, waiting.last_ns) = (bytes, time_ns);
+        waiting.bytes = bytes;
+        waiting.last_ns = time_ns;
         waiting.lines.push((time_ns, level, text));
         self.added.notify_one();
     }
@@ -104,7 +105,8 @@ async fn store(context: Context, lines: Arc<dyn LineApi>) {
     loop {
         LOGGED.added.notified().await;
         tokio::time::sleep(PAUSE).await;
-        let (mut request, mut retries) = (LOGGED.take(&stream), BACKOFF.retries());
+        let mut request = LOGGED.take(&stream);
+        let mut retries = BACKOFF.retries();
         // The lines from an outage are those that people look for afterwards, so the write is retried until the outage
         // ends.
         loop {
@@ -192,10 +194,8 @@ mod tests {
 
     #[test]
     fn lines_beyond_the_limit_are_counted_and_equal_ones_get_their_own_times() {
-        let (logged, stream) = (
-            Logged::default(),
-            Arc::new(LineStream::new(Vec::new(), Vec::new())),
-        );
+        let logged = Logged::default();
+        let stream = Arc::new(LineStream::new(Vec::new(), Vec::new()));
         let text = "x".repeat(MAX_WAITING_BYTES / 4 - size_of::<Line>());
         for expected in [[7, 8, 9, 10], [11, 12, 13, 14]] {
             (0..5).for_each(|_| logged.add(7, "info", text.clone()));

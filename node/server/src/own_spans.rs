@@ -115,8 +115,9 @@ impl Visit for Open {
             "tenant" => self.tenant = Some(text.into()),
             "traceparent" => {
                 if let Some((trace, parent, is_sampled)) = parse_traceparent(text) {
-                    (self.span.trace_id, self.span.parent_id, self.is_sampled) =
-                        (trace, Some(parent), is_sampled);
+                    self.span.trace_id = trace;
+                    self.span.parent_id = Some(parent);
+                    self.is_sampled = is_sampled;
                 }
             }
             key => self.span.attributes.push(Attribute::new(key, text)),
@@ -147,7 +148,9 @@ fn parse_traceparent(header: &str) -> Option<(TraceId, SpanId, bool)> {
             .next()
             .filter(|field| field.len() == digits && field.bytes().all(is_digit))
     };
-    let (version, trace, parent) = (next(2)?, next(32)?.parse().ok()?, next(16)?.parse().ok()?);
+    let version = next(2)?;
+    let trace = next(32)?.parse().ok()?;
+    let parent = next(16)?.parse().ok()?;
     let flags = u8::from_str_radix(next(2)?, 16).ok()?;
     let is_known = version != "ff" && (version != "00" || fields.next().is_none());
     (is_known && trace != TraceId(0) && parent != SpanId(0)).then_some((trace, parent, flags & 1 == 1))

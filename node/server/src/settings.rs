@@ -99,7 +99,8 @@ pub(crate) fn ruler_options(config: &Config, http_scheme: &str, memory: Arc<Memo
 
 /// Raft's intervals and timeouts.
 pub(crate) fn group_config(config: &Config) -> GroupConfig {
-    let (usual, election_timeout_max_ms) = (GroupConfig::default(), millis(config.raft.election_timeout_max));
+    let usual = GroupConfig::default();
+    let election_timeout_max_ms = millis(config.raft.election_timeout_max);
     GroupConfig {
         append_ack_timeout_ms: usual.append_ack_timeout_ms.max(election_timeout_max_ms),
         heartbeat_interval_ms: millis(config.raft.heartbeat_interval),
@@ -176,7 +177,8 @@ pub(crate) fn write_options(config: &Config, memory_budget_bytes: u64) -> WriteO
         0 => memory_budget_bytes / BUDGET_BYTES_PER_CACHED_SERIES,
         given => given,
     };
-    let (bytes, least) = (config.write.max_decompressed_bytes.bytes(), DecodeLimits::DEFAULT);
+    let bytes = config.write.max_decompressed_bytes.bytes();
+    let least = DecodeLimits::DEFAULT;
     WriteOptions {
         linger: IdleLinger::new(config.write.idle_linger, &batch_limits(&config.write)),
         cached_series: usize::try_from(cached_series).unwrap_or(usize::MAX),

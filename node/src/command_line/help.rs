@@ -20,14 +20,16 @@ pub(super) const GROUPS: &[(&str, &str)] = &[
 /// Replaces the flat list of commands in the program's help.
 pub(super) fn with_groups(program: Command) -> Command {
     let styles = program.get_styles();
-    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let header = styles.get_header();
+    let literal = styles.get_literal();
     let names = program.get_subcommands().map(Command::get_name);
     let width = names.map(str::len).max().unwrap_or_default();
     let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
     for (title, names) in GROUPS {
         template += &format!("\n{header}{title} commands:{header:#}\n");
         for command in names.split(' ').filter_map(|name| program.find_subcommand(name)) {
-            let (name, about) = (command.get_name(), command.get_about().unwrap_or_default());
+            let name = command.get_name();
+            let about = command.get_about().unwrap_or_default();
             template += &format!("  {literal}{name:width$}{literal:#}  {about}\n");
         }
     }

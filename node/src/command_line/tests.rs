@@ -18,7 +18,8 @@ fn visible(command: &Command) -> impl Iterator<Item = &Command> {
 fn commands() -> Vec<(String, Command)> {
     let mut program = super::command();
     program.build();
-    let (mut unvisited, mut all) = (Vec::from_iter(visible(&program)), Vec::new());
+    let mut unvisited = Vec::from_iter(visible(&program));
+    let mut all = Vec::new();
     // The help hides this command, but released charts call it.
     unvisited.extend(program.find_subcommand("stateful-set"));
     while let Some(command) = unvisited.pop() {
@@ -55,8 +56,9 @@ fn the_help_has_each_command_in_one_group() {
 fn a_flag_has_one_name_and_takes_the_same_value_everywhere() {
     let commands = commands();
     let mut forms: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
-    for (command, (name, flag)) in
-        (commands.iter()).flat_map(|(command, it)| flags(it).map(move |flag| (command, flag)))
+    for (command, (name, flag)) in commands
+        .iter()
+        .flat_map(|(command, it)| flags(it).map(move |flag| (command, flag)))
     {
         assert_eq!(
             flag.get_visible_aliases().unwrap_or_default(),
@@ -74,7 +76,8 @@ fn a_flag_has_one_name_and_takes_the_same_value_everywhere() {
 #[test]
 fn old_spellings_stay_as_hidden_aliases_and_are_not_used_again() {
     let commands = commands();
-    let current: BTreeSet<&str> = (commands.iter())
+    let current: BTreeSet<&str> = commands
+        .iter()
         .flat_map(|(_, command)| flags(command).map(|(name, _)| name))
         .collect();
     let mut renamed = Vec::new();

@@ -12,7 +12,8 @@ const TOKEN: &str = "0123456789abcdef";
 #[test]
 fn declared_credentials_follow_their_files() {
     let tmp = tempfile::tempdir().unwrap();
-    let (dir, declared) = (tmp.path(), tmp.path().join("declared"));
+    let dir = tmp.path();
+    let declared = tmp.path().join("declared");
     let write = |path: &str, text: &str| {
         fs::create_dir_all(declared.join(path).parent().unwrap()).unwrap();
         fs::write(declared.join(path), text).unwrap();
@@ -41,10 +42,8 @@ fn declared_credentials_follow_their_files() {
             || ask(authorization, tenant, "/api/v1/labels").is_some_and(|(own, _)| own == status);
         wait_until(&format!("{status} for {authorization}"), has_status);
     };
-    let (token, ann) = (
-        format!("Bearer {TOKEN}"),
-        format!("Basic {}", base64("ann:correct horse")),
-    );
+    let token = format!("Bearer {TOKEN}");
+    let ann = format!("Basic {}", base64("ann:correct horse"));
     comes_to(&token, "a", 200);
     comes_to(&format!("Basic {}", base64(&format!("any:{TOKEN}"))), "a", 200);
     comes_to("Bearer 0123456789abcdeX", "a", 401);

@@ -171,10 +171,8 @@ fn reads_own_login_but_no_credentials(node: &Node, login: &str, admin_token: &st
             serde_json::from_str::<Value>(&text).unwrap()["data"].take(),
         )
     };
-    let (user, admin) = (
-        format!("Basic {}", base64(login)),
-        format!("Bearer {admin_token}"),
-    );
+    let user = format!("Basic {}", base64(login));
+    let admin = format!("Bearer {admin_token}");
     let (_, caller) = ask(&user, "status/caller");
     assert_eq!(caller["name"], "user ann");
     assert_eq!(caller["scopes"].to_string(), r#"["read@default"]"#);
@@ -207,11 +205,13 @@ fn a_command_goes_through_the_proxy_of_the_environment() {
     );
     let node = Node::start(dir, &[]);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (proxy, grpc) = (listener.local_addr().unwrap(), node.grpc.clone());
+    let proxy = listener.local_addr().unwrap();
+    let grpc = node.grpc.clone();
     // Every tunnel leads to the node.
     std::thread::spawn(move || {
         for near in listener.incoming() {
-            let (mut near, far) = (near.unwrap(), TcpStream::connect(&grpc).unwrap());
+            let mut near = near.unwrap();
+            let far = TcpStream::connect(&grpc).unwrap();
             BufReader::new(&near)
                 .lines()
                 .map_while(Result::ok)

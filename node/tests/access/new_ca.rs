@@ -40,7 +40,8 @@ fn mount(secret: &str, folder: &Path) {
 #[test]
 fn data_tokens_and_backups_outlast_a_lost_ca_and_a_leaked_one() {
     let tmp = tempfile::tempdir().unwrap();
-    let (dir, installed) = (tmp.path(), tmp.path().join("certificates"));
+    let dir = tmp.path();
+    let installed = tmp.path().join("certificates");
     certificates(dir);
     fs::create_dir(dir.join("store")).unwrap();
     let config = json!({"store": {"url": dir.join("store"), "encrypt": false}, "backup": {"interval": "0s"}});

@@ -258,7 +258,8 @@ impl State {
             }
             "/keys" => {
                 let point = self.key.public_key().as_ref();
-                let (x, y) = (text(&point[1..33]), text(&point[33..]));
+                let x = text(&point[1..33]);
+                let y = text(&point[33..]);
                 let key = json!({"kty": "EC", "crv": "P-256", "kid": self.secret, "x": x, "y": y});
                 (200, json!({"keys": [key]}))
             }
@@ -295,10 +296,8 @@ impl Provider {
                 let lines = (0..SERIES).map(|number| format!("load{{number=\"{number}\"}} {}\n", now_ms()));
                 return Response::new(200, String::from_iter(lines)).header("content-type", "text/plain");
             }
-            let (url, login) = (
-                format!("http://{}", request.header("host")),
-                request.header("authorization"),
-            );
+            let url = format!("http://{}", request.header("host"));
+            let login = request.header("authorization");
             let (status, body) = served.lock().unwrap().answer(&url, request.path(), login);
             Response::new(status, body.to_string()).header("content-type", "application/json")
         });

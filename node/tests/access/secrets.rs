@@ -23,7 +23,8 @@ fn no_secret_is_shown_anywhere() {
     let dir = tmp.path();
     certificates(dir);
     let pem = |name: &str| std::fs::read_to_string(dir.join("certificates/admin").join(name)).unwrap();
-    let (certificate, key) = (pem("tls.crt"), pem("tls.key"));
+    let certificate = pem("tls.crt");
+    let key = pem("tls.key");
     let indented = |text: &str| {
         text.lines()
             .map(|line| format!("    {line}\n"))
@@ -140,10 +141,8 @@ fn http_configs(server: &str) -> Vec<Value> {
 
 /// The receiver `all` sends to `server` alone. `unused` has the kinds that can't be sent there.
 fn receivers(server: &str) -> Value {
-    let (api, hook) = (
-        format!("http://{server}/"),
-        format!("http://{server}/canary?key=canary"),
-    );
+    let api = format!("http://{server}/");
+    let hook = format!("http://{server}/canary?key=canary");
     let hooks = http_configs(server)
         .into_iter()
         .map(|config| json!({"url": hook, "http_config": config}));
@@ -247,7 +246,8 @@ fn no_secret_of_a_receiver_is_shown_anywhere() {
 
 /// Jobs whose scrapes and discoveries fail at `server` or before.
 fn scrape_jobs(server: &str) -> Vec<Value> {
-    let (url, with_login) = (format!("http://{server}"), format!("http://ann:canary@{server}"));
+    let url = format!("http://{server}");
+    let with_login = format!("http://ann:canary@{server}");
     let mut jobs = http_configs(server);
     jobs.push(json!({
         "params": {"token": ["canary"]},
@@ -275,7 +275,8 @@ fn no_secret_of_a_scrape_job_is_shown_anywhere() {
     let tmp = tempfile::tempdir().unwrap();
     let dir = tmp.path();
     let node = verbose_node(dir);
-    let (file, jobs) = (dir.join("prometheus.yml"), scrape_jobs(&stranger()));
+    let file = dir.join("prometheus.yml");
+    let jobs = scrape_jobs(&stranger());
     let text = json!({"scrape_configs": jobs}).to_string();
     std::fs::write(&file, &text).unwrap();
     let check = || printed(quorate().args(["check", "scrape"]).arg(&file));
@@ -324,7 +325,8 @@ fn no_secret_of_a_scrape_job_is_shown_anywhere() {
 fn a_mistake_in_a_file_shows_no_secret() {
     let tmp = tempfile::tempdir().unwrap();
     let file = tmp.path().join("file.yml");
-    let (web, http) = ("--web-config-file", "--oidc-http-config-file");
+    let web = "--web-config-file";
+    let http = "--oidc-http-config-file";
     for (flag, text) in [
         (web, "tls_server_config: {key: canary, sert: a}"),
         (web, "basic_auth_users: {ann: canary}"),
@@ -379,10 +381,8 @@ fn only_an_administrator_names_files_of_the_nodes() {
     std::fs::write(&file, config).unwrap();
     let said = printed(command(&team, &["alerts", "config", "apply"]).arg(&file));
     assert_contains!(said, "url_file names a file of the nodes");
-    let (login, body) = (
-        format!("Bearer {}", team.trim()),
-        json!({"alertmanager_config": config}).to_string(),
-    );
+    let login = format!("Bearer {}", team.trim());
+    let body = json!({"alertmanager_config": config}).to_string();
     let (status, _) = post(
         &node.http,
         "/alertmanager/api/v1/alerts",

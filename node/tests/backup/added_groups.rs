@@ -44,13 +44,15 @@ fn grown(store: &Store) -> Nodes {
     // Added groups take records a quarter of an hour later, so the cluster begins in the past.
     let mut nodes = store.nodes(&["--traces-metrics-interval=1s"]);
     nodes.set_clock_minutes(-30);
-    let (mut nodes, now_ms) = (nodes.bootstrapped(3, 3), now_ms());
+    let mut nodes = nodes.bootstrapped(3, 3);
+    let now_ms = now_ms();
     let earlier = lines(now_ms, 30..32);
     push(&nodes, 1, &earlier[0]);
     send(&nodes, 1, &traces::body(1..31, 0));
 
     let dir = tempfile::tempdir().unwrap();
-    let (out, log) = (dir.path().join("out"), dir.path().join("log"));
+    let out = dir.path().join("out");
+    let log = dir.path().join("log");
     let command = nodes.command(&format!("logs search {ALL} --follow --raw"));
     let _following = Process::spawn_with_output("logs", command, File::create(&out).unwrap(), &log).unwrap();
     let await_followed = |count: usize| {

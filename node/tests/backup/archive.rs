@@ -17,7 +17,8 @@ pub(super) const LIMITS: [&str; 2] = ["--limits-local-retention=2d", "--backup-i
 
 /// Gives each series of a job a sample for every hour of the last five days.
 pub(super) fn import(nodes: &Nodes, job: &str) {
-    let (mut text, now) = (String::new(), now_ms() / 1_000 - 1_800);
+    let mut text = String::new();
+    let now = now_ms() / 1_000 - 1_800;
     for instance in 0..SERIES {
         for hour in (0..120).rev() {
             writeln!(
@@ -71,7 +72,8 @@ fn archived_samples_are_read_deleted_copied_and_restored() {
     );
 
     // A backup to a second store includes the archived objects. The restored cluster uses a third store as its own.
-    let (copy, own) = (Store::directory(), Store::directory());
+    let copy = Store::directory();
+    let own = Store::directory();
     nodes.run(&format!("backup create --to {}", copy.url));
     drop((nodes, store));
     let file = copy.path("export");
@@ -108,7 +110,8 @@ fn copies_repair_the_store_and_an_older_one_is_brought_up_to_date() {
         nodes.run("backup create");
         nodes.run(&format!("backup copy --to {} {}", copy.url, store.flag()));
     }
-    let (backups, newest) = (store.backups(&nodes), whole.newest(&nodes));
+    let backups = store.backups(&nodes);
+    let newest = whole.newest(&nodes);
     let oldest = backups[0]["backup"].as_str().unwrap();
     nodes.run(&format!("backup delete {oldest} --yes {}", store.flag()));
 
@@ -152,7 +155,8 @@ fn copies_repair_the_store_and_an_older_one_is_brought_up_to_date() {
 
 #[test]
 fn a_backup_while_only_some_nodes_have_the_new_store_reports_no_loss() {
-    let (store, new) = (Store::directory(), Store::directory());
+    let store = Store::directory();
+    let new = Store::directory();
     let mut nodes = store.nodes(&LIMITS).bootstrapped(2, 1);
     import(&nodes, "first");
     import(&nodes, "second");
@@ -218,7 +222,8 @@ fn a_rule_turns_to_the_replica_that_can_read_the_store() {
         let failed = |node| metric(&nodes, node, "quorate_archive_failed_requests_total");
         failed(1) + failed(2) > 0.0
     });
-    let (sum, since_s) = (120 * SERIES, now_ms() / 1_000 + 1);
+    let sum = 120 * SERIES;
+    let since_s = now_ms() / 1_000 + 1;
     let whole = format!("count(all == {sum} and timestamp(all) > {since_s})");
     wait_until("a later result of each rule", || {
         value(&nodes, 3, &whole) == f64::from(groups)
@@ -238,7 +243,8 @@ fn a_store_without_ranges_gets_no_archive_and_an_unreadable_object_stops_no_back
     let proxy = Arc::new(Mutex::new(Proxy::default()));
     let shared = proxy.clone();
     let (_, store) = MockBucket::behind(move |request| {
-        let (mut proxy, has_range) = (shared.lock().unwrap(), !request.header("range").is_empty());
+        let mut proxy = shared.lock().unwrap();
+        let has_range = !request.header("range").is_empty();
         if has_range && proxy.ignores_ranges {
             let whole = Response::new(200, "the whole object").header("etag", "1");
             return Some(whole.header("last-modified", "Thu, 01 Jan 2026 00:00:00 GMT"));

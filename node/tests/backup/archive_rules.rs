@@ -57,7 +57,8 @@ fn a_survivor_that_missed_the_start_of_archiving_keeps_the_archive() {
 /// Checks ARC-9.
 #[test]
 fn nothing_is_archived_until_every_replica_has_read_it() {
-    let (store, unmounted) = (Store::directory(), Store::directory());
+    let store = Store::directory();
+    let unmounted = Store::directory();
     let mut nodes = store.nodes(&LIMITS).bootstrapped(3, 3);
     nodes.run("backup create");
     nodes.stop(3);
@@ -149,7 +150,8 @@ fn a_store_that_is_gone_is_begun_anew_only_by_its_own_command() {
 
 #[test]
 fn an_older_copy_under_the_same_url_is_refused() {
-    let (store, older) = (Store::directory(), Store::directory());
+    let store = Store::directory();
+    let older = Store::directory();
     let nodes = store.nodes(&LIMITS).bootstrapped(1, 1);
     nodes.run("backup create");
     nodes.run(&format!("backup copy --to {} {}", older.url, store.flag()));
@@ -264,7 +266,8 @@ fn headers_that_are_written_again_open_with_the_key_that_all_nodes_have() {
 
 #[test]
 fn a_copy_follows_deletions_only_on_request() {
-    let (store, copy) = (Store::directory(), Store::directory());
+    let store = Store::directory();
+    let copy = Store::directory();
     let nodes = store.nodes(&[]).bootstrapped(1, 1);
     import(&nodes, "first");
     nodes.run("backup create");
@@ -287,7 +290,8 @@ fn a_copy_follows_deletions_only_on_request() {
 
 #[test]
 fn a_store_that_can_not_hold_the_archive_is_not_taken_from_its_owner() {
-    let (store, foreign) = (Store::directory(), Store::directory());
+    let store = Store::directory();
+    let foreign = Store::directory();
     let owner = foreign.nodes(&[]).bootstrapped(1, 1);
     owner.run("backup create");
     let nodes = store.nodes(&LIMITS).bootstrapped(1, 1);

@@ -51,7 +51,8 @@ fn an_immutable_bucket_is_backed_up_to_restored_from_and_taken_over() {
     bucket.set_rule(|request| {
         (request.exists && request.method != "GET").then_some((403, "RetentionPolicyNotMet"))
     });
-    let (former, flag) = (store.nodes(&[]).bootstrapped(1, 1), store.flag());
+    let former = store.nodes(&[]).bootstrapped(1, 1);
+    let flag = store.flag();
     write(&former, 1, "api", 10);
     former.run("backup create");
     let first = store.newest(&former);

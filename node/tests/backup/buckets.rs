@@ -60,7 +60,8 @@ fn conda_a_bucket_that_cannot_be_used_says_why() {
 #[test]
 #[ignore = "needs programs from conda-forge: make test-conda"]
 fn conda_a_server_that_ignores_conditional_writes_is_refused() {
-    let (address, mut command) = (free_address(), Command::new("rclone"));
+    let address = free_address();
+    let mut command = Command::new("rclone");
     command.args([
         "serve",
         "s3",
@@ -83,11 +84,9 @@ fn conda_a_server_that_ignores_conditional_writes_is_refused() {
 fn azurite() -> Option<(Store, KillOnDrop)> {
     let installed =
         packages::javascript(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/backup/azurite"))?;
-    let (dir, address, key) = (
-        tempfile::tempdir().unwrap(),
-        free_address(),
-        BASE64_STANDARD.encode(SECRET),
-    );
+    let dir = tempfile::tempdir().unwrap();
+    let address = free_address();
+    let key = BASE64_STANDARD.encode(SECRET);
     let (host, port) = address.rsplit_once(':').unwrap();
     let mut command = Command::new("node");
     command.arg(installed.join("node_modules/azurite/dist/src/blob/main.js"));
@@ -101,7 +100,8 @@ fn azurite() -> Option<(Store, KillOnDrop)> {
     let date = jiff::Timestamp::now()
         .strftime("%a, %d %b %Y %H:%M:%S GMT")
         .to_string();
-    let (standard_headers, version) = ("\n".repeat(11), "2023-11-03");
+    let standard_headers = "\n".repeat(11);
+    let version = "2023-11-03";
     let text = format!(
         "PUT\n{standard_headers}x-ms-date:{date}\nx-ms-version:{version}\n/{USER}/{USER}/backups\nrestype:container"
     );
@@ -135,7 +135,8 @@ fn azurite() -> Option<(Store, KillOnDrop)> {
 #[ignore = "long: make test-long"]
 fn backups_in_azurite_are_held_deleted_verified_and_restored() {
     let Some((store, _server)) = azurite() else { return };
-    let (nodes, flag) = (store.nodes(&[]).bootstrapped(1, 1), store.flag());
+    let nodes = store.nodes(&[]).bootstrapped(1, 1);
+    let flag = store.flag();
     nodes.run("backup create");
     let first = store.newest(&nodes);
     write(&nodes, 1, "api", 1_000);

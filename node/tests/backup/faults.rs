@@ -21,7 +21,8 @@ fn damage_is_found_and_repaired_and_a_refused_restore_changes_nothing() {
     let nodes = store.nodes(&[]).bootstrapped(1, 1);
     write(&nodes, 1, "api", 1_000);
     nodes.run("backup create");
-    let (object, verify) = (store.largest_object(), format!("backup verify {}", store.flag()));
+    let object = store.largest_object();
+    let verify = format!("backup verify {}", store.flag());
 
     fs::write(store.path("key"), KEY.to_uppercase()).unwrap();
     nodes.assert_refused(&verify, "no key in");
@@ -46,9 +47,11 @@ fn damage_is_found_and_repaired_and_a_refused_restore_changes_nothing() {
     restored.restart(1);
     assert_eq!(samples(&restored, 1, "api"), 1_000.0);
 
-    let (copy, file) = (store.path("copy"), store.path("export.txt"));
+    let copy = store.path("copy");
+    let file = store.path("export.txt");
     fs::create_dir(&copy).unwrap();
-    let (copy, flag) = (copy.display(), store.flag());
+    let copy = copy.display();
+    let flag = store.flag();
     nodes.run(&format!("backup copy {flag} --to {copy}"));
     assert_contains!(nodes.run(&format!("backup copy {flag} --to {copy}")), "lacked 0");
     nodes.run(&format!(
@@ -80,7 +83,8 @@ fn a_damaged_backup_keeps_no_other_from_being_copied() {
     let damaged = store.newest(&nodes);
     fs::write(store.path("store/backups").join(&damaged), "").unwrap();
     refused_restore(&store, "--at chooses one");
-    let (copy, flag) = (store.path("copy"), store.flag());
+    let copy = store.path("copy");
+    let flag = store.flag();
     fs::create_dir(&copy).unwrap();
     nodes.assert_refused(
         &format!("backup copy {flag} --to {}", store.url),

@@ -23,10 +23,8 @@ fn await_backup(nodes: &Nodes) {
 #[test]
 fn a_thinned_backup_is_restored_and_the_take_over_holds_the_last_one() {
     let store = Store::directory();
-    let (mut former, flag) = (
-        store.nodes(&["--backup-interval=1s"]).bootstrapped(1, 1),
-        store.flag(),
-    );
+    let mut former = store.nodes(&["--backup-interval=1s"]).bootstrapped(1, 1);
+    let flag = store.flag();
     write(&former, 1, "api", 10);
     await_backup(&former);
     let thinned = wait_for("a thinned backup with the samples", || {
@@ -41,10 +39,8 @@ fn a_thinned_backup_is_restored_and_the_take_over_holds_the_last_one() {
     assert_eq!(samples(&nodes, 1, "api"), 10.0);
     nodes.run(&format!("backup verify --read --at {thinned} {flag}"));
     nodes.run("cluster resume");
-    let (said, release) = (
-        nodes.run("backup create --take-over"),
-        format!("backup release {last}"),
-    );
+    let said = nodes.run("backup create --take-over");
+    let release = format!("backup release {last}");
     assert!(
         said.contains(&format!("held until `quorate {release}`")),
         "{said}"
@@ -125,7 +121,8 @@ fn backups_that_stop_are_reported_until_they_are_disabled() {
 #[test]
 #[ignore = "long: make test-long"]
 fn backups_are_not_disabled_while_another_node_makes_them() {
-    let (store, mut nodes) = (Store::directory(), Nodes::new(&[]));
+    let store = Store::directory();
+    let mut nodes = Nodes::new(&[]);
     nodes.start_initial_members(2, 1, |id| Vec::from_iter((id == 1).then(|| store.flag())));
     nodes.await_all_ready();
     let disable = format!("backup disable --endpoint={}", nodes.grpc(2));

@@ -25,7 +25,8 @@ fn lines_are_restored_once_and_equal_ones_as_often_as_they_were_stored() {
     push(&nodes, 2, &equal.to_string());
     delete("order=0000");
     nodes.run("backup create");
-    let (backup, original) = (store.newest(&nodes), exported(&nodes, "default"));
+    let backup = store.newest(&nodes);
+    let original = exported(&nodes, "default");
     assert_eq!(original.len(), 19_993);
 
     delete("order=001");
@@ -56,7 +57,8 @@ fn restores_that_overlap_and_are_cut_off_by_kills_add_each_line_once() {
         push(&nodes, 1, &body(start_ms, numbers));
     }
     nodes.run("backup create");
-    let (backup, original) = (store.newest(&nodes), exported(&nodes, "default"));
+    let backup = store.newest(&nodes);
+    let original = exported(&nodes, "default");
     assert_eq!(original.len(), 80_000);
 
     for killed in [&[1][..], &[2], &[1, 2, 3]] {

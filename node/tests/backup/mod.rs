@@ -49,7 +49,8 @@ impl Store {
     fn with(dir: TempDir, url: String, mut keys: Value) -> Store {
         let store = Store { dir, url };
         std::fs::write(store.path("key"), KEY).unwrap();
-        (keys["url"], keys["key_file"]) = (json!(store.url), json!(store.path("key")));
+        keys["url"] = json!(store.url);
+        keys["key_file"] = json!(store.path("key"));
         let config = json!({"store": keys, "backup": {"interval": "0s"}, "enable_admin_api": true});
         std::fs::write(store.path("quorate.yaml"), config.to_string()).unwrap();
         store
@@ -156,7 +157,8 @@ fn assert_rounds(nodes: &Nodes, node: u64, acknowledged: u32) {
 
 /// Status and text of the response to the deletion of a job's series.
 fn delete(nodes: &Nodes, job: &str, no_backup: bool) -> (u16, String) {
-    let (selector, no_backup) = (format!("{{job='{job}'}}"), no_backup.to_string());
+    let selector = format!("{{job='{job}'}}");
+    let no_backup = no_backup.to_string();
     tsdb_admin(
         nodes.http(1),
         "delete_series",

@@ -85,7 +85,8 @@ fn is_quiet_until_resumed(nodes: &Nodes, hook: &Hook) {
 
 /// Checks BAK-1.
 pub(super) fn outlasts_trouble_and_is_restored_into_one_node_and_five(store: &Store) {
-    let (mut nodes, hook) = (store.nodes(&[SLOW]).bootstrapped(3, 3), Hook::start());
+    let mut nodes = store.nodes(&[SLOW]).bootstrapped(3, 3);
+    let hook = Hook::start();
     nodes.run("cluster set rebalance=false");
     nodes.join(4);
     configure(&nodes, &hook);
@@ -112,7 +113,8 @@ pub(super) fn outlasts_trouble_and_is_restored_into_one_node_and_five(store: &St
         Some(before).filter(|before| *before == nodes.equal_checksums(3))
     });
     nodes.run(&format!("backup verify --read {}", store.flag()));
-    let (last, token) = (store.newest(&nodes), nodes.token.clone());
+    let last = store.newest(&nodes);
+    let token = nodes.token.clone();
     drop(nodes);
 
     let mut one = store.restore(&last, 1);

@@ -168,7 +168,8 @@ fn a_damaged_backup_is_refused_for_a_recovery_and_an_earlier_one_is_chosen() {
     let mut nodes = store.nodes(&[]).bootstrapped(5, 1);
     write(&nodes, 1, "api", 10);
     nodes.run("backup create");
-    let (earlier, intact) = (store.newest(&nodes), store.objects());
+    let earlier = store.newest(&nodes);
+    let intact = store.objects();
     write(&nodes, 1, "later", 2_000);
     nodes.run("backup create");
     lose_nodes_2_and_3(&mut nodes, &mut runbook);

@@ -69,7 +69,8 @@ fn a_cluster_moves_to_twice_as_many_shards() {
     write(&old, 1, "deleted", 1);
     assert_eq!(delete(&old, "deleted", true).0, 204);
     let time = (now_ms() / 1_000 + 1).to_string();
-    let (before, (_, series)) = (answers(&old, &time), shards_and_series(&old, 1));
+    let before = answers(&old, &time);
+    let (_, series) = shards_and_series(&old, 1);
     old.run(&runbook.next());
 
     let server = runbook
@@ -117,7 +118,8 @@ fn split_shards_share_their_archive_and_are_recovered_from_the_backup_with_fewer
     write(&old, 1, "api", 10);
     write_families(&old);
     let time = (now_ms() / 1_000 + 1).to_string();
-    let (before, (_, series)) = (answers(&old, &time), shards_and_series(&old, 1));
+    let before = answers(&old, &time);
+    let (_, series) = shards_and_series(&old, 1);
     old.run("backup create");
     drop(old);
 

@@ -67,7 +67,8 @@ impl Kubelet {
                 .fetch_min(pods.iter().filter(|pod| is_ready(pod)).count(), Ordering::Relaxed);
             for pod in pods {
                 if seen.insert(text(&pod["metadata"]["uid"]).to_owned()) {
-                    let (kubelet, pod) = (self.clone(), pod.clone());
+                    let kubelet = self.clone();
+                    let pod = pod.clone();
                     std::thread::spawn(move || kubelet.run(pod));
                 }
             }
@@ -217,7 +218,8 @@ impl<'a> Probe<'a> {
         }
         let seconds = |key: &str| Duration::from_secs(self.spec[key].as_u64().unwrap());
         self.due = Instant::now() + seconds("periodSeconds");
-        let (get, ip) = (&self.spec["httpGet"], &worker.sandbox.ip);
+        let get = &self.spec["httpGet"];
+        let ip = &worker.sandbox.ip;
         let url = format!(
             "{}://{ip}:{}{}",
             text(&get["scheme"]).to_lowercase(),
@@ -235,7 +237,8 @@ impl<'a> Probe<'a> {
             .call()
             .is_ok_and(|response| response.status() == 200)
         {
-            (self.failures, self.result) = (0, Some(true));
+            self.failures = 0;
+            self.result = Some(true);
         } else {
             self.failures += 1;
         }

@@ -227,7 +227,8 @@ impl Release {
     /// Waits for a pod that has lost its volume, restarts one pod at a time, keeps the authority, and applies the new settings.
     fn upgrade(&self) {
         let authority = || self.api.get("secrets/quorate-authority").unwrap()["data"].take();
-        let (before, uids) = (authority(), self.uids());
+        let before = authority();
+        let uids = self.uids();
         self.kubelet.take_fewest_ready();
         fs::write("values.yaml", CHANGED_VALUES).unwrap();
         self.delete_with_volume(1);
@@ -287,7 +288,8 @@ impl Release {
                     .unwrap(),
             )
         };
-        let (volume, uid) = (claim(), self.delete_with_volume(pod));
+        let volume = claim();
+        let uid = self.delete_with_volume(pod);
         wait_for("the new pod", || {
             let new = self.api.get(&format!("pods/quorate-{pod}"));
             new.filter(|new| new["metadata"]["uid"] != uid && is_ready(new))

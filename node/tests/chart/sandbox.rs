@@ -62,7 +62,8 @@ impl Sandbox {
     pub(super) fn new(api: &Api, pod: Value) -> Sandbox {
         let mut hosts = HOSTS.lock();
         hosts.1 += 1;
-        let (ip, network) = (format!("{NETWORK}.{}", hosts.1), format!("pod{}", hosts.1));
+        let ip = format!("{NETWORK}.{}", hosts.1);
+        let network = format!("pod{}", hosts.1);
         run(&format!("ip netns add {network}"));
         run(&format!(
             "ip link add {network} master {BRIDGE} up type veth peer name eth0 netns {network}"

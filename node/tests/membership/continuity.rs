@@ -145,7 +145,8 @@ fn leader_of_rules(nodes: &Nodes) -> u64 {
 #[test]
 #[ignore = "long: make test-long"]
 fn scrapes_deltas_notifications_and_cached_queries_outlast_moves() {
-    let (mut nodes, hook) = (Nodes::bootstrap(3), Hook::start());
+    let mut nodes = Nodes::bootstrap(3);
+    let hook = Hook::start();
     nodes.await_voters(&[1, 2, 3]);
     nodes.run("cluster set rebalance=false");
     nodes.join(NODES);

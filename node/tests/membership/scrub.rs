@@ -86,7 +86,8 @@ fn assert_repaired(nodes: &Nodes, rotten: &[PathBuf], end_ms: i64, expected: &(u
 /// Checks SCB-1 and SCB-2.
 #[test]
 fn rotten_leaders_and_followers_are_repaired_from_the_intact_replica() {
-    let (mut nodes, end_ms) = (Nodes::bootstrap(3), now_ms());
+    let mut nodes = Nodes::bootstrap(3);
+    let end_ms = now_ms();
     fill(&nodes, end_ms);
     let expected = read(&nodes, 1, end_ms);
     assert_eq!(
@@ -127,7 +128,8 @@ fn rotten_leaders_and_followers_are_repaired_from_the_intact_replica() {
 #[test]
 #[ignore = "long: make test-long"]
 fn the_schedule_finds_rot_in_an_only_copy_which_is_kept_and_reported() {
-    let (mut nodes, end_ms) = (Nodes::bootstrap(1), now_ms());
+    let mut nodes = Nodes::bootstrap(1);
+    let end_ms = now_ms();
     fill(&nodes, end_ms);
     assert_contains!(nodes.run("cluster scrub"), "All replicas are intact.");
     let before = scrubs(&nodes);

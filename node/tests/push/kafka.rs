@@ -99,7 +99,8 @@ fn every_message_is_stored_once_when_its_reader_is_killed() {
         ("QUORATE_KAFKA_COMMIT_INTERVAL", "1h"),
     ];
     let cluster = Cluster::temporary(3, &settings);
-    let (first_ms, mut rounds) = (now_ms() - 60_000, 0);
+    let first_ms = now_ms() - 60_000;
+    let mut rounds = 0;
     let mut send_round = |brokers: &mut Script| {
         send(
             brokers,
@@ -123,7 +124,8 @@ fn every_message_is_stored_once_when_its_reader_is_killed() {
     limit_rate(&cluster, others[0], 0);
     brokers.ask(&json!(["lead", 2]));
     send_round(&mut brokers);
-    let (address, sent) = (cluster.http(others[0]), rounds * ROUND);
+    let address = cluster.http(others[0]);
+    let sent = rounds * ROUND;
     let last_s = (first_ms + sent - 1) as f64 / 1_000.0;
     for (name, series) in [("line_value", PARTITIONS), ("remote", 1), ("delta_total", 1)] {
         value(
@@ -162,7 +164,8 @@ fn every_message_is_stored_once_while_all_shards_move() {
     let dev = |arguments: &[&str]| output(quorate().arg("dev").args(arguments).arg("--dir").arg(dir.path()));
     let added = dev(&["add"]);
     let address = added.split_once("HTTP ").unwrap().1.split(',').next().unwrap();
-    let (first_ms, mut sent) = (now_ms() - 60_000, 0);
+    let first_ms = now_ms() - 60_000;
+    let mut sent = 0;
     std::thread::scope(|scope| {
         let removal = scope.spawn(|| dev(&["remove", "1"]));
         // The last round is read by the new node alone.

@@ -110,7 +110,8 @@ impl Brokers {
                 return None;
             }
             let mut request = &request[..];
-            let (key, version) = (request.get_i16(), request.get_i16());
+            let key = request.get_i16();
+            let version = request.get_i16();
             let mut out = request.get_i32().to_be_bytes().to_vec();
             let client_bytes = request.get_i16() as usize;
             request.advance(client_bytes);
@@ -149,7 +150,8 @@ impl Brokers {
     }
 
     fn metadata(&self, own: usize, version: i16, out: &mut Vec<u8>) {
-        let (broker, is_flexible) = (self.get(own), version >= 9);
+        let broker = self.get(own);
+        let is_flexible = version >= 9;
         let length = |out: &mut Vec<u8>, length: usize, bytes| {
             if is_flexible {
                 out.put_u8(length as u8 + 1);
@@ -212,7 +214,8 @@ impl Brokers {
     fn end_of_epoch(&self, own: usize, mut request: &[u8], out: &mut Vec<u8>) {
         let broker = self.get(own);
         request.advance(request.len() - 8);
-        let (current, epoch) = (request.get_i32(), request.get_i32());
+        let current = request.get_i32();
+        let epoch = request.get_i32();
         out.put_i32(0);
         put_topic(out);
         out.put_i16(broker.error(own, current));
@@ -223,10 +226,12 @@ impl Brokers {
 
     fn fetch(&self, own: usize, mut request: &[u8], out: &mut Vec<u8>) {
         request.advance(request.len() - 28);
-        let (epoch, offset) = (request.get_i32(), request.get_i64() as usize);
+        let epoch = request.get_i32();
+        let offset = request.get_i64() as usize;
         // A broker waits for messages.
         std::thread::sleep(Duration::from_millis(50));
-        let (mut broker, mut records) = (self.get(own), Vec::new());
+        let mut broker = self.get(own);
+        let mut records = Vec::new();
         let error = match broker.error(own, epoch) {
             _ if broker.denies_reads || broker.denies_all => 29,
             0 => i16::from(offset > broker.log.len()),
@@ -264,7 +269,8 @@ fn put_topic(out: &mut Vec<u8>) {
 
 /// Writes a batch with one record. The value must be so short that each varint has one byte.
 fn put_batch(out: &mut Vec<u8>, offset: usize, epoch: i32, time_ms: i64, value: &str) {
-    let (mut body, length) = (vec![0; 6], value.len() as u8);
+    let mut body = vec![0; 6];
+    let length = value.len() as u8;
     (0..2).for_each(|_| body.put_i64(time_ms));
     body.put_bytes(0xff, 14);
     body.put_i32(1);

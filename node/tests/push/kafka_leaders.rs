@@ -53,7 +53,9 @@ fn a_reader_leaves_a_former_leader_that_still_responds() {
     let replicated = brokers.get(0).log[..27].to_vec();
     {
         let mut new = brokers.get(1);
-        (new.leader, new.epoch, new.log) = (1, 1, replicated);
+        new.leader = 1;
+        new.epoch = 1;
+        new.log = replicated;
         new.append("second", 0..8);
     }
     await_count(&cluster, "second", 8.0);
@@ -67,7 +69,8 @@ fn a_reader_leaves_a_former_leader_that_still_responds() {
 #[ignore = "long: make test-long"]
 fn a_log_that_lost_its_tail_is_not_read_again() {
     for protocol in [Protocol::NoEpochs, Protocol::Epochs, Protocol::TopicIds] {
-        let (dir, brokers) = (tempfile::tempdir().unwrap(), Brokers::start(1, protocol));
+        let dir = tempfile::tempdir().unwrap();
+        let brokers = Brokers::start(1, protocol);
         let cluster = start_reading(dir.path(), &brokers);
         brokers.get(0).log.truncate(28);
         await_offset(&cluster, 28);
@@ -84,7 +87,8 @@ fn a_log_that_lost_its_tail_is_not_read_again() {
 #[ignore = "long: make test-long"]
 fn a_tail_that_was_replaced_during_a_restart_is_read() {
     for protocol in [Protocol::Epochs, Protocol::TopicIds] {
-        let (dir, brokers) = (tempfile::tempdir().unwrap(), Brokers::start(1, protocol));
+        let dir = tempfile::tempdir().unwrap();
+        let brokers = Brokers::start(1, protocol);
         start_reading(dir.path(), &brokers).stop();
         {
             let mut broker = brokers.get(0);
@@ -115,11 +119,13 @@ fn an_offset_without_an_epoch_skips_nothing_of_a_shorter_log() {
 #[test]
 #[ignore = "long: make test-long"]
 fn a_reader_that_is_fenced_goes_on_although_the_metadata_is_behind() {
-    let (dir, brokers) = (tempfile::tempdir().unwrap(), Brokers::start(1, Protocol::Epochs));
+    let dir = tempfile::tempdir().unwrap();
+    let brokers = Brokers::start(1, Protocol::Epochs);
     let cluster = start_reading(dir.path(), &brokers);
     {
         let mut broker = brokers.get(0);
-        (broker.epoch, broker.reported_epoch) = (1, Some(0));
+        broker.epoch = 1;
+        broker.reported_epoch = Some(0);
         broker.log.truncate(29);
         broker.append("second", 0..4);
     }
@@ -138,12 +144,15 @@ fn a_reader_that_is_fenced_goes_on_although_the_metadata_is_behind() {
 fn a_recreated_topic_is_read_from_its_beginning() {
     // Without topic ids, only an epoch that has gone back shows it.
     for (protocol, first_epoch) in [(Protocol::Epochs, 3), (Protocol::TopicIds, 0)] {
-        let (dir, brokers) = (tempfile::tempdir().unwrap(), Brokers::start(1, protocol));
+        let dir = tempfile::tempdir().unwrap();
+        let brokers = Brokers::start(1, protocol);
         brokers.get(0).epoch = first_epoch;
         let cluster = start_reading(dir.path(), &brokers);
         {
             let mut broker = brokers.get(0);
-            (broker.topic_id, broker.epoch, broker.log) = (1, 0, Vec::new());
+            broker.topic_id = 1;
+            broker.epoch = 0;
+            broker.log = Vec::new();
             broker.append("second", 0..40);
         }
         await_count(&cluster, "second", 40.0);
@@ -195,10 +204,8 @@ fn await_failing_source(cluster: &Cluster, is_failing: bool) {
 /// The node never learns of a partition, so no fetch is refused.
 #[test]
 fn a_topic_that_may_not_be_described_counts_as_a_failing_source() {
-    let (dir, brokers) = (
-        tempfile::tempdir().unwrap(),
-        Brokers::start(1, Protocol::TopicIds),
-    );
+    let dir = tempfile::tempdir().unwrap();
+    let brokers = Brokers::start(1, Protocol::TopicIds);
     brokers.get(0).denies_all = true;
     let cluster = start(dir.path(), &brokers);
     await_failing_source(&cluster, true);
@@ -210,10 +217,8 @@ fn a_topic_that_may_not_be_described_counts_as_a_failing_source() {
 #[test]
 #[ignore = "long: make test-long"]
 fn a_topic_that_may_be_described_but_not_read_counts_as_a_failing_source() {
-    let (dir, brokers) = (
-        tempfile::tempdir().unwrap(),
-        Brokers::start(1, Protocol::TopicIds),
-    );
+    let dir = tempfile::tempdir().unwrap();
+    let brokers = Brokers::start(1, Protocol::TopicIds);
     let cluster = start_reading(dir.path(), &brokers);
     for is_denied in [true, false] {
         brokers.get(0).denies_reads = is_denied;

@@ -133,7 +133,9 @@ fn field(tag: u32, bytes: &[u8]) -> Vec<u8> {
 
 /// As many items as fit into a request. Each is made of a label's value and a time in seconds.
 fn filled(item: impl Fn(&str, i64) -> Vec<u8>) -> Vec<Vec<u8>> {
-    let (first_s, pad, mut bytes) = (now_ms() / 1_000 - 3_000, "x".repeat(4_000), 100);
+    let first_s = now_ms() / 1_000 - 3_000;
+    let pad = "x".repeat(4_000);
+    let mut bytes = 100;
     let items = (0..).map(|at| item(&format!("{}{pad}", at % SERIES), first_s + (at / SERIES) as i64));
     let fits = |item: &Vec<u8>| {
         bytes += item.len() + 3;
@@ -214,7 +216,8 @@ async fn the_largest_request_of_each_protocol_is_stored_whole() {
     let stored = |name: &str| total(&cluster, "count_over_time", name);
     for (number, [path, before, line, between, after]) in TEXTS.into_iter().enumerate() {
         let name = format!("text{number:02}");
-        let (path, line) = (&path.replace("NAME", &name), line.replace("NAME", &name));
+        let path = &path.replace("NAME", &name);
+        let line = line.replace("NAME", &name);
         let lines = filled(|pad, s| line.replace("SECONDS", &s.to_string()).replace("PAD", pad).into());
         let body = [
             before.as_bytes(),
@@ -227,7 +230,8 @@ async fn the_largest_request_of_each_protocol_is_stored_whole() {
     }
 
     let items = filled(|pad, s| padded("remote", pad, s).encode_to_vec());
-    let (sent, body) = (items.len(), compressed(&List { items }.encode_to_vec()));
+    let sent = items.len();
+    let body = compressed(&List { items }.encode_to_vec());
     post(cluster.http(0), "/api/v1/write", &[PROTOBUF, SNAPPY], &body);
     assert_eq!(stored("remote"), sent);
 
@@ -238,12 +242,14 @@ async fn the_largest_request_of_each_protocol_is_stored_whole() {
         let tags = [field(3, b"job:j"), field(3, format!("pad:{pad}").as_bytes())];
         [field(2, b"datadog"), tags.concat(), field(4, &point)].concat()
     });
-    let (sent, body) = (items.len(), List { items }.encode_to_vec());
+    let sent = items.len();
+    let body = List { items }.encode_to_vec();
     post(cluster.http(1), "/api/v2/series", &[PROTOBUF], &body);
     assert_eq!(stored("datadog"), sent);
 
     let items = filled(|pad, s| resource("deltas", true, pad, s));
-    let (sent, body) = (items.len(), List { items }.encode_to_vec());
+    let sent = items.len();
+    let body = List { items }.encode_to_vec();
     for node in [1, 2] {
         post(cluster.http(node), "/v1/metrics", &[PROTOBUF], &body);
         assert_eq!(
@@ -256,7 +262,8 @@ async fn the_largest_request_of_each_protocol_is_stored_whole() {
     let channel = Channel::from_shared(format!("http://{}", cluster.grpc(2))).unwrap();
     let channel = channel.connect().await.unwrap();
     let items = filled(|pad, s| resource("exported", false, pad, s));
-    let (sent, mut client) = (items.len(), tonic::client::Grpc::new(channel.clone()));
+    let sent = items.len();
+    let mut client = tonic::client::Grpc::new(channel.clone());
     let path = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
     let codec = tonic_prost::ProstCodec::<List, List>::default();
     client.ready().await.unwrap();
@@ -282,7 +289,8 @@ async fn the_largest_request_of_each_protocol_is_stored_whole() {
 #[ignore = "long: make test-long"]
 fn the_largest_request_may_be_all_samples_or_all_short_lines() {
     let dir = tempfile::tempdir().unwrap();
-    let (cluster, first_ms) = (start(&dir), now_ms() - 3_000_000);
+    let cluster = start(&dir);
+    let first_ms = now_ms() - 3_000_000;
 
     // Remote write 2.0, with one series. Each sample has a start timestamp.
     let sample = |at: i64| {

@@ -55,7 +55,8 @@ pub(crate) const SMALL_REQUESTS: [(&str, &str); 2] = [
 
 /// Makes the first node add a label of 4,000 bytes to every series, and waits until it does.
 pub(crate) fn pad_series(cluster: &Cluster, dir: &Path) {
-    let (path, pad) = (dir.join("cleaning.yml"), "x".repeat(4_000));
+    let path = dir.join("cleaning.yml");
+    let pad = "x".repeat(4_000);
     let yaml = format!("relabel_configs:\n- target_label: pad\n  replacement: {pad}\n");
     std::fs::write(&path, yaml).unwrap();
     wait_for("the cleaning", || {

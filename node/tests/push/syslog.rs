@@ -39,7 +39,9 @@ fn messages_come_by_udp_tcp_and_tls_and_outlive_a_shutdown() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let (dir, plain, tls) = (folder.path(), free_address(), free_address());
+    let dir = folder.path();
+    let plain = free_address();
+    let tls = free_address();
     certificates(dir);
     for (name, role) in [("writer", "write@default"), ("reader", "read@default")] {
         let line =

@@ -6,7 +6,8 @@ use crate::support::secured::{certificates, certificates_of};
 #[test]
 #[ignore = "long: make test-long"]
 fn a_certificate_that_a_wrong_clock_has_renewed_outlasts_the_correction() {
-    let (dir, mut nodes) = (tempfile::tempdir().unwrap(), Nodes::new(&[]));
+    let dir = tempfile::tempdir().unwrap();
+    let mut nodes = Nodes::new(&[]);
     certificates(dir.path());
     nodes.certificates = Some(dir.path().join("certificates/admin"));
     let authority = format!(

@@ -180,10 +180,8 @@ impl Model {
     /// The cluster of a node that takes requests.
     fn serving(&self, node: u64) -> Option<usize> {
         let cluster = self.cluster_of(node)?;
-        let (own, has_yielded) = (
-            &self.clusters[cluster].founding,
-            self.directory(node)?.has_yielded,
-        );
+        let own = &self.clusters[cluster].founding;
+        let has_yielded = self.directory(node)?.has_yielded;
         let mut claims = self.claims(node);
         let yields =
             has_yielded || claims.any(|(_, other)| own.yields_to(&other.founding, false, self.now_ms()));
@@ -193,7 +191,8 @@ impl Model {
     /// Makes a cluster of these running nodes, which begins with `series`.
     fn found(&mut self, founding: ClusterInstance, nodes: &[u64], series: Series, removal: RemovalClock) {
         let mut next_replica = FIRST_ALLOTTED_REPLICA * (self.clusters.len() as u64 + 1);
-        let (mut groups, mut voters) = (BTreeMap::new(), BTreeMap::new());
+        let mut groups = BTreeMap::new();
+        let mut voters = BTreeMap::new();
         nodes
             .iter()
             .for_each(|node| *self.directory_mut(*node) = Directory::default());
@@ -281,7 +280,8 @@ impl Model {
     }
 
     fn situation(&self, node: u64) -> Situation {
-        let (process, directory) = (&self.processes[&node], self.directory(node).unwrap());
+        let process = &self.processes[&node];
+        let directory = self.directory(node).unwrap();
         let former = directory.identity.map(|(cluster, _)| &self.clusters[cluster]);
         let mut peers = BTreeSet::from_iter((1..=process.keys.initial_members).chain(process.accepted));
         peers.extend(former.iter().flat_map(|former| former.cluster().nodes.keys()));
@@ -328,7 +328,8 @@ impl Model {
     }
 
     fn bootstrap(&mut self, keys: &Keys) {
-        let (cluster_id, nonce) = (self.certified.clone(), self.nonce());
+        let cluster_id = self.certified.clone();
+        let nonce = self.nonce();
         // The first cluster begins as if the others had joined, and replicas had moved to them.
         let is_member = |node: &u64| *node <= keys.initial_members || self.clusters.is_empty();
         let nodes = Vec::from_iter(self.processes.keys().copied().filter(is_member));
@@ -338,7 +339,8 @@ impl Model {
             return self.found(founding, &nodes, 0, RemovalClock::new(self.now_ms()));
         };
         let backup = self.backups.iter().find(|backup| backup.name == *name).unwrap();
-        let (series, removal) = (backup.series, backup.removal.clone());
+        let series = backup.series;
+        let removal = backup.removal.clone();
         self.found(
             ClusterInstance::restored(cluster_id, nonce),
             &nodes,
@@ -380,7 +382,8 @@ impl Model {
         );
         let identity = Some((cluster, agreed.meta_replica(node).unwrap()));
         let directory = self.directory_mut(node);
-        (directory.identity, directory.is_replaced) = (identity, false);
+        directory.identity = identity;
+        directory.is_replaced = false;
         true
     }
 
@@ -429,10 +432,8 @@ impl Model {
                     .replicas
                     .insert((group, held.replica), series);
             }
-            let (wanted, voters) = (
-                BTreeSet::from_iter(placed.iter().map(|held| held.replica)),
-                &self.clusters[cluster].voters[&group],
-            );
+            let wanted = BTreeSet::from_iter(placed.iter().map(|held| held.replica));
+            let voters = &self.clusters[cluster].voters[&group];
             let is_filled =
                 |held: &ReplicaInfo| voters.contains(&held.replica) || members.contains(&held.node);
             if placed.iter().all(is_filled) {
@@ -565,8 +566,9 @@ impl Site for Model {
                 .or(backup.map(|backup| backup.series & of_group))
                 .unwrap_or_default();
         }
-        let (mut founding, removal, is_quiet) =
-            (agreed.founding.clone(), agreed.removal.clone(), agreed.is_quiet);
+        let mut founding = agreed.founding.clone();
+        let removal = agreed.removal.clone();
+        let is_quiet = agreed.is_quiet;
         founding.origin += &format!(".{}", self.nonce());
         self.found(founding, &survivors, series, removal);
         self.clusters.last_mut().unwrap().is_quiet = is_quiet;

@@ -173,7 +173,8 @@ impl<'a, S: Site> Operator<'a, S> {
             self.restart(&[node]);
         }
         self.await_ready(&all);
-        (self.keys.restore, self.keys.allows_bootstrap) = (None, self.sequence.allows_bootstrap);
+        self.keys.restore = None;
+        self.keys.allows_bootstrap = self.sequence.allows_bootstrap;
         self.intend(1);
     }
 
@@ -193,7 +194,8 @@ impl<'a, S: Site> Operator<'a, S> {
         match step {
             Step::Stop(node) => self.site.stop(*node),
             Step::StartAll => {
-                let (mut nodes, running) = (self.members(), self.running());
+                let mut nodes = self.members();
+                let running = self.running();
                 nodes.retain(|node| !running.contains(node));
                 self.restart(&nodes);
             }
@@ -201,7 +203,8 @@ impl<'a, S: Site> Operator<'a, S> {
                 for &node in nodes {
                     let below = self.machines[&node].below.unwrap_or_else(|| self.new_disk(node));
                     let machine = self.machine(node);
-                    (machine.below, machine.mounted) = (Some(below), below);
+                    machine.below = Some(below);
+                    machine.mounted = below;
                 }
                 self.restart(nodes);
             }
@@ -276,8 +279,10 @@ impl<'a, S: Site> Operator<'a, S> {
         // No certificate is valid in the past.
         self.set_clock(self.clock_error_years.max(0));
         let serving = self.serving();
-        let (survivors, lost): (Vec<u64>, Vec<u64>) =
-            (self.members().into_iter()).partition(|node| survivors.contains(node) && serving.contains(node));
+        let (survivors, lost): (Vec<u64>, Vec<u64>) = self
+            .members()
+            .into_iter()
+            .partition(|node| survivors.contains(node) && serving.contains(node));
         lost.iter().for_each(|node| self.site.stop(*node));
         if let Some(&node) = survivors.first()
             && self.site.recover(node, &lost)
@@ -404,8 +409,10 @@ impl<'a, S: Site> Operator<'a, S> {
         let has_copies = self.sequence.replication_factor > 1 && members.len() == self.machines.len();
         for node in members.into_iter().filter(|_| has_copies) {
             let Machine { volume, mounted, .. } = self.machines[&node];
-            let is_of_cluster =
-                (self.site.identity(volume)).is_some_and(|(founding, _)| founding == self.current);
+            let is_of_cluster = self
+                .site
+                .identity(volume)
+                .is_some_and(|(founding, _)| founding == self.current);
             if volume != mounted && is_of_cluster {
                 self.bring_back(&[node]);
                 self.await_whole();

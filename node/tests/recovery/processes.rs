@@ -247,7 +247,7 @@ impl Site for Processes {
         let id = cluster_id
             .map(|id| format!(" --cluster-id={id}"))
             .unwrap_or_default();
-        (self.nodes).run(&format!(
+        self.nodes.run(&format!(
             "cert init --days=3650 --nodes={hosts} --out={}{id}",
             out.display()
         ));
@@ -259,9 +259,10 @@ impl Site for Processes {
     }
 
     fn export_backup(&mut self, backup: &str) -> Series {
-        let (file, config) = (self.path(backup), self.config());
+        let file = self.path(backup);
+        let config = self.config();
         // The command fails if the backup has no such series.
-        (self.nodes).try_run(&format!(
+        self.nodes.try_run(&format!(
             "backup export {config} --at={backup} --match=kept --openmetrics={}",
             file.display()
         ));

@@ -42,7 +42,8 @@ fn type_name(accepts: &str) -> &str {
 }
 
 fn describe(key: &Key) -> String {
-    let (path, help) = (&key.path, prose(&key.help));
+    let path = &key.path;
+    let help = prose(&key.help);
     let Some(accepts) = key.accepts else {
         return format!("\n## `{path}`\n\n{help}\n");
     };

@@ -27,7 +27,9 @@ impl Metric {
 /// The metrics that have a sample, by name. The labels of the others are unknown.
 pub(super) fn read(text: &str) -> BTreeMap<String, Metric> {
     let mut found: BTreeMap<String, Metric> = BTreeMap::new();
-    let (mut name, mut kind, mut help) = ("", "", "");
+    let mut name = "";
+    let mut kind = "";
+    let mut help = "";
     for line in text.lines() {
         if let Some(rest) = line.strip_prefix("# HELP ") {
             help = rest.split_once(' ').unwrap().1;
@@ -35,7 +37,8 @@ pub(super) fn read(text: &str) -> BTreeMap<String, Metric> {
             (name, kind) = rest.split_once(' ').unwrap();
         } else if !line.starts_with('#') {
             let metric = found.entry(name.to_owned()).or_default();
-            (metric.kind, metric.help) = (kind.to_owned(), format!("{}.", help.trim_end_matches('.')));
+            metric.kind = kind.to_owned();
+            metric.help = format!("{}.", help.trim_end_matches('.'));
             // No label value in this test contains a quote.
             let outside_values = line.split('"').step_by(2);
             let labels = outside_values.filter_map(|part| part.strip_suffix('=')?.rsplit(['{', ',']).next());

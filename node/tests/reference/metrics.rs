@@ -164,7 +164,8 @@ fn add_names_in_code(folder: &Path, names: &mut BTreeSet<String>) {
 
 /// A node with certificates, a socket, rules, a receiver, an Alertmanager, an archive and a limited tenant.
 fn node_with_all_features(dir: &Path) -> Node {
-    let (server, graphite) = (MockServer::start(|_| Response::ok()).address(), free_address());
+    let server = MockServer::start(|_| Response::ok()).address();
+    let graphite = free_address();
     certificates(dir);
     let store = dir.join("store");
     std::fs::create_dir(&store).unwrap();

@@ -11,7 +11,8 @@ fn output(mut command: Command, arguments: &[&str]) -> String {
 ///
 /// Help doesn't list old spellings, so the commands among the `promised` lines are asked for theirs too.
 pub(crate) fn commands(program: &dyn Fn() -> Command, promised: &str) -> BTreeSet<String> {
-    let (mut found, mut asked) = (BTreeSet::new(), BTreeSet::new());
+    let mut found = BTreeSet::new();
+    let mut asked = BTreeSet::new();
     let paths = promised
         .lines()
         .map(|line| line.split(' ').skip(1).map(str::to_owned).collect());

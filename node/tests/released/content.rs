@@ -261,7 +261,8 @@ fn flushed(cluster: &Cluster, samples: u64) {
 
 /// Each of the ways to ask, about each kind of content.
 fn questions(first_ms: i64, recent_ms: i64) -> Vec<Asked> {
-    let (first, recent) = (seconds(first_ms), seconds(recent_ms + 12 * MINUTE_MS));
+    let first = seconds(first_ms);
+    let recent = seconds(recent_ms + 12 * MINUTE_MS);
     let window = [("start", first.as_str()), ("end", recent.as_str())];
     let two_days = seconds(first_ms + 2 * DAY_MS);
     let range = [

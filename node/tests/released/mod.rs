@@ -193,7 +193,8 @@ fn the_lines_and_the_archive_of_a_release_are_whole() {
 #[ignore = "writes the folder of a new release"]
 async fn manual_record_a_release() {
     let wanted = |name: &str| std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set"));
-    let (program, release) = (wanted("QUORATE_BIN"), folder().join(wanted("QUORATE_RELEASE")));
+    let program = wanted("QUORATE_BIN");
+    let release = folder().join(wanted("QUORATE_RELEASE"));
     std::fs::create_dir_all(&release).unwrap();
     let program = || archive::without_host_name(&program);
     for (file, lines) in offers(&program, "").await {

@@ -101,7 +101,8 @@ fn the_same_file_gives_the_same_targets_and_series() {
     let agree = |condition: &str| {
         let lines = wait::until_every(Duration::from_millis(500), condition, TIMEOUT, || {
             let holds = !query(node.http(), condition).is_empty();
-            let (ours, theirs) = (shown(node.http()), shown(&prometheus.address));
+            let ours = shown(node.http());
+            let theirs = shown(&prometheus.address);
             anyhow::ensure!(
                 holds && ours == theirs,
                 "{holds}\nonly here: {:#?}\nonly there: {:#?}",

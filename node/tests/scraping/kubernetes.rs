@@ -44,7 +44,8 @@ impl ApiServer {
              --listen-peer-urls http://{peers} --initial-advertise-peer-urls http://{peers} \
              --initial-cluster default=http://{peers}"
         ));
-        let (url, port) = (server.url.clone(), own.rsplit_once(':').unwrap().1);
+        let url = server.url.clone();
+        let port = own.rsplit_once(':').unwrap().1;
         server.spawn(&format!(
             "kube-apiserver --etcd-servers http://{clients} --bind-address 127.0.0.1 --advertise-address 127.0.0.1 \
              --secure-port {port} --endpoint-reconciler-type none --cert-dir certs --service-account-key-file sa.key \
@@ -89,7 +90,8 @@ impl ApiServer {
 
     /// A namespace with one pod on a node, and the endpoints that name it.
     pub(super) fn add_pod(&self, namespace: &str, node: &str, ip: &str) {
-        let (path, metadata) = (format!("/api/v1/namespaces/{namespace}"), json!({"name": "app"}));
+        let path = format!("/api/v1/namespaces/{namespace}");
+        let metadata = json!({"name": "app"});
         self.create("/api/v1/namespaces", &json!({"metadata": {"name": namespace}}));
         self.create(
             "/api/v1/nodes",
@@ -121,10 +123,8 @@ impl ApiServer {
             &format!("{path}/roles"),
             &json!({"metadata": {"name": name}, "rules": [rule]}),
         );
-        let (role, user) = (
-            json!({"kind": "Role", "name": name}),
-            json!({"kind": "User", "name": "scraper"}),
-        );
+        let role = json!({"kind": "Role", "name": name});
+        let user = json!({"kind": "User", "name": "scraper"});
         let binding = json!({"metadata": {"name": name}, "roleRef": role, "subjects": [user]});
         self.create(&format!("{path}/rolebindings"), &binding);
     }

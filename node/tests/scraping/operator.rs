@@ -20,7 +20,8 @@ fn start(cluster: &Value, token: &str) -> Node {
     });
     let path = dir.path().join("kubeconfig");
     std::fs::write(&path, kubeconfig.to_string()).unwrap();
-    let (store, key) = (dir.path().join("store"), dir.path().join("key"));
+    let store = dir.path().join("store");
+    let key = dir.path().join("key");
     std::fs::create_dir(&store).unwrap();
     std::fs::write(&key, crate::backup::KEY).unwrap();
     let config = json!({"store": {"url": store, "key_file": key}});
@@ -138,7 +139,8 @@ fn monitors_are_scraped_with_rotated_secrets_and_copied_rules_are_read_only() {
 #[test]
 #[ignore = "needs programs from conda-forge: make test-conda"]
 fn conda_objects_of_a_real_api_server_are_followed() {
-    let (server, target) = (ApiServer::start(), target());
+    let server = ApiServer::start();
+    let target = target();
     let node = start_with(&server, "scraper");
     server.add_pod("shop", "ground", "192.0.2.1");
     server.create(
@@ -156,15 +158,14 @@ fn conda_objects_of_a_real_api_server_are_followed() {
         {"apiGroups": [""], "resources": ["pods", "services", "endpoints", "nodes", "persistentvolumeclaims", "configmaps", "events"], "verbs": ["list", "watch"]},
         {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]},
     ]);
-    let (rbac, metadata) = ("/apis/rbac.authorization.k8s.io/v1", json!({"name": "scraper"}));
+    let rbac = "/apis/rbac.authorization.k8s.io/v1";
+    let metadata = json!({"name": "scraper"});
     server.create(
         &format!("{rbac}/clusterroles"),
         &json!({"metadata": metadata, "rules": rules}),
     );
-    let (role, user) = (
-        json!({"kind": "ClusterRole", "name": "scraper"}),
-        json!({"kind": "User", "name": "scraper"}),
-    );
+    let role = json!({"kind": "ClusterRole", "name": "scraper"});
+    let user = json!({"kind": "User", "name": "scraper"});
     server.create(
         &format!("{rbac}/clusterrolebindings"),
         &json!({"metadata": metadata, "roleRef": role, "subjects": [user]}),
@@ -330,7 +331,9 @@ fn manual_a_node_takes_the_objects_of_kube_prometheus() {
     for definition in files(&folder.join("setup")) {
         server.send("POST", DEFINITIONS, &definition);
     }
-    let (node, mut jobs, mut rules) = (start_with(&server, "admin"), 0, 0);
+    let node = start_with(&server, "admin");
+    let mut jobs = 0;
+    let mut rules = 0;
     await_problems(&node, &[]);
     for text in files(&folder) {
         let object: Value = serde_saphyr::from_str(&text).unwrap();

@@ -222,10 +222,8 @@ fn await_owner(node: &Node, server: &str, keys: &str, owner: &str) {
 
 #[test]
 fn instances_are_listed_in_pages_with_their_labels() {
-    let (server, node) = (
-        listen(aws),
-        Node::start(&[("QUORATE_SCRAPE_MAX_BODY_BYTES", "65536")]),
-    );
+    let server = listen(aws);
+    let node = Node::start(&[("QUORATE_SCRAPE_MAX_BODY_BYTES", "65536")]);
     let keys = "region: r-1, access_key: ann, secret_key: hush";
     await_owner(&node, &server, &format!("{keys}, port: 9100"), "ann");
     assert_eq!(
@@ -267,7 +265,9 @@ fn start_with_environment(server: &str, settings: &[(&str, &str)]) -> Node {
     let path = |name: &str| dir.path().join(name).display().to_string();
     std::fs::write(path("profiles"), PROFILES).unwrap();
     std::fs::write(path("token"), "jwt\n").unwrap();
-    let (profiles, token, sts) = (path("profiles"), path("token"), format!("http://{server}"));
+    let profiles = path("profiles");
+    let token = path("token");
+    let sts = format!("http://{server}");
     let own = [
         ("AWS_SHARED_CREDENTIALS_FILE", &*profiles),
         ("AWS_WEB_IDENTITY_TOKEN_FILE", &token),

@@ -31,7 +31,8 @@ impl Load {
     pub(crate) fn start_with(client: ClientBuilder) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU32::new(0));
-        let (stopped, rounds) = (stop.clone(), acknowledged.clone());
+        let stopped = stop.clone();
+        let rounds = acknowledged.clone();
         let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             runtime.unwrap().block_on(run(client, &stopped, &rounds));
@@ -61,9 +62,11 @@ impl Load {
 
 async fn run(client: ClientBuilder, stop: &AtomicBool, acknowledged: &AtomicU32) {
     let client = client.timeout(CALL_TIMEOUT).connect().unwrap();
-    let (start_ms, mut slowest) = (now_ms(), Duration::ZERO);
+    let start_ms = now_ms();
+    let mut slowest = Duration::ZERO;
     for round in 1..=u32::MAX {
-        let (is_last, began) = (stop.load(Ordering::Relaxed), Instant::now());
+        let is_last = stop.load(Ordering::Relaxed);
+        let began = Instant::now();
         let time_ms = start_ms + i64::from(round);
         let series = (0..TARGETS).map(|target| {
             let series = Series::new("rounds").label("job", "load");

@@ -354,7 +354,8 @@ impl Cluster {
             ..ReadRequest::default()
         };
         let mut messages = client.read(request).await.unwrap().into_inner();
-        let (mut numbers, mut histograms) = (Vec::new(), Vec::new());
+        let mut numbers = Vec::new();
+        let mut histograms = Vec::new();
         while let Some(message) = messages.message().await.unwrap() {
             for series in message.series {
                 numbers.extend(series.timestamps.into_iter().zip(series.value_bits));
@@ -385,7 +386,8 @@ impl Prometheus {
         std::fs::create_dir_all(dir).unwrap();
         let file = dir.join("prometheus.yml");
         std::fs::write(&file, config).unwrap();
-        let (mut command, address) = (Command::new("prometheus"), free_address());
+        let mut command = Command::new("prometheus");
+        let address = free_address();
         command
             .arg(format!("--config.file={}", file.display()))
             .arg(format!("--storage.tsdb.path={}", dir.join("data").display()))

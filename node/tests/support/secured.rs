@@ -34,7 +34,8 @@ impl Node {
 
     /// Starts a node without waiting for it. All starts of all nodes append to the file `log` in `dir`.
     pub(crate) fn start_as(dir: &Path, server: Server, settings: &[String]) -> Node {
-        let (mut command, log) = (server.command(quorate()), dir.join("log"));
+        let mut command = server.command(quorate());
+        let log = dir.join("log");
         command
             .args(["--shards=2", &format!("--node-id={}", server.id)])
             .args(settings);

@@ -238,7 +238,8 @@ fn of_condition(condition: &Condition) -> Result<LineFilter, QueryError> {
 pub(crate) fn split(selection: &Selection) -> Result<(LineFilter, Vec<Stage>), QueryError> {
     let mut filters = of_selector(&selection.matchers)?;
     let mut stages = Vec::new();
-    let (mut has_stored_text, mut has_stored_labels) = (true, true);
+    let mut has_stored_text = true;
+    let mut has_stored_labels = true;
     for stage in &selection.stages {
         match stage {
             Stage::TextFilter(filter) if has_stored_text => {

@@ -245,7 +245,8 @@ fn time_grows_with_the_length_of_a_chain() {
             });
             attempts.min().expect("there are three attempts")
         };
-        let (short, long) = (spent_on_chains_of(2_000), spent_on_chains_of(32_000));
+        let short = spent_on_chains_of(2_000);
+        let long = spent_on_chains_of(32_000);
         assert!(
             long < short * 6,
             "{operand}{operator}: {short:?} in chains of 2,000 terms, {long:?} of 32,000"

@@ -34,7 +34,8 @@ pub(crate) struct Place {
 
 impl From<usize> for Place {
     fn from(span: usize) -> Place {
-        let (event, link) = (None, None);
+        let event = None;
+        let link = None;
         Place { span, event, link }
     }
 }
@@ -182,7 +183,8 @@ impl<'a> Trace<'a> {
         };
         let values = spans.iter().filter_map(|&at| self.value(expression, at));
         let mut numbers = values.filter(|value| as_float(value).is_some_and(|number| !number.is_nan()));
-        let (mut result, mut count) = (numbers.next()?, 1);
+        let mut result = numbers.next()?;
+        let mut count = 1;
         for number in numbers {
             let is = |comparison: Comparison| comparison.holds((&number).into(), (&result).into());
             result = match aggregate {
@@ -230,7 +232,8 @@ impl<'a> Trace<'a> {
 
     /// The first event or link for which the condition holds.
     fn find_item(&self, scope: Scope, condition: &Condition, at: Place) -> Option<Place> {
-        let (span, is_event) = (&self.spans[at.span], scope == Scope::Event);
+        let span = &self.spans[at.span];
+        let is_event = scope == Scope::Event;
         let count = if is_event {
             span.events.len()
         } else {
@@ -267,7 +270,8 @@ impl<'a> Trace<'a> {
             }
             Condition::OneItem(scope, condition) => {
                 let found = self.find_item(*scope, condition, at.span.into()).unwrap_or(at);
-                let (event, link) = (at.event.or(found.event), at.link.or(found.link));
+                let event = at.event.or(found.event);
+                let link = at.link.or(found.link);
                 Place { event, link, ..at }
             }
             _ => at,
@@ -290,7 +294,8 @@ impl<'a> Trace<'a> {
     /// The value of the property. An array is one value.
     pub(crate) fn property(&self, property: &Property, at: impl Into<Place>) -> Option<Value> {
         let place: Place = at.into();
-        let (at, span) = (place.span, &self.spans[place.span]);
+        let at = place.span;
+        let span = &self.spans[place.span];
         let derived = match property {
             Property::Stored(fields) => {
                 return fields.iter().find_map(|field| first_value(field, span, place));
@@ -321,7 +326,8 @@ fn looked_at<T>(items: &[T], only: Option<usize>) -> impl Iterator<Item = &T> {
 }
 
 fn first_value(field: &Field, span: &Span, at: Place) -> Option<Value> {
-    let (mut events, mut links) = (looked_at(&span.events, at.event), looked_at(&span.links, at.link));
+    let mut events = looked_at(&span.events, at.event);
+    let mut links = looked_at(&span.links, at.link);
     let mut first = None;
     match field {
         Field::EventName => return Some(Value::Text(events.next()?.name.clone())),
@@ -390,7 +396,8 @@ fn union(lists: impl IntoIterator<Item = Vec<usize>>) -> Vec<usize> {
 /// A duration as Go writes it, such as `1.5ms` or `1h0m5s`.
 pub(crate) fn duration_text(time_ns: u64) -> String {
     const MINUTE_NS: u64 = 60_000_000_000;
-    let (minutes, rest) = (time_ns / MINUTE_NS, Duration::from_nanos(time_ns % MINUTE_NS));
+    let minutes = time_ns / MINUTE_NS;
+    let rest = Duration::from_nanos(time_ns % MINUTE_NS);
     let seconds = rest.as_nanos() as f64 / 1e9;
     match minutes {
         0 if time_ns > 0 => format!("{rest:?}"),

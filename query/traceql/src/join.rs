@@ -69,7 +69,8 @@ pub(crate) fn joined(condition: Condition) -> Condition {
 }
 
 fn joined_operands(conditions: Vec<Condition>) -> Condition {
-    let (mut operands, mut all) = (Vec::new(), Vec::new());
+    let mut operands = Vec::new();
+    let mut all = Vec::new();
     flatten(conditions, &mut operands);
     for scope in [Scope::Event, Scope::Link] {
         let same: Vec<_> = operands

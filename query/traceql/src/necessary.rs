@@ -68,7 +68,8 @@ pub(crate) fn bounds(stage: &Stage) -> Bounds {
         }
         Stage::Structural(_, _, Form::Negated, right) => return bounds(right),
         Stage::Structural(left, _, form, right) => {
-            let (left, right) = (bounds(left), bounds(right));
+            let left = bounds(left);
+            let right = bounds(right);
             let each = match form {
                 Form::Union => Filter::any([left.each, right.each]),
                 _ => right.each,
@@ -92,7 +93,8 @@ pub(crate) fn bounds(stage: &Stage) -> Bounds {
 }
 
 fn of_pipeline(stages: &[Stage]) -> Bounds {
-    let (mut each, mut some) = (Vec::new(), Vec::new());
+    let mut each = Vec::new();
+    let mut some = Vec::new();
     for stage in stages {
         let next = bounds(stage);
         some.push(match stage {

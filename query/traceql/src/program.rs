@@ -262,7 +262,8 @@ impl Arithmetic {
                 return Some(Value::Int(exact));
             }
         }
-        let (left, right) = (as_float(left)?, as_float(right)?);
+        let left = as_float(left)?;
+        let right = as_float(right)?;
         Some(Value::Float(match self {
             Arithmetic::Add => left + right,
             Arithmetic::Subtract => left - right,

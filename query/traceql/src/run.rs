@@ -173,7 +173,8 @@ impl<S: Source> Run<'_, S> {
         let Some(returned) = self.plan.returned.as_ref().filter(|_| window != Window::ALL) else {
             return Ok(());
         };
-        let (inspected, truncated) = (self.result.inspected_traces, self.result.truncated_traces);
+        let inspected = self.result.inspected_traces;
+        let truncated = self.result.truncated_traces;
         let found = self.found.len();
         let walked = self.walk(Some(returned), window, MAX_LONG_TRACES);
         // The whole window was searched with the plan's filter, so most of these traces were counted already.
@@ -205,7 +206,8 @@ impl<S: Source> Run<'_, S> {
         if max_traces == 0 {
             return Ok(0);
         }
-        let (window, (taken, oldest_ns)) = (self.search.window, self.walk(instead, starts, max_traces)?);
+        let window = self.search.window;
+        let (taken, oldest_ns) = self.walk(instead, starts, max_traces)?;
         if taken == max_traces {
             // Candidates come newest first. So if `starts` is after the window, the ones nearest to the window were
             // missed.
@@ -236,12 +238,15 @@ impl<S: Source> Run<'_, S> {
             .candidates(instead.unwrap_or(self.plan.filter()), starts)
             .skip_while(move |next| next.as_ref().is_ok_and(is_passed))
             .take(max_traces);
-        let (mut at_once, mut taken) = (self.search.limit.min(MAX_TRACES_AT_ONCE), 0);
+        let mut at_once = self.search.limit.min(MAX_TRACES_AT_ONCE);
+        let mut taken = 0;
         let mut oldest_ns = starts.end_ns;
         loop {
             let mut chunk = Vec::new();
-            let outcome =
-                (candidates.by_ref().take(at_once)).try_for_each(|next| next.map(|next| chunk.push(next)));
+            let outcome = candidates
+                .by_ref()
+                .take(at_once)
+                .try_for_each(|next| next.map(|next| chunk.push(next)));
             let count = chunk.len();
             oldest_ns = chunk.last().map_or(oldest_ns, |(start_ns, _)| *start_ns);
             self.inspect_chunk(chunk, instead.is_none())?;
@@ -312,7 +317,8 @@ impl<S: Source> Run<'_, S> {
 
     /// Decides about the candidates whose spans need not be read.
     fn screen(&self, chunk: &mut Chunk, is_inside: bool) -> Result<(), S::Error> {
-        let (screen, window) = (&self.plan.screen, self.search.window);
+        let screen = &self.plan.screen;
+        let window = self.search.window;
         if self.search.wants_only_ids && !self.plan.needs_evaluation(self.search) {
             chunk.states.fill(State::Skipped);
             let found = chunk.candidates.iter().map(|&(time_ns, trace_id)| Found {
@@ -359,7 +365,8 @@ impl<S: Source> Run<'_, S> {
         if places.len() == self.read_at_once {
             self.read_at_once = (self.read_at_once * GROWTH).min(MAX_TRACES_AT_ONCE);
         }
-        let (wanted, mut bytes) = (self.search.limit - self.result.traces.len(), self.result_bytes);
+        let wanted = self.search.limit - self.result.traces.len();
+        let mut bytes = self.result_bytes;
         // The index at which the search ends, because the traces that were found before it fill the result.
         let mut end = usize::MAX;
         self.source.traces(
@@ -385,7 +392,8 @@ impl<S: Source> Run<'_, S> {
                         && let others = bytes - found_bytes(found)
                         && (chunk.found.len() > wanted || others >= MAX_RESULT_BYTES)
                     {
-                        (end, bytes) = (last, others);
+                        end = last;
+                        bytes = others;
                         chunk.found.pop_last();
                     }
                 }

@@ -70,20 +70,20 @@ pub trait Source {
         visit: &mut VisitBatch<'_, Self::Error>,
     ) -> Result<(), Self::Error> {
         for candidate in self.candidates(filter, window) {
-            let (mut spans, summary) = (self.trace(candidate?.1)?.0, TraceSummary::default());
+            let mut spans = self.trace(candidate?.1)?.0;
+            let summary = TraceSummary::default();
             spans.retain(|span| window.contains(span.start_ns) && filter.matches(span));
             if spans.is_empty() {
                 continue;
             }
-            let (trace, codes) = (
-                Trace::new(&spans, &summary),
-                Vec::from_iter(0..spans.len() as u32),
-            );
+            let trace = Trace::new(&spans, &summary);
+            let codes = Vec::from_iter(0..spans.len() as u32);
             let values_of = |field: &Field| {
                 let property = Property::Stored(vec![field.clone()]);
                 Vec::from_iter((0..spans.len()).map(|at| trace.property(&property, at)))
             };
-            let (values, codes) = (Vec::from_iter(fields.iter().map(values_of)), &codes[..]);
+            let values = Vec::from_iter(fields.iter().map(values_of));
+            let codes = &codes[..];
             visit(&Batch {
                 starts_ns: &Vec::from_iter(spans.iter().map(|span| span.start_ns)),
                 durations_ns: &Vec::from_iter(spans.iter().map(|span| span.duration_ns)),

@@ -500,7 +500,8 @@ fn a_query_beyond_a_limit_is_refused() {
         Vec::from_iter((1..=count as u64).map(one))
     };
     let refusal = |text, steps, count| try_run(&of_steps(text, steps), &spans(count)).err();
-    let (by_id, top) = ("{} | rate() by (span:id)", "{} | rate() by (span:id) | topk(1)");
+    let by_id = "{} | rate() by (span:id)";
+    let top = "{} | rate() by (span:id) | topk(1)";
     assert_eq!(refusal(by_id, MAX_STEPS, 1), None);
     assert!(
         refusal(by_id, MAX_STEPS + 1, 1)

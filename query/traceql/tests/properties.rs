@@ -292,7 +292,8 @@ proptest! {
         let mut expected = BTreeSet::new();
         for (spans, id) in traces.iter_mut().zip(1..) {
             for span in spans.iter_mut() {
-                (span.trace_id, span.start_ns) = (TraceId(id.into()), 2 * span.start_ns + id);
+                span.trace_id = TraceId(id.into());
+                span.start_ns = 2 * span.start_ns + id;
             }
             let overlaps = spans[0].start_ns <= end_ns && spans.iter().any(|span| span.end_ns() >= start_ns);
             expected.extend((overlaps && !plainly(&query, spans).is_empty()).then_some(spans[0].trace_id));

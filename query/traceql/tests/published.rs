@@ -22,7 +22,9 @@ fn directory(variable: &str) -> PathBuf {
 #[ignore = "needs the directory `test` of grafana/lezer-traceql, in QUORATE_TRACEQL_DIR"]
 fn manual_traceql_cases_parse_or_are_named_as_unsupported() {
     let text = fs::read_to_string(directory("QUORATE_TRACEQL_DIR").join("expression.txt")).unwrap();
-    let (mut accepted, mut unsupported, mut errors) = (0, 0, 0);
+    let mut accepted = 0;
+    let mut unsupported = 0;
+    let mut errors = 0;
     for case in format!("\n{text}").split("\n#").skip(1) {
         let (query, tree) = case.split_once('\n').unwrap().1.split_once("==>").unwrap();
         match (plan(query), tree.contains('⚠')) {

@@ -111,7 +111,8 @@ fn a_merge_has_no_gaps() {
 #[test]
 fn traceql_finds_the_traces_that_overlap_the_window() {
     const DAY_NS: u64 = 24 * TRACE_REACH_NS;
-    let (start_ns, end_ns) = (10 * DAY_NS, 10 * DAY_NS + 10);
+    let start_ns = 10 * DAY_NS;
+    let end_ns = 10 * DAY_NS + 10;
     // The query matches the first span of a trace. Each span is its start and its duration.
     let is_found = |query: Query, times: &[(u64, u64)]| {
         let spans = times.iter().zip(1..).map(|(&(start_ns, duration_ns), id)| Span {
@@ -254,7 +255,8 @@ fn a_search_says_how_far_it_got_if_too_many_traces_lie_outside_of_the_window() {
         },
         ..search("{}")
     };
-    let (before_ns, after_ns) = (EDGE_NS - 9 * SECOND_NS, EDGE_NS + 9 * SECOND_NS);
+    let before_ns = EDGE_NS - 9 * SECOND_NS;
+    let after_ns = EDGE_NS + 9 * SECOND_NS;
     for (traces, start_ns, reach_ns) in [
         (MAX_OUTSIDE_TRACES - 1, before_ns, None),
         (MAX_OUTSIDE_TRACES + 5, before_ns, Some(9 * SECOND_NS - 6)),

@@ -69,10 +69,8 @@ impl<R: AsyncRuntime> Group<R> {
     pub fn membership(&self) -> GroupMembership {
         let metrics = self.inner.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let (entry, newest) = (
-            metrics.membership_config.log_id(),
-            metrics.membership_config.membership(),
-        );
+        let entry = metrics.membership_config.log_id();
+        let newest = metrics.membership_config.membership();
         GroupMembership {
             entry: entry.as_ref().map(position),
             is_committed: entry.is_some() && metrics.committed_membership_config.log_id() == entry,
@@ -122,7 +120,8 @@ impl<R: AsyncRuntime> Group<R> {
         if self.request_last_vote(member).await.is_none() {
             return MemberProgress::Silent;
         }
-        let (end, deadline) = (self.status().last_log, R::Instant::now() + max_lag.time);
+        let end = self.status().last_log;
+        let deadline = R::Instant::now() + max_lag.time;
         if self.catch_up(member, deadline, |_| end).await.is_err() {
             return MemberProgress::Lagging;
         }

@@ -45,7 +45,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
 
 impl<R: AsyncRuntime> Group<R> {
     async fn probe_voters(&self) {
-        let (inner, is_paused) = (&self.inner, &self.inner.peers.flags.is_paused);
+        let inner = &self.inner;
+        let is_paused = &self.inner.peers.flags.is_paused;
         let pauses = !self.majority_responds().await && inner.leads_without_quorum();
         let was_paused = is_paused.swap(pauses, Relaxed);
         if pauses && !was_paused {

@@ -342,7 +342,8 @@ async fn drop_contradicted<R: AsyncRuntime>(
     }
     tracing::warn!(%log, %durable, %last, "the log contradicts the installed snapshot; it is dropped");
     parts.writer.durable(DeviceOp::Truncate(log, first)).await?;
-    (recovered.first, recovered.last) = (None, None);
+    recovered.first = None;
+    recovered.last = None;
     Ok(())
 }
 

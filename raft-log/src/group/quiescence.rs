@@ -160,7 +160,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
             timers.campaign_at = None;
             self.set_leader_overdue(timers, false);
             if timers.next_heartbeat.is_none_or(|at| at <= now) {
-                (timers.last_heartbeat, timers.next_heartbeat) = (now, Some(beat));
+                timers.last_heartbeat = now;
+                timers.next_heartbeat = Some(beat);
                 if self.check_quorum() {
                     self.peers.absent.set(Vec::new());
                     timers.next_heartbeat = Some(now + interval);
@@ -256,7 +257,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let (ServerState::Leader, Some(members)) = (metrics.state, &metrics.replication) else {
             return None;
         };
-        let (term, own) = (metrics.current_term, self.log.replica);
+        let term = metrics.current_term;
+        let own = self.log.replica;
         let others = members.keys().copied().filter(|member| *member != own);
         let down: Vec<ReplicaId> = others.filter(|member| heartbeats.is_down(*member)).collect();
         let mut voters = metrics.membership_config.membership().get_joint_config().iter();
@@ -318,7 +320,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
             return;
         }
         drop(metrics);
-        (self.peers).note_accepted(heartbeat.term, heartbeat.member, sent, Source::NodeHeartbeat);
+        self.peers
+            .note_accepted(heartbeat.term, heartbeat.member, sent, Source::NodeHeartbeat);
     }
 
     /// Handles this group's part of a node heartbeat. `heard` advances whenever that heartbeat is repeated.
@@ -378,7 +381,10 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let oldest = self.config.election_timeout_max().saturating_sub(interval);
         let is_due = |metrics: &Metrics<R>| {
             metrics.state == ServerState::Leader
-                && (metrics.last_quorum_acked.as_ref()).is_none_or(|at| at.elapsed() > oldest)
+                && metrics
+                    .last_quorum_acked
+                    .as_ref()
+                    .is_none_or(|at| at.elapsed() > oldest)
                 && self.peers.confirmations.holds_lease(metrics.current_term)
         };
         // The only voter needs no lease, and nobody would answer its heartbeats.
@@ -399,10 +405,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
     /// Whether openraft's lease lasts only because [`renew_lease`](Self::renew_lease) restarted it from confirmations
     /// that have expired since. Without this check, a leader that is cut off would accept entries for twice as long.
     pub(super) fn is_lease_outdated(&self) -> bool {
-        let (metrics, confirmations) = (
-            self.quiescence.metrics.borrow_watched(),
-            &self.peers.confirmations,
-        );
+        let metrics = self.quiescence.metrics.borrow_watched();
+        let confirmations = &self.peers.confirmations;
         let is_renewed_here = |sent| !confirmations.came_from_members(sent);
         metrics
             .last_quorum_acked

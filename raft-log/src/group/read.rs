@@ -66,7 +66,9 @@ impl<R: AsyncRuntime> Group<R> {
                 }
             }
         };
-        (R::timeout(timeout, rounds).await).unwrap_or(Err(ReadError::NoQuorum(timeout)))
+        R::timeout(timeout, rounds)
+            .await
+            .unwrap_or(Err(ReadError::NoQuorum(timeout)))
     }
 
     async fn request_read_index(&self, timeout: Duration) -> ReadResult {

@@ -42,7 +42,8 @@ impl<T: Clone + Send + Sync + 'static> ReadRounds<T> {
         if let Some(round) = joined.and_then(WeakShared::upgrade) {
             return round;
         }
-        let (inner, confirm) = (self.0.clone(), confirm());
+        let inner = self.0.clone();
+        let confirm = confirm();
         let round = async move {
             let _running = inner.running.lock().await;
             *inner.next.lock() = None;
@@ -77,7 +78,8 @@ mod tests {
         let rounds = &ReadRounds::default();
         let call = |number: u32| async move {
             sleep(Duration::from_millis(30) * number).await;
-            let (began, has_long_timeout) = (Instant::now(), number % 2 == 1);
+            let began = Instant::now();
+            let has_long_timeout = number % 2 == 1;
             let limit = ROUND_TRIP.mul_f64(if has_long_timeout { 2.1 } else { 0.9 });
             let started = timeout(limit, rounds.join(confirm)).await.ok();
             assert_eq!(started.is_some(), has_long_timeout, "caller {number}");
@@ -88,7 +90,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_round_without_callers_is_dropped() {
-        let (rounds, group) = (ReadRounds::default(), Arc::new(()));
+        let rounds = ReadRounds::default();
+        let group = Arc::new(());
         let holding = || {
             let group = group.clone();
             confirm().inspect(move |_| drop(group))

@@ -185,9 +185,11 @@ pub(super) fn follow<R: AsyncRuntime>(
     on_fatal: OnGroupFatal,
     beats: Beats<R::Instant>,
 ) {
-    let (mut metrics, mut roles) = (inner.raft.metrics(), inner.raft.server_metrics());
+    let mut metrics = inner.raft.metrics();
+    let mut roles = inner.raft.server_metrics();
     let weak: Weak<GroupInner<R>> = Arc::downgrade(inner);
-    let (mut hurries, wanted) = (inner.peers.spares.hurries(), inner.status_wanted.clone());
+    let mut hurries = inner.peers.spares.hurries();
+    let wanted = inner.status_wanted.clone();
     drop(R::spawn(async move {
         let mut is_urgent = false;
         loop {
@@ -197,7 +199,8 @@ pub(super) fn follow<R: AsyncRuntime>(
                 let acked = now.last_quorum_acked.as_ref().map(|at| **at);
                 (from_metrics::<R>(inner.log, &now), acked)
             };
-            let (peers, group) = (&inner.peers, inner.log.group);
+            let peers = &inner.peers;
+            let group = inner.log.group;
             let rank = |replica| peers.network.rank(Target { group, replica });
             peers.confirmations.set_voters(&status.voters);
             peers.spares.choose(&status.voters, &status.matched, rank);
@@ -219,7 +222,8 @@ pub(super) fn follow<R: AsyncRuntime>(
             } else {
                 GATHER
             };
-            let (stopped, fatal) = (status.role == Role::Stopped, status.fatal.clone());
+            let stopped = status.role == Role::Stopped;
+            let fatal = status.fatal.clone();
             if let Some(reason) = fatal {
                 tracing::error!(log = %inner.log, reason, "the group has stopped");
                 on_fatal(inner.log.group, inner.log.replica, &reason);

@@ -157,9 +157,13 @@ impl<R: AsyncRuntime> Timers<R> {
 
     /// Does what is due in each group, and returns when to do so again.
     fn look_at_groups(&mut self, now: R::Instant) -> R::Instant {
-        let (version, confirmed) = (self.activity.version(), SharedTime::new());
-        let (mut due, mut rest, mut is_idle) = (now + WITHOUT_GROUPS, WITHOUT_GROUPS, true);
-        let (mut messages, mut leaders) = (BTreeMap::new(), Vec::<(SharedTime<_>, Duration)>::new());
+        let version = self.activity.version();
+        let confirmed = SharedTime::new();
+        let mut due = now + WITHOUT_GROUPS;
+        let mut rest = WITHOUT_GROUPS;
+        let mut is_idle = true;
+        let mut messages = BTreeMap::new();
+        let mut leaders = Vec::<(SharedTime<_>, Duration)>::new();
         let down = self.sender.down_peers(now);
         self.groups.retain(|weak| {
             let Some(group) = weak.upgrade() else { return false };
@@ -171,7 +175,8 @@ impl<R: AsyncRuntime> Timers<R> {
                 confirmed: &confirmed,
             };
             let (next, standing) = group.run_timers(now, &mut turn);
-            (due, rest) = (due.min(next), rest.min(group.config.heartbeat_rest()));
+            due = due.min(next);
+            rest = rest.min(group.config.heartbeat_rest());
             match standing {
                 Standing::Active => is_idle = false,
                 Standing::QuiescentLeader => {}

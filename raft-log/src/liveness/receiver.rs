@@ -42,7 +42,8 @@ impl<R: AsyncRuntime> HeartbeatReceiver<R> {
         replica: impl Fn(LogKey) -> Option<Group<R>>,
     ) -> Result<Bytes, NetworkError> {
         let refused = |error: FrameError| NetworkError::Refused(error.to_string());
-        let (now, mut unconfirmed) = (R::Instant::now(), Unconfirmed::new());
+        let now = R::Instant::now();
+        let mut unconfirmed = Unconfirmed::new();
         let age = |known: &Confirmed<R::Instant>| now.saturating_duration_since(known.at);
         let mut confirmed = self.confirmed.lock();
         let position = confirmed.iter().position(|known| known.payload == payload);
@@ -58,7 +59,8 @@ impl<R: AsyncRuntime> HeartbeatReceiver<R> {
         confirmed.retain(|known| age(known) < 2 * RECHECK_AFTER);
 
         let heartbeats: Vec<GroupHeartbeat> = frame::decode(payload).map_err(refused)?;
-        let (version, mut is_in_step) = (self.activity.version(), true);
+        let version = self.activity.version();
+        let mut is_in_step = true;
         for (position, heartbeat) in (0..).zip(&heartbeats) {
             let open = replica(LogKey {
                 group: heartbeat.group,

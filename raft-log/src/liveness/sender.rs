@@ -149,7 +149,9 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
     fn spawn(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, sent: R::Instant, is_repeat: bool) {
         let tally = Arc::new(Mutex::new(Tally::default()));
         for position in 0..round.messages.len() {
-            let (sender, round, tally) = (self.clone(), round.clone(), tally.clone());
+            let sender = self.clone();
+            let round = round.clone();
+            let tally = tally.clone();
             drop(R::spawn(async move {
                 let message = &round.messages[position];
                 let mut call = message.send(&*sender.network);
@@ -184,7 +186,9 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
         let may_be_older = self.may_be_older(message.peer, response);
         let is_silent = response.is_err() && !may_be_older;
         if is_silent {
-            (self.silence.lock()).note_failure(message.peer, sent, message.lease);
+            self.silence
+                .lock()
+                .note_failure(message.peer, sent, message.lease);
         } else {
             self.silence.lock().note_response(message.peer);
         }

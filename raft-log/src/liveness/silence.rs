@@ -46,7 +46,10 @@ impl<I: Instant> Silence<I> {
 
     pub(super) fn down(&mut self, now: I) -> BTreeSet<Peer> {
         self.0.retain(|_, failures| now < failures.valid_until);
-        let down = (self.0.iter()).filter(|(_, failures)| failures.first + DOWN_AFTER <= failures.last);
+        let down = self
+            .0
+            .iter()
+            .filter(|(_, failures)| failures.first + DOWN_AFTER <= failures.last);
         down.map(|(peer, _)| *peer).collect()
     }
 }
@@ -59,7 +62,8 @@ mod tests {
 
     #[test]
     fn a_peer_is_down_only_while_its_heartbeats_keep_failing() {
-        let (start, lease) = (Moment::now(), Duration::from_millis(375));
+        let start = Moment::now();
+        let lease = Duration::from_millis(375);
         let at = |beat: u32| start + Duration::from_millis(250) * beat;
         let mut silence = Silence::new();
         let mut is_down_after = |beats: std::ops::RangeInclusive<u32>, now| {

@@ -153,8 +153,10 @@ impl State {
         let is_high_append = |request: &Request| request.lane == Lane::High && request.bytes > 0;
         let high_waits = self.waiting.iter().any(|(request, _)| is_high_append(request));
         let mut batch = Vec::with_capacity(self.waiting.len());
-        let (mut high_bytes, mut low_bytes) = (0, 0);
-        let (mut overtaken, mut overtaken_logs) = (VecDeque::new(), Vec::<LogKey>::new());
+        let mut high_bytes = 0;
+        let mut low_bytes = 0;
+        let mut overtaken = VecDeque::new();
+        let mut overtaken_logs = Vec::<LogKey>::new();
         while high_bytes < options.max_batch_bytes
             && let Some((request, came)) = self.waiting.pop_front()
         {
@@ -286,8 +288,10 @@ mod tests {
         fn each_log_keeps_its_order_and_nothing_starves(
             steps in prop::collection::vec((0..5u32, prop_oneof![Just(0), 1..700usize], prop::option::of(0..40u64)), 1..60),
         ) {
-            let (queue, mut waiting) = (queue(), Vec::new());
-            let (mut steps, mut now) = (steps.into_iter(), Duration::ZERO);
+            let queue = queue();
+            let mut waiting = Vec::new();
+            let mut steps = steps.into_iter();
+            let mut now = Duration::ZERO;
             loop {
                 let took_ms = match steps.next() {
                     Some((group, bytes, took_ms)) => {
@@ -300,7 +304,8 @@ mod tests {
                     None => Some(0),
                 };
                 let Some(took) = took_ms.map(Duration::from_millis) else { continue };
-                let (batch, (oldest, came)) = (take(&queue), waiting[0]);
+                let batch = take(&queue);
+                let (oldest, came) = waiting[0];
                 prop_assert!(!batch.is_empty());
                 prop_assert!(now - came < DEADLINE || batch[0] == oldest);
                 for taken in batch {

@@ -124,7 +124,8 @@ impl RocksDevice {
     }
 
     fn add(&self, batch: &mut WriteBatch, op: &DeviceOp) -> io::Result<()> {
-        let (entries, state) = (self.cf(ENTRIES_CF)?, self.cf(STATE_CF)?);
+        let entries = self.cf(ENTRIES_CF)?;
+        let state = self.cf(STATE_CF)?;
         match op {
             DeviceOp::Append(log, records) => {
                 for record in records {
@@ -158,10 +159,8 @@ impl RocksDevice {
                 let row = state_row::encode_position(*log, Field::Purged, *upto);
                 batch.put_cf(&state, state_row::key(*log, Field::Purged), row);
                 if !range.is_empty() {
-                    let (from, to) = (
-                        entry_key::from_index(*log, range.start),
-                        entry_key::from_index(*log, range.end),
-                    );
+                    let from = entry_key::from_index(*log, range.start);
+                    let to = entry_key::from_index(*log, range.end);
                     batch.delete_range_cf(&entries, from, to);
                 }
             }
@@ -320,10 +319,8 @@ impl LogDevice for RocksDevice {
                 continue;
             };
             let purged = state_row::decode_position(log, Field::Purged, &row)?;
-            let (from, to) = (
-                entry_key::from_index(log, 0),
-                entry_key::from_index(log, purged.index + 1),
-            );
+            let from = entry_key::from_index(log, 0);
+            let to = entry_key::from_index(log, purged.index + 1);
             self.db
                 .delete_file_in_range_cf(&entries, from, to)
                 .map_err(failed)?;
@@ -333,7 +330,8 @@ impl LogDevice for RocksDevice {
 
     /// Drops the files that hold nothing but entries of the log. RocksDB compacts the others eventually.
     fn reclaim_erased(&self, log: LogKey) -> io::Result<()> {
-        let (from, to) = (entry_key::from_index(log, 0).to_vec(), entry_key::end(log));
+        let from = entry_key::from_index(log, 0).to_vec();
+        let to = entry_key::end(log);
         self.db
             .delete_file_in_range_cf(&self.cf(ENTRIES_CF)?, from, to)
             .map_err(io::Error::other)

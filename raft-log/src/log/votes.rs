@@ -101,7 +101,8 @@ mod tests {
             (vote(19, true), Saving::Order(vote(19, true))),
             (vote(20, false), Saving::Sync(vote(20, false))),
         ];
-        let (mut votes, mut last) = (Votes::of(1), None);
+        let mut votes = Votes::of(1);
+        let mut last = None;
         for (vote, saving) in steps {
             assert_eq!(votes.save(last.replace(vote), vote), saving, "{vote:?}");
         }
@@ -112,7 +113,9 @@ mod tests {
         fn no_crash_leaves_less_than_the_last_vote(
             steps in prop::collection::vec((0..12u64, 0..3u64, any::<bool>()), 1..40),
         ) {
-            let (mut votes, mut last, mut term) = (Votes::of(1), None, 1);
+            let mut votes = Votes::of(1);
+            let mut last = None;
+            let mut term = 1;
             // The synced vote, and the queued ones after it.
             let mut may_survive = Vec::new();
             for (later, voted_for, committed) in steps {

@@ -331,7 +331,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_full_low_lane_leaves_the_high_one_its_room() {
-        let (options, never) = (LogOptions::default(), Arc::new(|reason: &str| panic!("{reason}")));
+        let options = LogOptions::default();
+        let never = Arc::new(|reason: &str| panic!("{reason}"));
         let writer = LogWriter::start::<TokioRuntime>(MemDisk::new().mount(), &options, never).unwrap();
         let has_room = |lane, bytes| writer.reserve(lane, bytes).now_or_never().is_some();
         assert!(has_room(Lane::Low, options.max_queue_bytes));

@@ -188,7 +188,8 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
                 sent: Mutex::default(),
                 added: Notify::new(),
             });
-            let (noted, peers) = (sent.clone(), self.peers.clone());
+            let noted = sent.clone();
+            let peers = self.peers.clone();
             let requests = input.map(move |request| {
                 noted.sent.lock().push_back(R::Instant::now());
                 noted.added.notify_one();

@@ -49,8 +49,10 @@ impl<R: AsyncRuntime> Heartbeats<R> {
         request: AppendEntriesRequest<C<R>>,
         timeout: Duration,
     ) -> Response<R> {
-        let (peers, member) = (&self.peers, self.target.replica);
-        let (term, expected) = (request.vote.leader_id.term, request.prev_log_id);
+        let peers = &self.peers;
+        let member = self.target.replica;
+        let term = request.vote.leader_id.term;
+        let expected = request.prev_log_id;
         if let Some((rejection, about)) = self.rejection.lock().take()
             && (about == expected || matches!(rejection, AppendError::HigherVote(_)))
         {
@@ -69,15 +71,20 @@ impl<R: AsyncRuntime> Heartbeats<R> {
             .sent_committed
             .note(request.leader_commit.as_ref().map(position));
         let payload = frame::encode_append(request).map_err(unreachable)?;
-        let (sent, lease) = (R::Instant::now(), peers.config.election_timeout_max());
-        let mut call = (peers.network).control(self.target, Control::Heartbeat as u32, payload, lease);
+        let sent = R::Instant::now();
+        let lease = peers.config.election_timeout_max();
+        let mut call = peers
+            .network
+            .control(self.target, Control::Heartbeat as u32, payload, lease);
         // The wait has to end before openraft drops the call.
         let timeout = timeout * 9 / 10;
         let is_usually_late = peers
             .confirmations
             .response_counts(term, member, Source::LateHeartbeat);
         if !is_usually_late && let Ok(response) = R::timeout(timeout, &mut call).await {
-            return (self.receive(response, term, sent, timeout)).inspect_err(|_| peers.note_missed());
+            return self
+                .receive(response, term, sent, timeout)
+                .inspect_err(|_| peers.note_missed());
         }
         peers.note_missed();
         let this = self.clone();
@@ -89,7 +96,9 @@ impl<R: AsyncRuntime> Heartbeats<R> {
                 *this.rejection.lock() = Some((rejection, expected));
             }
         }));
-        (is_usually_late.then_some(Ok(expected))).ok_or_else(|| unreachable(NetworkError::Timeout(timeout)))
+        is_usually_late
+            .then_some(Ok(expected))
+            .ok_or_else(|| unreachable(NetworkError::Timeout(timeout)))
     }
 
     fn receive(

@@ -58,7 +58,8 @@ impl<R: AsyncRuntime> Server<R> {
         requests: BoxStream<'static, Bytes>,
         room: Room,
     ) -> BoxStream<'static, Result<Bytes, NetworkError>> {
-        let (metrics, contact) = (self.raft.metrics(), self.contact.clone());
+        let metrics = self.raft.metrics();
+        let contact = self.contact.clone();
         let requests = requests
             .map(move |bytes| {
                 let request = frame::decode_append::<R>(&bytes)?;
@@ -130,7 +131,8 @@ impl<R: AsyncRuntime> Server<R> {
             && !call.leadership_transfer
             && !mutant!("quiescent_voter_ignores_lease")
         {
-            let (granted, last) = (false, self.view.bounds().1);
+            let granted = false;
+            let last = self.view.bounds().1;
             return frame::encode(&VoteReply { vote, granted, last }).map_err(refused);
         }
         // The message doesn't name the leader that has asked for the election. Every lease is overridden, which is safe
@@ -242,7 +244,8 @@ impl<R: AsyncRuntime> Server<R> {
             .await?
             .map_err(refused)?;
         let idle = Duration::from_millis(self.config.snapshot_idle_timeout_ms);
-        let (mut total, lane) = (Total::default(), snapshot_lane(admitted.is_some()));
+        let mut total = Total::default();
+        let lane = snapshot_lane(admitted.is_some());
         loop {
             let frame = match R::timeout(idle, frames.next()).await {
                 Ok(Some(frame)) => frame?,

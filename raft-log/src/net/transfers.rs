@@ -246,7 +246,8 @@ mod tests {
     #[test]
     fn the_space_that_other_snapshots_still_need_is_not_free() {
         SimRuntime::new(1).block_on(async {
-            let (transfers, free) = (Transfers::<SimRuntime>::new(), Arc::new(AtomicU64::new(100)));
+            let transfers = Transfers::<SimRuntime>::new();
+            let free = Arc::new(AtomicU64::new(100));
             let disk = free.clone();
             assert!(
                 transfers

@@ -93,7 +93,8 @@ async fn a_leader_that_was_replaced_does_not_say_who_has_left() {
     cluster.group(new).propose("new".into()).await.unwrap();
     add_learner(&cluster.group(new), replica).await;
     let soon = Duration::from_secs(1);
-    let (log, asked) = (cluster.log(old), [cluster.replica(old)]);
+    let log = cluster.log(old);
+    let asked = [cluster.replica(old)];
     let response = log.has_left(GROUP, replica, &asked, soon);
     assert!(!response.await, "its membership is an old one");
     assert!(!has_left(&cluster, replica, LIMIT).await);

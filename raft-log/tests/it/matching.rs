@@ -23,7 +23,8 @@ async fn with_long_log() -> (Cluster<Rt>, Node) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_sends_no_entries_that_its_followers_have() {
     let (cluster, leader) = with_long_log().await;
-    let (successor, third) = (cluster.others(leader)[0], cluster.others(leader)[1]);
+    let successor = cluster.others(leader)[0];
+    let third = cluster.others(leader)[1];
     // The third replica lacks the last entries, so it rejects the first request of the new leader.
     cluster.hub.hold(&[(leader, third)]);
     for _ in 0..10 {
@@ -52,7 +53,8 @@ async fn a_new_leader_sends_no_entries_that_its_followers_have() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_whose_last_entries_are_not_the_leaders_loses_them() {
     let (cluster, leader) = with_long_log().await;
-    let (deposed, others) = (cluster.group(leader), cluster.others(leader));
+    let deposed = cluster.group(leader);
+    let others = cluster.others(leader);
     // Heartbeats still get through, because a leader appends nothing without its lease.
     cluster.hub.stall_bulk(true);
     let end = deposed.status().committed.map(|at| at.index + 40);
@@ -72,7 +74,8 @@ async fn a_follower_whose_last_entries_are_not_the_leaders_loses_them() {
     let successor = others.iter().find(|node| **node != interim).unwrap();
     cluster.hub.hold(&[(interim, leader)]);
     cluster.hub.heal();
-    let (from, to) = (cluster.group(interim), cluster.replica(*successor));
+    let from = cluster.group(interim);
+    let to = cluster.replica(*successor);
     from.transfer_leader(to, LIMIT).await.unwrap();
     cluster.commit_among(&others, "after").await;
     cluster.hub.let_go();

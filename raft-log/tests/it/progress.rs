@@ -20,14 +20,13 @@ async fn a_member_that_stores_entries_and_does_not_apply_them_lags() {
     }
     // A member that is slow to answer once counts as silent or lagging.
     let comes_to = async |unapplied_entries, expected| {
-        let (time, began) = (LIMIT, Instant::now());
-        let (group, max_lag) = (
-            cluster.group(leader),
-            MaxLag {
-                time,
-                unapplied_entries,
-            },
-        );
+        let time = LIMIT;
+        let began = Instant::now();
+        let group = cluster.group(leader);
+        let max_lag = MaxLag {
+            time,
+            unapplied_entries,
+        };
         while group.progress_of(cluster.replica(slow), max_lag).await != expected {
             if began.elapsed() > LIMIT {
                 return false;

@@ -59,7 +59,8 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
         let mut replicas = Vec::new();
         for group in GROUP + 1..=GROUP + 20 {
             for node in cluster.ids() {
-                let (log, replica) = (cluster.log(node), cluster.replica(node));
+                let log = cluster.log(node);
+                let replica = cluster.replica(node);
                 cluster.hub.home(group, replica, node);
                 let machine = TestMachine::open(MachineDisk::default());
                 let opened = log.open_group(
@@ -80,7 +81,8 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
         let heartbeats = || cluster.hub.recorded(NODE_HEARTBEAT).len();
         let before = (heartbeats(), other_messages(&cluster));
         Rt::sleep(30 * BEAT).await;
-        let (sent, pairs) = (heartbeats() - before.0, 2 * leading.len());
+        let sent = heartbeats() - before.0;
+        let pairs = 2 * leading.len();
         assert!(
             (29 * pairs..=31 * pairs).contains(&sent),
             "{sent} for {pairs} pairs"
@@ -88,11 +90,13 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
         assert_eq!(other_messages(&cluster), before.1);
 
         // The heartbeats that a node keeps sending must not count for a leader on it that has stopped.
-        let ((node, stopped), terms) = (replicas.remove(0), |replicas: &[(Node, Group<Rt>)]| {
+        let (node, stopped) = replicas.remove(0);
+        let terms = |replicas: &[(Node, Group<Rt>)]| {
             let terms = replicas.iter().map(|(_, replica)| replica.status().term);
             terms.collect::<Vec<_>>()
-        });
-        let (before, pre_votes) = (terms(&replicas), cluster.hub.recorded(PRE_VOTE).len());
+        };
+        let before = terms(&replicas);
+        let pre_votes = cluster.hub.recorded(PRE_VOTE).len();
         cluster
             .log(node)
             .close_group(stopped.group(), stopped.replica())
@@ -118,7 +122,8 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
 fn a_write_to_the_only_voter_waits_for_no_heartbeat_on_a_node_with_peers() {
     SimRuntime::with_seed(1).block_on(async {
         let (cluster, leader) = quiescent().await;
-        let (log, replica) = (cluster.log(leader), cluster.replica(leader));
+        let log = cluster.log(leader);
+        let replica = cluster.replica(leader);
         cluster.hub.home(GROUP + 1, replica, leader);
         let machine = TestMachine::open(MachineDisk::default());
         let opened = log.open_group(
@@ -285,10 +290,8 @@ fn peers_that_have_never_answered_a_node_heartbeat_get_those_of_the_group() {
 fn a_lease_that_was_renewed_from_node_heartbeats_ends_with_their_confirmations() {
     SimRuntime::with_seed(1).block_on(async {
         let (cluster, leader) = quiescent().await;
-        let (group, lease) = (
-            cluster.group(leader),
-            Duration::from_millis(cluster.config.election_timeout_max_ms),
-        );
+        let group = cluster.group(leader);
+        let lease = Duration::from_millis(cluster.config.election_timeout_max_ms);
         let appends = async || {
             let before = group.last_position();
             assert!(group.propose_within("x".into(), SOON).await.is_err());
@@ -323,7 +326,8 @@ fn a_group_is_quiescent_while_a_member_is_down_and_sends_it_the_log_when_it_is_b
     for is_purged in [false, true] {
         SimRuntime::with_seed(1).block_on(async {
             let (mut cluster, leader) = quiescent().await;
-            let (group, down) = (cluster.group(leader), cluster.others(leader)[0]);
+            let group = cluster.group(leader);
+            let down = cluster.others(leader)[0];
             let term = group.status().term;
             cluster.power_cut(down, 0).await;
             group.propose("two".into()).await.unwrap();
@@ -367,7 +371,8 @@ fn a_group_whose_majority_is_down_has_no_quorum_beside_one_that_has() {
         let nodes = [leader, cluster.others(leader)[0], cluster.others(leader)[1]];
         let mut replicas = Vec::new();
         for node in nodes {
-            let (log, replica) = (cluster.log(node), cluster.replica(node));
+            let log = cluster.log(node);
+            let replica = cluster.replica(node);
             cluster.hub.home(GROUP + 1, replica, node);
             let machine = TestMachine::open(MachineDisk::default());
             let mut config = cluster.config.clone();
@@ -392,7 +397,8 @@ fn a_group_whose_majority_is_down_has_no_quorum_beside_one_that_has() {
         }
 
         cluster.start(nodes[1]).await;
-        let (log, replica) = (cluster.log(nodes[1]), cluster.replica(nodes[1]));
+        let log = cluster.log(nodes[1]);
+        let replica = cluster.replica(nodes[1]);
         let machine = TestMachine::open(MachineDisk::default());
         let opened = log.open_group(GROUP + 1, replica, machine, cluster.config.clone());
         opened.await.unwrap();

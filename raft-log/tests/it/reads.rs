@@ -123,7 +123,8 @@ async fn while_voters_change_both_majorities_have_to_follow() {
     cluster.hub.isolate(4);
     cluster.hub.isolate(5);
     let changing = tokio::spawn({
-        let (group, voters) = (group.clone(), [cluster.replica(leader), 204, 205]);
+        let group = group.clone();
+        let voters = [cluster.replica(leader), 204, 205];
         async move { set_voters(&group, &voters, LIMIT).await }
     });
     group
@@ -162,7 +163,8 @@ async fn voters_that_do_not_know_the_question_confirm_a_leader_too() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_confirms_no_read() {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
-    let (group, voters) = (cluster.group(leader), cluster.others(leader));
+    let group = cluster.group(leader);
+    let voters = cluster.others(leader);
     cluster.add(4, 204);
     cluster.start(4).await;
     add_learner(&group, 204).await;

@@ -78,7 +78,8 @@ fn acknowledged_commands_survive_power_cuts_in_every_simulated_run() {
 
 /// Commits twenty commands. Gives the last index, and the longest time that one of the last ten took.
 async fn commit_some(leader: &Group<Rt>) -> (u64, Duration) {
-    let (mut index, mut times) = (0, Vec::new());
+    let mut index = 0;
+    let mut times = Vec::new();
     for _ in 0..20 {
         Rt::sleep(Duration::from_millis(10)).await;
         let began = Moment::now();
@@ -95,8 +96,10 @@ fn a_spare_gets_few_messages_until_it_is_needed() {
         let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
         cluster.config.spare_lag_ms = 120;
         let node = cluster.form().await;
-        let (leader, others) = (cluster.group(node), cluster.others(node));
-        let (needed, spare) = (others[0], others[1]);
+        let leader = cluster.group(node);
+        let others = cluster.others(node);
+        let needed = others[0];
+        let spare = others[1];
         let sent = |to| cluster.hub.appends().borrow()[&(node, to)];
         for _ in 0..5 {
             let (index, slowest) = commit_some(&leader).await;

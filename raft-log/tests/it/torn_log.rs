@@ -118,7 +118,8 @@ fn flush(database: &Db, family: &str) {
 #[test]
 fn whatever_is_missing_of_the_last_record_it_is_cut_off() {
     let killed = Killed::after(&[10, 3_000, 40_000, 500, 100_000]);
-    let (whole, last) = (killed.bytes(), killed.records[4].clone());
+    let whole = killed.bytes();
+    let last = killed.records[4].clone();
     assert_eq!(killed.reopened(&whole).unwrap(), [0, 1, 2, 3, 4]);
     let page = |number: usize| last.start.next_multiple_of(PAGE) + number * PAGE;
     let holes = [

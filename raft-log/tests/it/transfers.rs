@@ -40,9 +40,8 @@ impl Fixture {
         cluster.converge(&rest).await;
         for node in rest {
             cluster.machine(node).flush();
-            let (group, is_purged) = (cluster.group(node), |status: &GroupStatus| {
-                status.purged.is_some()
-            });
+            let group = cluster.group(node);
+            let is_purged = |status: &GroupStatus| status.purged.is_some();
             group.purge(u64::MAX).await.unwrap();
             group.wait_for("the purge", LIMIT, is_purged).await.unwrap();
         }
@@ -62,7 +61,8 @@ impl Fixture {
 
     /// Waits until the snapshot is installed, and returns how many seconds that took.
     async fn installed(&self) -> u64 {
-        let (began, group) = (Moment::now(), self.cluster.group(self.lagging));
+        let began = Moment::now();
+        let group = self.cluster.group(self.lagging);
         group.wait_applied(20, Duration::from_secs(3_600)).await.unwrap();
         let seconds = began.elapsed().as_secs();
         assert_eq!(
@@ -130,10 +130,8 @@ fn a_snapshot_that_does_not_fit_is_not_sent_until_there_is_space() {
     Rt::new(1).block_on(async {
         let mut fixture = Fixture::new(Cluster::make_large).await;
         fixture.start(0, 0).await;
-        let (log, free) = (
-            fixture.cluster.log(fixture.lagging),
-            Arc::new(AtomicU64::new(SIZE - 1)),
-        );
+        let log = fixture.cluster.log(fixture.lagging);
+        let free = Arc::new(AtomicU64::new(SIZE - 1));
         let disk = free.clone();
         log.follow_free_space(move |_| Some(disk.load(SeqCst)));
         Rt::sleep(Duration::from_secs(30)).await;

@@ -71,7 +71,8 @@ impl<'a> Batches<'a> {
 
     /// Fills the batch with a prefix of `rows`, and returns the length of that prefix.
     pub(crate) fn fill(&mut self, rows: &[usize], streams: &mut StreamCache) -> Result<usize> {
-        let (table, batch) = (self.table, &mut self.batch);
+        let table = self.table;
+        let batch = &mut self.batch;
         let mut count = rows.len();
         if let Some(texts) = self.texts {
             let mut bytes = std::mem::take(&mut batch.texts).into_bytes();
@@ -87,7 +88,9 @@ impl<'a> Batches<'a> {
             batch.texts = table.intact(String::from_utf8(bytes).ok())?;
             count = batch.text_ends.len();
         }
-        let (rows, starts, of_rows) = (&rows[..count], table.starts()?, &table.property(STREAM)?.codes);
+        let rows = &rows[..count];
+        let starts = table.starts()?;
+        let of_rows = &table.property(STREAM)?.codes;
         batch.times_ns.clear();
         batch.times_ns.extend(rows.iter().map(|row| starts[*row]));
         batch.stream_codes.clear();

@@ -211,7 +211,8 @@ impl First<'_> {
             && (self.lines.len() > self.request.limit || self.bytes > self.request.max_bytes)
             && let Some((last, (_, entry))) = self.lines.pop_last()
         {
-            (self.end, self.bytes) = (Some(last), self.bytes - entry.memory_bytes());
+            self.end = Some(last);
+            self.bytes = self.bytes - entry.memory_bytes();
         }
         if self.lines.len() == self.request.limit {
             self.end = self.lines.keys().next_back().copied();
@@ -221,8 +222,11 @@ impl First<'_> {
 
     /// The ranks of the rows that may be in the page, in ascending order.
     fn ranks(&self, found: &Found) -> Result<Vec<Rank>> {
-        let (table, request) = (&found.table, self.request);
-        let (starts, arrivals, flip) = (table.starts()?, table.arrivals()?, request.flip());
+        let table = &found.table;
+        let request = self.request;
+        let starts = table.starts()?;
+        let arrivals = table.arrivals()?;
+        let flip = request.flip();
         let from = request.after.map(|after| request.rank(after.place));
         let mut ranks = Vec::new();
         for run in table.runs()? {
@@ -279,7 +283,9 @@ pub(crate) fn read_page(
     request: &PageRequest,
     stages: &mut Stages<'_>,
 ) -> Result<Page> {
-    let (mut window, flip, mut streams) = (request.window, request.flip(), StreamCache::default());
+    let mut window = request.window;
+    let flip = request.flip();
+    let mut streams = StreamCache::default();
     match (request.after, request.direction) {
         (Some(after), Direction::Forward) => window.start_ns = window.start_ns.max(after.place[0]),
         (Some(after), Direction::Backward) => window.end_ns = window.end_ns.min(after.place[0]),
@@ -304,7 +310,8 @@ pub(crate) fn read_page(
             continue;
         }
         let rows: Vec<usize> = ranks.iter().map(|rank| (rank[4] ^ flip) as usize).collect();
-        let (mut batches, mut done) = (Batches::new(&found.table, &Needs::ALL)?, 0);
+        let mut batches = Batches::new(&found.table, &Needs::ALL)?;
+        let mut done = 0;
         while ranks.get(done).is_some_and(|rank| first.has_room(rank)) {
             let count = batches.fill(&rows[done..rows.len().min(2 * done + FIRST_ROWS)], &mut streams)?;
             stages(&batches.batch, &mut |row, entry| {

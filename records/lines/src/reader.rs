@@ -64,7 +64,8 @@ impl Lines {
         (limit, max_bytes): (usize, usize),
         stages: &mut Stages<'_>,
     ) -> Result<Page> {
-        let (scanner, after) = (&self.0.scanner, tail.begun.map(|(_, cursor)| cursor));
+        let scanner = &self.0.scanner;
+        let after = tail.begun.map(|(_, cursor)| cursor);
         let through = tail.begun.map_or_else(
             || scanner.arrivals(tail.index, FOLLOWED_LINES),
             |(index, _)| index,
@@ -98,9 +99,11 @@ impl Lines {
         needs: &Needs,
         visit: &mut dyn FnMut(&LineBatch) -> Option<usize>,
     ) -> Result<()> {
-        let (filter, mut streams) = (stored_filter(filter), StreamCache::default());
+        let filter = stored_filter(filter);
+        let mut streams = StreamCache::default();
         self.0.scan(&filter, window)?.run(&mut |matches| {
-            let (mut batches, mut rows) = (Batches::new(matches.table, needs)?, &matches.rows[..]);
+            let mut batches = Batches::new(matches.table, needs)?;
+            let mut rows = &matches.rows[..];
             while !rows.is_empty() {
                 rows = &rows[batches.fill(rows, &mut streams)?..];
                 let held = visit(&batches.batch).ok_or(StoreError::Stopped)?;

@@ -106,7 +106,8 @@ pub fn visit_tenant(
             .fold(first_index, u64::min);
         Ok(())
     })?;
-    let (reader, mut together) = (store.reader(tenant, Arc::new(|| false)), Vec::<Line>::new());
+    let reader = store.reader(tenant, Arc::new(|| false));
+    let mut together = Vec::<Line>::new();
     let mut request = PageRequest {
         window: Window::ALL,
         direction: Direction::Forward,
@@ -194,8 +195,11 @@ fn of_their_services(entries: &[Entry]) -> Filter {
 /// Returns how many of the lines in a [message](decode_message) the tenant lacks, and the part that adds them. A line
 /// that the message has three times and the store once counts as missing twice.
 pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes)> {
-    let (sent, mut cache) = (decode_message(&LINES, message)?, StreamCache::default());
-    let (mut entries, mut places, starts) = (Vec::new(), HashSet::new(), sent.starts()?);
+    let sent = decode_message(&LINES, message)?;
+    let mut cache = StreamCache::default();
+    let mut entries = Vec::new();
+    let mut places = HashSet::new();
+    let starts = sent.starts()?;
     each_entry(&sent, &Vec::from_iter(0..sent.rows), &mut cache, |entry| {
         entries.push(entry)
     })?;
@@ -207,7 +211,8 @@ pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64,
     let filter = of_their_services(&entries);
     for window in windows(starts.to_vec()) {
         reader.scan(&filter, window)?.run(&mut |matches| {
-            let (table, mut rows) = (matches.table, Vec::new());
+            let table = matches.table;
+            let mut rows = Vec::new();
             for &row in &matches.rows {
                 rows.extend(
                     places
@@ -224,7 +229,8 @@ pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64,
         let count = stored.get_mut(entry).filter(|count| **count > 0);
         count.map(|count| *count -= 1).is_some() && !mutant!("restored_lines_doubled")
     };
-    let (mut seen, mut streams) = (HashSet::new(), HashMap::new());
+    let mut seen = HashSet::new();
+    let mut streams = HashMap::new();
     let missing = entries.iter().filter(|entry| !is_stored(entry));
     let missing = missing.filter(|entry| !mutant!("restored_copies_dropped") || seen.insert(*entry));
     let lines: Vec<Line> = missing

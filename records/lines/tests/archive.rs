@@ -26,9 +26,11 @@ fn replica(row_group_records: usize) -> (Replica, Arc<MemoryArchive>) {
 }
 
 fn back_up(replica: &Replica, archive: &MemoryArchive) {
-    let (store, before_ms) = (&*replica.store, Some(i64::MAX));
+    let store = &*replica.store;
+    let before_ms = Some(i64::MAX);
     let commit = |entry: &[u8]| {
-        let (term, index) = (1, replica.next_index());
+        let term = 1;
+        let index = replica.next_index();
         assert_eq!(store.apply(Position { term, index }, entry).unwrap(), []);
         replica.flush();
     };
@@ -62,7 +64,8 @@ fn write_days(replica: &Replica, lines_per_day: u64) {
 }
 
 fn pages(replica: &Replica, direction: Direction) -> Vec<Entry> {
-    let (mut request, mut entries) = (request(direction, 100), Vec::new());
+    let mut request = request(direction, 100);
+    let mut entries = Vec::new();
     loop {
         let page = replica.lines().page(&ALL, &request, &mut unchanged).unwrap();
         request.after = request.next(&page);
@@ -79,7 +82,8 @@ fn pages_followers_and_restores_get_the_same_lines_from_the_archive() {
     let start = replica.lines().tail();
     write_days(&replica, 40);
     let answers = || {
-        let (mut tail, mut restored) = (start, Vec::<Line>::new());
+        let mut tail = start;
+        let mut restored = Vec::<Line>::new();
         let followed = replica
             .lines()
             .arrived(&ALL, &mut tail, (usize::MAX, usize::MAX), &mut unchanged);
@@ -107,7 +111,8 @@ fn pages_followers_and_restores_get_the_same_lines_from_the_archive() {
     );
 
     // The newest lines, a follower and a resend of them need no archive.
-    let (mut tail, recent) = (replica.lines().tail(), [line("shop", 30 * DAY_NS, "new")]);
+    let mut tail = replica.lines().tail();
+    let recent = [line("shop", 30 * DAY_NS, "new")];
     replica.write(&[&recent]);
     archive.is_away.store(true, Relaxed);
     let newest = replica

@@ -68,7 +68,9 @@ fn formats_are_those_of_the_golden_files() {
 /// The test repairs the checksum, so that the damage reaches the decoders, as the output of a faulty encoder would.
 #[test]
 fn a_malformed_part_is_refused_or_never_fails_reads_and_flushes() {
-    let (replica, part, mut refused) = (Replica::new(100), part(), 0);
+    let replica = Replica::new(100);
+    let part = part();
+    let mut refused = 0;
     let content = &part[..part.len() - 4];
     for (number, (place, change)) in (0..content.len())
         .flat_map(|place| [(place, 1), (place, 0x80)])
@@ -82,7 +84,8 @@ fn a_malformed_part_is_refused_or_never_fails_reads_and_flushes() {
         refused +=
             usize::from(replica.apply(&Command::Write(vec![damaged.into()])) == [PartOutcome::Malformed]);
     }
-    let (checksum, found) = (replica.store.checksum().unwrap(), replica.find(&contains("n=1")));
+    let checksum = replica.store.checksum().unwrap();
+    let found = replica.find(&contains("n=1"));
     assert!(refused > 0 && !found.is_empty());
     replica.flush();
     assert_eq!(
@@ -96,8 +99,10 @@ fn a_damaged_block_gives_an_error_or_the_right_lines() {
     let replica = Replica::new(100);
     replica.apply(&Command::Write(vec![part()]));
     replica.flush();
-    let (path, expected) = (block_of(&replica), replica.find(&contains("größe")));
-    let (bytes, mut errors) = (std::fs::read(&path).unwrap(), 0);
+    let path = block_of(&replica);
+    let expected = replica.find(&contains("größe"));
+    let bytes = std::fs::read(&path).unwrap();
+    let mut errors = 0;
     for place in 0..bytes.len() {
         let mut damaged = bytes.clone();
         damaged[place] ^= 0x10;

@@ -55,7 +55,8 @@ proptest! {
         max_bytes in prop_oneof![Just(usize::MAX), 1..900usize],
         is_forward in any::<bool>(),
     ) {
-        let (groups, mut all) = ([(); 2].map(|()| [1, 2, 7].map(Replica::new)), Vec::new());
+        let groups = [(); 2].map(|()| [1, 2, 7].map(Replica::new));
+        let mut all = Vec::new();
         for entry in &entries {
             let parts = numbered(entry, &mut all);
             for (number, replicas) in (0..).zip(&groups) {
@@ -64,7 +65,8 @@ proptest! {
             }
         }
         let direction = if is_forward { Direction::Forward } else { Direction::Backward };
-        let (mut request, mut found) = (PageRequest { max_bytes, ..request(direction, limit) }, Vec::new());
+        let mut request = PageRequest { max_bytes, ..request(direction, limit) };
+        let mut found = Vec::new();
         for turn in 0.. {
             let pages = groups.iter().map(|replicas| replicas[turn % 3].lines().page(&ALL, &request, &mut unchanged).unwrap());
             let page = merge_pages(&request, pages.collect());
@@ -84,9 +86,13 @@ proptest! {
 
     #[test]
     fn a_follower_gets_each_later_line_once_also_from_a_replica_that_is_behind(entries in entries(), limit in 1..9usize) {
-        let (replicas, behind, mut all) = ([1, 2, 7].map(Replica::new), Replica::new(1), Vec::new());
+        let replicas = [1, 2, 7].map(Replica::new);
+        let behind = Replica::new(1);
+        let mut all = Vec::new();
         write_to_all(&replicas, &[vec![line("0", 9, "before")]]);
-        let (mut tail, mut found, mut turns) = (replicas[0].lines().tail(), Vec::new(), 0..);
+        let mut tail = replicas[0].lines().tail();
+        let mut found = Vec::new();
+        let mut turns = 0..;
         let mut follow = |tail: &mut Tail| {
             let before = *tail;
             let page = behind.lines().arrived(&ALL, tail, (limit, usize::MAX), &mut unchanged).unwrap();
@@ -231,7 +237,8 @@ fn a_deletion_hides_at_once_and_is_unerased_until_blocks_and_log_are_clean() {
 
 #[test]
 fn a_request_is_a_repeat_also_after_a_deletion() {
-    let (replica, lines) = (Replica::new(10), [line("x", 1, "kept"), line("x", 2, "deleted")]);
+    let replica = Replica::new(10);
+    let lines = [line("x", 1, "kept"), line("x", 2, "deleted")];
     let write = Command::Write(vec![encode_part(TENANT, line_table(&Vec::from_iter(&lines)), 1)]);
     replica.apply(&write);
     replica.delete(&contains("deleted"));
@@ -241,7 +248,8 @@ fn a_request_is_a_repeat_also_after_a_deletion() {
 
 #[test]
 fn a_page_fails_if_its_stages_were_stopped() {
-    let (replica, is_stopped) = (Replica::new(10), Arc::new(AtomicBool::new(false)));
+    let replica = Replica::new(10);
+    let is_stopped = Arc::new(AtomicBool::new(false));
     replica.write(&[&[line("x", 1, "skipped")]]);
     let seen = is_stopped.clone();
     let lines = Lines::new(replica.store.reader(TENANT, Arc::new(move || seen.load(Relaxed))));

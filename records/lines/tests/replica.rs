@@ -80,7 +80,8 @@ impl Replica {
     }
 
     pub(crate) fn apply(&self, command: &Command) -> Vec<PartOutcome> {
-        let (term, index) = (1, self.next_index());
+        let term = 1;
+        let index = self.next_index();
         let entry = encode_entry(&LINES, 1_000, command);
         self.store.apply(Position { term, index }, &entry).unwrap()
     }

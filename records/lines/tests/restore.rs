@@ -26,7 +26,9 @@ fn equal_lines_of_different_blocks_are_visited_together_and_restored_by_their_nu
         stream: Arc::new(LineStream::new(labels(&[("app", "x")]), labels(&[("host", "h")]))),
         ..line("x", 2, "shared")
     };
-    let (backup, cluster, twice) = (Replica::new(2), Replica::new(2), [line("x", 1, "again"), shared]);
+    let backup = Replica::new(2);
+    let cluster = Replica::new(2);
+    let twice = [line("x", 1, "again"), shared];
     for replica in [&backup, &backup, &backup, &cluster] {
         replica.write(&[&twice]);
         replica.flush();
@@ -86,7 +88,8 @@ fn lines_are_found_once_however_their_times_and_services_are_spread() {
             let time_ns = (number % gaps).pow(2) * 50_000_000_000 + number;
             of_service(&format!("s{}", number % services), time_ns, &[], &[])
         };
-        let (cluster, lines) = (Replica::new(2), Vec::from_iter((0..100).map(numbered)));
+        let cluster = Replica::new(2);
+        let lines = Vec::from_iter((0..100).map(numbered));
         cluster.write(&[&lines[..40]]);
         cluster.flush();
         cluster.write(&[&lines[40..70]]);

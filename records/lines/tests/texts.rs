@@ -41,7 +41,8 @@ proptest! {
         parts in prop::collection::vec((any::<Index>(), any::<Index>(), 0..40usize, any::<bool>()), 48),
         row_group_records in 1..6usize,
     ) {
-        let (replica, lines) = (Replica::new(row_group_records), lines_of(&all));
+        let replica = Replica::new(row_group_records);
+        let lines = lines_of(&all);
         let test = |(which, from, length, ignores_case): &(Index, Index, usize, bool)| {
             let part = substring(which.get::<String>(&all), *from, *length);
             if *ignores_case { Test::ContainsIgnoringCase(part.to_ascii_uppercase().into()) } else { Test::Contains(part.into()) }
@@ -71,13 +72,17 @@ proptest! {
     #[test]
     fn columns_of_any_distribution_come_back(count in 1..3_000u64, kinds in 1..2_000u64, step in any::<u64>(), shift in 0..64u32) {
         let numbered = |number: u64| {
-            let (random, time_ns) = (number.wrapping_mul(step) >> shift, number * 987_654_321);
-            let (seconds, millis) = (time_ns / 1_000_000_000 + kinds, time_ns / 1_000_000 % 1_000);
+            let random = number.wrapping_mul(step) >> shift;
+            let time_ns = number * 987_654_321;
+            let seconds = time_ns / 1_000_000_000 + kinds;
+            let millis = time_ns / 1_000_000 % 1_000;
             let clock = format!("{:02}:{:02}:{:02}.{millis:03}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
-            let (repeated, recent) = ((random % kinds).wrapping_mul(step), (number / 3 + random % 4).wrapping_mul(step));
+            let repeated = (random % kinds).wrapping_mul(step);
+            let recent = (number / 3 + random % 4).wrapping_mul(step);
             line("x", time_ns, &format!("{clock} a={random} b=0x{repeated:016x} c=0x{recent:016x} d={}", kinds + number))
         };
-        let (replica, lines) = (Replica::new(4_096), Vec::from_iter((0..count).map(numbered)));
+        let replica = Replica::new(4_096);
+        let lines = Vec::from_iter((0..count).map(numbered));
         replica.write(&[&lines]);
         replica.flush();
         assert_eq!(texts(replica.find(&ALL)), Vec::from_iter(lines.into_iter().map(|line| line.text)));
@@ -105,7 +110,8 @@ fn ids_words_and_their_substrings_are_found_without_reading_other_tables() {
     let text = |number| format!("2026-01-02 request trace={:032x} took {number}ms", id(number));
     let mut all: Vec<String> = (0..2_000).map(text).collect();
     all[777] += " Panicked at 3f2504e0-4f89-11d3-9a0c-0305e82c3301 order=1234567890 数据库";
-    let (replica, trace) = (Replica::new(20), format!("{:032x}", id(777)));
+    let replica = Replica::new(20);
+    let trace = format!("{:032x}", id(777));
     replica.write(&Vec::from_iter(lines_of(&all).chunks(20)));
     let parts = [
         &trace,
@@ -132,7 +138,8 @@ fn a_row_group_with_too_many_grams_is_still_searched() {
         let letter = |place| char::from(b'g' + (number / 17u32.pow(place) % 17) as u8);
         (0..4).map(letter).chain([' ']).collect()
     };
-    let (replica, text) = (Replica::new(10), (0..40_000).map(word).collect::<String>());
+    let replica = Replica::new(10);
+    let text = (0..40_000).map(word).collect::<String>();
     replica.write(&[&[line("x", 1, &text)]]);
     replica.flush();
     assert_eq!(replica.find(&contains(&word(39_999))).len(), 1);
@@ -141,7 +148,8 @@ fn a_row_group_with_too_many_grams_is_still_searched() {
 
 #[test]
 fn equal_long_lines_are_read_in_bounded_batches() {
-    let (replica, lines) = (Replica::new(100), lines_of(&vec!["long ".repeat(50_000); 40]));
+    let replica = Replica::new(100);
+    let lines = lines_of(&vec!["long ".repeat(50_000); 40]);
     replica.write(&[&lines]);
     replica.flush();
     let mut sizes = Vec::new();

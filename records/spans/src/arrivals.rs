@@ -67,7 +67,8 @@ impl Arrivals {
     }
 
     fn may_be_in(&self, extent: &Extent) -> bool {
-        let (min, max) = (extent.index.min, extent.index.max);
+        let min = extent.index.min;
+        let max = extent.index.max;
         let overlaps = |range: &RangeInclusive<u64>| max.min(*range.end()) >= min.max(*range.start());
         let has_new = max > self.after_index && min <= self.through_index;
         has_new || self.unfinished.as_ref().is_some_and(overlaps)
@@ -116,9 +117,11 @@ impl Spans<'_> {
         wanted_of: &dyn Fn(&str) -> Wanted<'a>,
         visit: &mut VisitTrace<'_>,
     ) -> Result<(), StoreError> {
-        let (scanner, max_earlier) = (self.store.scanner(), self.max_lookback_spans);
+        let scanner = self.store.scanner();
+        let max_earlier = self.max_lookback_spans;
         let mut tenants: BTreeMap<Text, Traces> = BTreeMap::new();
-        let (after_index, lookback_ms) = (arrivals.after_index, arrivals.lookback_ms);
+        let after_index = arrivals.after_index;
+        let lookback_ms = arrivals.lookback_ms;
         let is_in_range = |extent: &Extent| arrivals.may_be_in(extent);
         scanner.each_source(is_in_range, |source| {
             let only = wanted_of(source.tenant());
@@ -207,7 +210,8 @@ fn add_new(
     wanted: &Arrivals,
 ) -> Result<()> {
     let table = scanner.table(source)?;
-    let (arrivals, durations_ns) = (table.arrivals()?, table.durations()?);
+    let arrivals = table.arrivals()?;
+    let durations_ns = table.durations()?;
     let is_wanted = |row: usize| wanted.has(arrivals[row].index, durations_ns[row]);
     let mut selection: Vec<bool> = (0..table.rows).map(is_wanted).collect();
     if !selection.contains(&true) {

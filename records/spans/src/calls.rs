@@ -48,7 +48,8 @@ impl Spans<'_> {
         wanted_of: &dyn Fn(&str) -> Wanted<'a>,
         visit: &mut dyn FnMut(&str, Arrival, &Span),
     ) -> Result<(), StoreError> {
-        let (scanner, mut tenants) = (self.store.scanner(), BTreeMap::<Text, Open>::new());
+        let scanner = self.store.scanner();
+        let mut tenants = BTreeMap::<Text, Open>::new();
         let has_calls = |extent: &Extent| {
             extent.index.max.min(calls.through_index) >= extent.index.min.max(calls.after_index + 1)
         };
@@ -81,7 +82,8 @@ impl Spans<'_> {
             else {
                 return Ok(());
             };
-            let (table, tenant) = (scanner.table(&source)?, source.tenant());
+            let table = scanner.table(&source)?;
+            let tenant = source.tenant();
             let mut selection = open.take_rows(&table, calls)?;
             if selection.contains(&true)
                 && let Some(mut decoder) =
@@ -107,8 +109,10 @@ fn each_call(
     mut visit: impl FnMut(usize, (u128, u64), Arrival),
 ) -> Result<()> {
     for attribute in calls.keys.iter().filter_map(|key| table.find_attribute(key)) {
-        let (runs, ids) = (table.runs()?, table.ids(SPAN_IDS)?);
-        let (kinds, arrivals) = (table.property(property::KIND)?, table.arrivals()?);
+        let runs = table.runs()?;
+        let ids = table.ids(SPAN_IDS)?;
+        let kinds = table.property(property::KIND)?;
+        let arrivals = table.arrivals()?;
         for row in table.rows_with(attribute)? {
             let is_in_range = (calls.after_index + 1..=calls.through_index).contains(&arrivals[row].index);
             if is_in_range && matches!(kind_of(kinds, row), Some(Kind::Client | Kind::Producer)) {
@@ -135,8 +139,10 @@ impl Open {
     /// as an answer.
     fn remove_answered(&mut self, table: &Table, calls: Calls<'_>) -> Result<()> {
         for run in table.runs()?.iter().filter(|run| self.traces.contains(&run.key)) {
-            let (ids, parents) = (table.ids(SPAN_IDS)?, table.ids(PARENT_IDS)?);
-            let (kinds, arrivals) = (table.property(property::KIND)?, table.arrivals()?);
+            let ids = table.ids(SPAN_IDS)?;
+            let parents = table.ids(PARENT_IDS)?;
+            let kinds = table.property(property::KIND)?;
+            let arrivals = table.arrivals()?;
             for row in run.rows.clone() {
                 let arrival = arrivals[row];
                 let mut remove = |id: u64, within_ms: i64, is_in_time: &dyn Fn(&Arrival) -> bool| {

@@ -21,10 +21,8 @@ impl Reader {
         fields: &[Field],
         visit: &mut VisitBatch<'_, StoreError>,
     ) -> Result<()> {
-        let (filter, fields) = (
-            stored_filter(filter),
-            Vec::from_iter(fields.iter().map(stored_field)),
-        );
+        let filter = stored_filter(filter);
+        let fields = Vec::from_iter(fields.iter().map(stored_field));
         let scan = self.0.scan(&filter, window)?;
         let mut copies = Copies::new(self, &scan.sources);
         let mut keep_final = |place, selection: &mut [bool]| {
@@ -33,7 +31,8 @@ impl Reader {
         };
         scan.run_narrowed(&mut keep_final, &mut |matches| {
             let ids = |row: usize| {
-                let (table, row) = (matches.table, matches.rows[row]);
+                let table = matches.table;
+                let row = matches.rows[row];
                 Ok((TraceId(table.run_key(row)?), SpanId(table.ids(SPAN_IDS)?[row])))
             };
             visit(&Batch {
@@ -82,7 +81,8 @@ impl Reader {
             window,
             limit,
             |table, selection, found| {
-                let (names, kinds) = (table.property(property::NAME)?, table.property(property::KIND)?);
+                let names = table.property(property::NAME)?;
+                let kinds = table.property(property::KIND)?;
                 let pairs: BTreeSet<_> = selected(selection)
                     .map(|row| (names.codes[row], kinds.codes[row]))
                     .collect();

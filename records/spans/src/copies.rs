@@ -84,7 +84,8 @@ impl<'a> Copies<'a> {
 
     /// Reads the unread sources whose range of starts overlaps `starts`.
     fn read_through(&mut self, starts: Bounds<u64>) -> Result<()> {
-        let (sources, scanner) = (self.sources, &self.reader.scanner);
+        let sources = self.sources;
+        let scanner = &self.reader.scanner;
         let bounds = |place: usize| sources[place].extent().start_ns;
         // The runs of earlier sources whose traces turn out to be shared.
         let mut shared: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
@@ -95,7 +96,8 @@ impl<'a> Copies<'a> {
             StoreError::unless(&|| self.reader.must_stop(self.memory_bytes()))?;
             let unread = self.unread.iter().rev();
             scanner.read_ahead([&place].into_iter().chain(unread).map(|place| &sources[*place]))?;
-            let (table, mut own) = (scanner.table(&sources[place])?, Vec::new());
+            let table = scanner.table(&sources[place])?;
+            let mut own = Vec::new();
             for (number, run) in table.runs()?.iter().enumerate() {
                 // The rows of a part are not sorted, and most of its traces continue in other parts.
                 let is_plain =
@@ -130,11 +132,14 @@ impl<'a> Copies<'a> {
         if runs.is_empty() {
             return Ok(());
         }
-        let (mut visible, all) = (vec![true; table.rows], table.runs()?);
+        let mut visible = vec![true; table.rows];
+        let all = table.runs()?;
         let mask = self.reader.scanner.mask(&self.sources[place]);
         mask.keep_visible(table, &mut visible)?;
-        let (starts, durations) = (table.starts()?, table.durations()?);
-        let (ids, kinds) = (table.ids(SPAN_IDS)?, table.property(property::KIND)?);
+        let starts = table.starts()?;
+        let durations = table.durations()?;
+        let ids = table.ids(SPAN_IDS)?;
+        let kinds = table.property(property::KIND)?;
         for run in runs.iter().map(|run| &all[*run]) {
             for row in run.rows.clone().filter(|row| visible[*row]) {
                 let key = (run.key, starts[row], ids[row], kinds.of_row(row).first().copied());

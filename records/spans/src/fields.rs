@@ -110,7 +110,8 @@ struct SpanItems;
 
 impl Items for SpanItems {
     fn walk(&self, property: usize, item: &[u8], visit: &mut VisitField<'_>) -> Option<()> {
-        let (field, last_text) = (FieldRef::intrinsic, |bytes| str::from_utf8(bytes).ok());
+        let field = FieldRef::intrinsic;
+        let last_text = |bytes| str::from_utf8(bytes).ok();
         whole(item, |reader| {
             match property {
                 property::NAME => visit(field(NAME), ValueRef::Text(last_text(rest(reader))?)),

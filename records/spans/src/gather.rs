@@ -95,7 +95,8 @@ impl Reader {
         visit: &mut impl FnMut(usize, &[Span], u64) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let places: Places = ids.iter().map(|id| id.0).zip(0..).collect();
-        let (mut sources, mut unread_runs) = (Vec::new(), vec![0u32; ids.len()]);
+        let mut sources = Vec::new();
+        let mut unread_runs = vec![0u32; ids.len()];
         let candidates = self.sources_of(ids, around)?;
         for (done, source) in candidates.iter().enumerate() {
             StoreError::unless(&|| self.must_stop(places.allocation_size()))?;
@@ -105,7 +106,8 @@ impl Reader {
                 sources.push(source);
             }
         }
-        let (mut partials, mut held_bytes) = (HashMap::<usize, Partial>::new(), 0);
+        let mut partials = HashMap::<usize, Partial>::new();
+        let mut held_bytes = 0;
         // The traces that didn't fit beside the others. They are read one by one afterwards.
         let mut deferred = BTreeSet::new();
         for source in sources {
@@ -179,7 +181,8 @@ impl Outlines {
             selection,
         } = pieces;
         let visible = |rows: &Range<usize>| rows.clone().filter(|row| selection[*row]);
-        let (starts, durations) = (table.starts()?, table.durations()?);
+        let starts = table.starts()?;
+        let durations = table.durations()?;
         for (place, rows) in runs {
             let (mut start_ns, mut end_ns) =
                 self.times[*place].map_or((u64::MAX, 0), |so_far| (so_far.start_ns, so_far.end_ns));
@@ -198,7 +201,8 @@ impl Outlines {
             }
         }
         if counts_children {
-            let (all, mut parents) = (table.ids(PARENT_IDS)?, Vec::new());
+            let all = table.ids(PARENT_IDS)?;
+            let mut parents = Vec::new();
             for (place, rows) in runs {
                 parents.clear();
                 parents.extend(visible(rows).map(|row| all[row]).filter(|id| *id != 0));

@@ -34,7 +34,8 @@ pub(crate) fn put_details(out: &mut Vec<u8>, span: &Span, is_restored: bool) {
 
 pub(crate) fn details(bytes: &[u8]) -> Option<Details> {
     whole(bytes, |reader| {
-        let (trace_state, flags) = (reader.text()?.into(), reader.varint()?);
+        let trace_state = reader.text()?.into();
+        let flags = reader.varint()?;
         Some(Details {
             trace_state,
             flags: u32::try_from(flags & !RESTORED).ok()?,

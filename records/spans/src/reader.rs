@@ -192,7 +192,8 @@ impl Reader {
         max_spans: usize,
         max_bytes: usize,
     ) -> Result<(Vec<Span>, bool), StoreError> {
-        let (mut page, mut failed) = (FirstSpans::new(max_spans, max_bytes), FirstSpans::new(0, 0));
+        let mut page = FirstSpans::new(max_spans, max_bytes);
+        let mut failed = FirstSpans::new(0, 0);
         page.after = after.map(|(start_ns, id, kind)| (start_ns, id.0, Some(kind as u8)));
         each_source_of_trace(self, id, FarSpans::Required, |source| {
             self.offer_spans(source, id, None, &mut page, &mut failed)?;
@@ -217,8 +218,11 @@ impl Reader {
         if !selection.contains(&true) {
             return Ok(0);
         }
-        let (starts, durations, ids) = (table.starts()?, table.durations()?, table.ids(SPAN_IDS)?);
-        let (kinds, statuses) = (table.property(property::KIND)?, table.property(property::STATUS)?);
+        let starts = table.starts()?;
+        let durations = table.durations()?;
+        let ids = table.ids(SPAN_IDS)?;
+        let kinds = table.property(property::KIND)?;
+        let statuses = table.property(property::STATUS)?;
         // Create the decoder lazily, because most row groups of a huge trace have no span that is needed.
         let mut decoder = None;
         let mut decode = |row| match &mut decoder {

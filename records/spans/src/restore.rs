@@ -63,11 +63,9 @@ impl Spans<'_> {
         traces.dedup();
         let mut remove_stored = |source: &Source, id: TraceId| {
             let table = reader.scanner.table(source)?;
-            let (starts, span_ids, kinds) = (
-                table.starts()?,
-                table.ids(SPAN_IDS)?,
-                table.property(property::KIND)?,
-            );
+            let starts = table.starts()?;
+            let span_ids = table.ids(SPAN_IDS)?;
+            let kinds = table.property(property::KIND)?;
             let durations = table.durations()?;
             for row in selected(&rows_of_trace(&reader, source, &table, id)?) {
                 let key = (
@@ -92,7 +90,8 @@ impl Spans<'_> {
         }
         // A copy has the same start, so the archive is asked only if it has spans from that time.
         let starts = || spans.iter().map(|span| span.start_ns);
-        let (start_ns, end_ns) = (starts().min().unwrap_or(0), starts().max().unwrap_or(0));
+        let start_ns = starts().min().unwrap_or(0);
+        let end_ns = starts().max().unwrap_or(0);
         let keys = Vec::from_iter(traces.iter().map(|id| id.0));
         let archived = reader.archived_sources_of_runs(&keys, Window { start_ns, end_ns })?;
         for (done, source) in archived.iter().enumerate() {

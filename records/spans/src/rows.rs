@@ -92,9 +92,13 @@ impl<'a> SpanDecoder<'a> {
     }
 
     fn decode(&mut self, row: usize) -> Option<Span> {
-        let (stream, attributes) = (self.records.stream(row)?, self.records.attributes(row)?);
-        let (rows, is_whole) = (&self.records.rows, self.is_whole);
-        let (numbers, columns, parent_id) = (rows.numbers(row), &rows.properties, rows.ids[PARENT_IDS][row]);
+        let stream = self.records.stream(row)?;
+        let attributes = self.records.attributes(row)?;
+        let rows = &self.records.rows;
+        let is_whole = self.is_whole;
+        let numbers = rows.numbers(row);
+        let columns = &rows.properties;
+        let parent_id = rows.ids[PARENT_IDS][row];
         let text = |item: &[u8]| str::from_utf8(item).ok().map(Text::from);
         let (events, links) = if is_whole {
             (

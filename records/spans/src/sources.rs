@@ -47,8 +47,10 @@ pub(crate) fn needs_archive(reader: &Reader, id: TraceId, local: &[Source], far:
     if far == FarSpans::Required {
         return Ok(true);
     }
-    let (mut start_ns, mut end_ns) = (u64::MAX, 0);
-    let (mut ids, mut parents) = (HashSet::new(), HashSet::new());
+    let mut start_ns = u64::MAX;
+    let mut end_ns = 0;
+    let mut ids = HashSet::new();
+    let mut parents = HashSet::new();
     for source in local {
         StoreError::unless(&|| reader.must_stop(ids.allocation_size() + parents.allocation_size()))?;
         let table = reader.scanner.table(source)?;

@@ -182,9 +182,11 @@ fn noise(traces: std::ops::Range<u128>, start_ns: u64, bytes: usize) -> Vec<Span
 
 #[test]
 fn an_item_has_the_rows_of_a_backup_and_snapshots_carry_only_its_reference() {
-    let (group, spans) = (Group::new(), noise(1..41, 1, 64 << 10));
+    let group = Group::new();
+    let spans = noise(1..41, 1, 64 << 10);
     group.write_at(1_000, &spans);
-    let (mut of_backup, mut of_item) = (Vec::new(), Vec::new());
+    let mut of_backup = Vec::new();
+    let mut of_item = Vec::new();
     let chunks = chunks(&mut group.store().snapshot().unwrap());
     // The last two chunks hold the fingerprints and the manifest.
     for chunk in &chunks[..chunks.len() - 2] {
@@ -262,7 +264,8 @@ fn a_digest_differs_for_other_spans_and_its_basis_for_a_later_deletion() {
         group.replicas[1].settle();
         group.replicas[1].store.digest(&draft, &|| false).unwrap()
     };
-    let (own, other) = (draft.digest.unwrap(), digest());
+    let own = draft.digest.unwrap();
+    let other = digest();
     assert!(own.basis == other.basis && own.sum != other.sum);
     group.delete(1);
     assert_ne!(digest().basis, own.basis);
@@ -352,10 +355,8 @@ fn a_deletion_is_pending_until_a_backup_has_rewritten_only_the_items_with_its_sp
     group.back_up(None);
     group.assert_traces(&[1, 2, 4]);
     for Replica { store, .. } in &group.replicas {
-        let (after, omitted) = (
-            store.items(),
-            Spans::of(store).visit_tenant(TENANT, 0, &mut |_| true),
-        );
+        let after = store.items();
+        let omitted = Spans::of(store).visit_tenant(TENANT, 0, &mut |_| true);
         assert!(after.len() == 2 && after[0] == before[0] && after[1] != before[1]);
         assert_eq!((pending(store), omitted.unwrap().hidden), ([0; 3], 0));
     }
@@ -368,7 +369,8 @@ fn a_tenants_expired_spans_stay_hidden_and_leave_by_a_rewrite_and_an_expired_ite
     let parts = [TENANT, "b"].map(|tenant| part(tenant, &[span(1, 1)]));
     group.commit(&encode_entry(&SPANS, 1_000, &Command::Write(parts.into())));
     group.back_up(LATER);
-    let (before, tenant) = (group.store().items(), Some(TENANT));
+    let before = group.store().items();
+    let tenant = Some(TENANT);
     let watermark = Command::Watermark {
         tenant: tenant.map(String::from),
         through_index: group.store().watermark_for_age(tenant, 1_001).unwrap(),
@@ -453,15 +455,18 @@ fn a_failed_read_of_the_archive_gives_its_reason_and_is_no_damage() {
 
 #[test]
 fn reads_of_local_times_make_no_request() {
-    let (group, now_ns) = (Group::new(), 48 * HOUR_NS);
+    let group = Group::new();
+    let now_ns = 48 * HOUR_NS;
     // The clock of its second span is years ahead.
     group.write_at(1_000, &[span(1, 1), starting(100_000 * HOUR_NS, span(2, 1))]);
     group.back_up(LATER);
     let recent = [starting(now_ns, span(3, 1))];
     group.write_at(2 * DAY_MS, &recent);
     group.archive.reads.store(0, Relaxed);
-    let (start_ns, end_ns) = (now_ns - HOUR_NS, now_ns + HOUR_NS);
-    let (window, reader) = (Window { start_ns, end_ns }, reader(group.store(), TENANT));
+    let start_ns = now_ns - HOUR_NS;
+    let end_ns = now_ns + HOUR_NS;
+    let window = Window { start_ns, end_ns };
+    let reader = reader(group.store(), TENANT);
     assert_eq!(reader.trace(TraceId(3), 9, usize::MAX).unwrap().0, recent);
     assert_eq!(
         reader
@@ -475,7 +480,8 @@ fn reads_of_local_times_make_no_request() {
     let services = reader.values(&[Field::Service], &Filter::EVERY_RECORD, window, 9);
     assert_eq!(services.unwrap().0, ["shop".into()]);
     reader.keys(&Filter::EVERY_RECORD, window, 9).unwrap();
-    let (spans, last) = (Spans::of(group.store()), group.store().last_arrival());
+    let spans = Spans::of(group.store());
+    let last = group.store().last_arrival();
     assert!(spans.missing(TENANT, &recent).unwrap().is_empty());
     let counted = spans.visit_arrivals(
         &Arrivals::new(last - 1, last, 60_000),
@@ -589,7 +595,8 @@ fn formats_of_the_archive_are_those_of_the_golden_files_and_no_damage_fails_appl
     group.write_at(1_000, &[span(1, 1), span(2, 2)]);
     group.write(3);
     assert_eq!(group.store().opening_entry(1_000, None), None);
-    let (store, opening) = (group.store(), group.store().opening_entry(1_000, LATER).unwrap());
+    let store = group.store();
+    let opening = group.store().opening_entry(1_000, LATER).unwrap();
     let added = group.prepare(LATER);
     group.list(&added);
     group.delete(1);

@@ -30,7 +30,8 @@ fn a_repeated_part_is_stored_once() {
 
 #[test]
 fn the_index_knows_the_attributes_of_events() {
-    let (replica, mut failed) = (Replica::new(small()), span(1, 1));
+    let replica = Replica::new(small());
+    let mut failed = span(1, 1);
     failed.events.push(Event {
         attributes: vec![Attribute::new("exception.type", "Timeout")],
         ..Event::default()
@@ -43,7 +44,8 @@ fn the_index_knows_the_attributes_of_events() {
 
 #[test]
 fn a_deletion_survives_a_restart_and_is_then_erased() {
-    let (mut replica, mut secret) = (Replica::new(small()), span(1, 1));
+    let mut replica = Replica::new(small());
+    let mut secret = span(1, 1);
     secret.name = "a secret".into();
     replica.write(&[secret, span(2, 2)]);
     replica.flush();
@@ -136,10 +138,8 @@ fn reads_end_at_their_limit_and_when_they_are_stopped() {
             .unwrap();
         (ids.len(), is_partial)
     };
-    let (running, stopped) = (
-        reader(&replica.store, TENANT),
-        Reader::new(replica.store.reader(TENANT, Arc::new(|| true))),
-    );
+    let running = reader(&replica.store, TENANT);
+    let stopped = Reader::new(replica.store.reader(TENANT, Arc::new(|| true)));
     assert_eq!(
         [ids(&running, 3), ids(&running, 2), ids(&stopped, 3)],
         [(3, false), (2, true), (0, true)]
@@ -214,7 +214,8 @@ fn watermarks_follow_age_and_disk_bytes() {
         replica.write(&[span(id as u128, 1)]);
     }
     replica.settle();
-    let (store, stats) = (&replica.store, replica.store.stats());
+    let store = &replica.store;
+    let stats = replica.store.stats();
     assert_eq!(stats.blocks, 4, "a block holds at most a day");
     assert_eq!(store.watermark_for_age(None, 25 * HOUR_MS), None);
     assert_eq!(store.watermark_for_age(Some(TENANT), 51 * HOUR_MS), Some(2));
@@ -328,7 +329,8 @@ fn a_file_stays_until_its_last_reader_is_dropped() {
     let replica = Replica::new(small());
     replica.write(&[span(1, 1)]);
     replica.flush();
-    let (pinned, snapshot) = (reader(&replica.store, TENANT), replica.store.snapshot().unwrap());
+    let pinned = reader(&replica.store, TENANT);
+    let snapshot = replica.store.snapshot().unwrap();
     replica.expire(1);
     replica.settle();
     assert_eq!(pinned.trace(TraceId(1), 9, usize::MAX).unwrap().0, [span(1, 1)]);
@@ -369,11 +371,9 @@ fn open_removes_orphans_and_finishes_an_erase() {
 
 #[test]
 fn flushes_compactions_and_reads_run_beside_apply() {
-    let (replica, plain, is_done) = (
-        Replica::new(small()),
-        Replica::new(small()),
-        AtomicBool::new(false),
-    );
+    let replica = Replica::new(small());
+    let plain = Replica::new(small());
+    let is_done = AtomicBool::new(false);
     let is_running = || !is_done.load(Ordering::Relaxed);
     let mut counts = Vec::new();
     std::thread::scope(|scope| {
@@ -417,7 +417,8 @@ fn large_resources_count_for_the_memory_of_a_trace_and_are_left_out_of_arrivals(
             resource: attributes.clone(),
             ..Stream::default()
         });
-        let (events, attributes) = (vec![Event::default()], attributes[..1].to_vec());
+        let events = vec![Event::default()];
+        let attributes = attributes[..1].to_vec();
         Span {
             stream,
             events,
@@ -459,7 +460,8 @@ fn the_head_stays_packed_and_a_flush_with_little_memory_loses_nothing() {
     };
     let spans = Vec::from_iter((1..=40).map(wordy));
     spans.chunks(20).for_each(|spans| _ = replica.write(spans));
-    let (stats, before) = (replica.store.stats(), replica.store.checksum().unwrap());
+    let stats = replica.store.stats();
+    let before = replica.store.checksum().unwrap();
     assert!(stats.head_bytes < stats.plain_head_bytes / 4, "{stats:?}");
     replica.store.set_sort_bytes(1);
     replica.flush();

@@ -48,7 +48,8 @@ fn nesting_is_bounded() {
     assert_eq!(replica.trace(1), with(nested(64, Value::Empty)));
     for (depth, outcomes) in [(129, vec![PartOutcome::Malformed]), (128, vec![])] {
         let filter = (1..depth).fold(Filter::EVERY_RECORD, |filter, _| Filter::Any(vec![filter]));
-        let (tenant, window) = (TENANT.into(), Window::ALL);
+        let tenant = TENANT.into();
+        let window = Window::ALL;
         assert_eq!(
             replica.apply(&Command::Delete {
                 tenant,
@@ -207,7 +208,8 @@ fn formats_are_those_of_the_golden_files() {
 }
 
 fn answers(store: &Store) -> [Result<String, StoreError>; 4] {
-    let (reader, filter) = (reader(store, TENANT), Filter::equal(Field::Status, "error"));
+    let reader = reader(store, TENANT);
+    let filter = Filter::equal(Field::Status, "error");
     let found: Result<Vec<_>, _> = reader.candidates(&filter, Window::ALL).collect();
     [
         found.map(|found| format!("{found:?}")),
@@ -224,7 +226,8 @@ fn answers(store: &Store) -> [Result<String, StoreError>; 4] {
 #[test]
 fn damage_of_any_byte_on_disk_is_an_error_and_never_a_wrong_answer() {
     let replica = example_replica();
-    let (expected, paths) = (answers(&replica.store).map(Result::unwrap), replica.files("QR"));
+    let expected = answers(&replica.store).map(Result::unwrap);
+    let paths = replica.files("QR");
     drop(replica.store);
     assert_eq!(paths.len(), 3);
     for path in paths {
@@ -266,10 +269,8 @@ fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
         max_fingerprints: 0,
         ..Options::default()
     });
-    let (part, message) = (
-        part(TENANT, &examples()),
-        encode_spans(&examples().iter().collect::<Vec<_>>()),
-    );
+    let part = part(TENANT, &examples());
+    let message = encode_spans(&examples().iter().collect::<Vec<_>>());
     let write = |part: Vec<u8>| replica.apply(&Command::Write(vec![Bytes::from(part)]));
     for bits in [1, 0x7f, 0x80] {
         for at in 0..part.len() {
@@ -296,10 +297,8 @@ fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
     replica.flush();
     assert_eq!(replica.store.checksum().unwrap(), before);
 
-    let (store, mut index): (Arc<Store>, u64) = (
-        Store::open(&SPANS, &replica.dir.path().join("x"), small()).unwrap(),
-        0,
-    );
+    let store: Arc<Store> = Store::open(&SPANS, &replica.dir.path().join("x"), small()).unwrap();
+    let mut index: u64 = 0;
     for entry in commands().map(|command| encode_entry(&SPANS, 1, &command)) {
         for place in 0..entry.len() {
             index += 2;
@@ -321,7 +320,8 @@ fn a_store_refuses_the_files_snapshots_and_entries_of_another_signal() {
         records: "notes",
         ..SPANS
     };
-    let (replica, dir) = (example_replica(), tempfile::tempdir().unwrap());
+    let replica = example_replica();
+    let dir = tempfile::tempdir().unwrap();
     let other = Store::open(&OTHER, dir.path(), small()).unwrap();
     let entry = encode_entry(&SPANS, 1, &commands()[0]);
     assert_eq!(other.apply(at(1), &entry).unwrap(), [PartOutcome::Malformed]);

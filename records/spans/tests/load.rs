@@ -68,11 +68,9 @@ impl Load {
         let mut spans: Vec<Span> = Vec::new();
         for place in 0..15 {
             let parent = (place > 0).then(|| &spans[self.random.below(place) as usize]);
-            let (pod, operation, is_failed) = (
-                self.random.below(200),
-                self.random.below(8),
-                self.random.below(100) == 0,
-            );
+            let pod = self.random.below(200);
+            let operation = self.random.below(8);
+            let is_failed = self.random.below(100) == 0;
             let (from_ns, within_ns) = parent.map_or((self.now_ns, 200_000_000), |parent| {
                 (parent.start_ns, parent.duration_ns)
             });
@@ -103,15 +101,14 @@ impl Load {
 
 #[test]
 fn a_typical_span_takes_at_most_36_bytes() {
-    let (replica, mut load) = (Replica::new(Options::default()), Load::new());
+    let replica = Replica::new(Options::default());
+    let mut load = Load::new();
     (0..32).for_each(|_| _ = replica.write(&load.request()));
     let head_bytes = replica.store.stats().head_bytes;
     replica.flush();
     let stats = replica.store.stats();
-    let (disk, head) = (
-        stats.disk_bytes as f64 / stats.records as f64,
-        head_bytes / stats.records,
-    );
+    let disk = stats.disk_bytes as f64 / stats.records as f64;
+    let head = head_bytes / stats.records;
     println!("a span takes {disk:.1} bytes on disk, and {head} in the head");
     assert!(disk <= 36.0, "{disk}");
 }

@@ -97,7 +97,8 @@ impl Model {
     }
 
     fn append(&mut self, random: &mut Random) {
-        let (index, tenant) = (self.log.len() as u64 + 1, random.pick(&TENANTS));
+        let index = self.log.len() as u64 + 1;
+        let tenant = random.pick(&TENANTS);
         let time_ms = self.now_ms + random.pick(&[-5, 0, 1, 1, 1, 20, 600]) * MINUTE_MS;
         self.now_ms = self.now_ms.max(time_ms);
         self.remembered
@@ -105,7 +106,8 @@ impl Model {
         let mut outcomes = Vec::new();
         let command = match random.below(14) {
             0 => {
-                let (tenant, through_index) = (random.pick(&[None, Some(tenant)]), random.below(index + 2));
+                let tenant = random.pick(&[None, Some(tenant)]);
+                let through_index = random.below(index + 2);
                 self.spans.retain(|old| {
                     old.index > through_index || tenant.is_some_and(|tenant| tenant != old.tenant)
                 });
@@ -116,7 +118,8 @@ impl Model {
                 }
             }
             1 | 2 => {
-                let (filter, window) = (random.filter(0), random.window());
+                let filter = random.filter(0);
+                let window = random.window();
                 let is_deleted = |span: &Span| window.contains(span.start_ns) && filter.matches(span);
                 self.spans
                     .retain(|old| old.tenant != tenant || !is_deleted(&old.span));
@@ -166,7 +169,8 @@ impl Model {
             1 if !self.sent.is_empty() => {
                 let (tenant, spans) = random.pick(&self.sent);
                 let copy = |random: &mut Random| {
-                    let (old, new) = (random.pick(&spans), random.span());
+                    let old = random.pick(&spans);
+                    let new = random.span();
                     Span {
                         trace_id: old.trace_id,
                         span_id: old.span_id,
@@ -187,7 +191,8 @@ impl Model {
             // A trace is looked up in the archive only near its local spans.
             spans.iter_mut().for_each(|span| span.start_ns %= 12);
         }
-        let (bytes, time_ms) = (part(tenant, &spans), self.now_ms);
+        let bytes = part(tenant, &spans);
+        let time_ms = self.now_ms;
         if self.remembered.iter().any(|old| old.1.as_ref() == Some(&bytes)) {
             outcomes.push(PartOutcome::Repeated);
             return bytes;
@@ -231,15 +236,14 @@ impl Model {
     }
 
     fn check_traces(&self, store: &Store, random: &mut Random) {
-        let (tenant, id, limit) = (
-            random.pick(&TENANTS),
-            random.trace_id(),
-            random.pick(&[0, 2, 1_000]),
-        );
+        let tenant = random.pick(&TENANTS);
+        let id = random.trace_id();
+        let limit = random.pick(&[0, 2, 1_000]);
         let key = |span: &Span| (span.start_ns, span.span_id, span.kind);
         let mut all: Vec<&Span> = self.of(tenant, id).map(|stored| &stored.span).collect();
         all.sort_by_key(|span| (key(span), Reverse(span.duration_ns)));
-        let (mut expected, mut omitted) = (Vec::new(), 0);
+        let mut expected = Vec::new();
+        let mut omitted = 0;
         for (place, mut copies) in all
             .chunk_by(|one, next| key(one) == key(next))
             .map(<[_]>::to_vec)
@@ -257,7 +261,9 @@ impl Model {
     }
 
     fn check_search(&self, store: &Store, random: &mut Random) {
-        let (tenant, filter, window) = (random.pick(&TENANTS), random.filter(0), random.window());
+        let tenant = random.pick(&TENANTS);
+        let filter = random.filter(0);
+        let window = random.window();
         let mut expected: Vec<_> = self
             .matching(tenant, &filter, window)
             .iter()
@@ -274,11 +280,11 @@ impl Model {
     }
 
     fn check_scan(&self, store: &Store, random: &mut Random) {
-        let (tenant, filter, window) = (random.pick(&TENANTS), random.filter(0), random.window());
-        let (filter, fields) = (
-            random.pick(&[filter, Filter::EVERY_RECORD]),
-            random.some(3, Random::field),
-        );
+        let tenant = random.pick(&TENANTS);
+        let filter = random.filter(0);
+        let window = random.window();
+        let filter = random.pick(&[filter, Filter::EVERY_RECORD]);
+        let fields = random.some(3, Random::field);
         let mut spans = self.matching(tenant, &Filter::EVERY_RECORD, window);
         let key = |span: &Span| (span.trace_id, span.span_id, span.start_ns, span.kind);
         spans.sort_by_key(|span| (key(span), Reverse(span.duration_ns)));
@@ -292,7 +298,8 @@ impl Model {
                 span.duration_ns
             )
         });
-        let (mut expected, mut found) = (Vec::from_iter(expected), Vec::new());
+        let mut expected = Vec::from_iter(expected);
+        let mut found = Vec::new();
         let scanned = reader(store, tenant).scan(&filter, window, &fields, &mut |batch| {
             for (row, (start_ns, duration_ns)) in batch.starts_ns.iter().zip(batch.durations_ns).enumerate() {
                 let values = Vec::from_iter(
@@ -316,11 +323,9 @@ impl Model {
 
     /// Checks reads of many traces. There are so few blocks that spans outside of the window are found too.
     fn check_many_traces(&self, store: &Store, random: &mut Random) {
-        let (tenant, around, filters) = (
-            random.pick(&TENANTS),
-            random.window(),
-            random.some(2, |random| random.filter(0)),
-        );
+        let tenant = random.pick(&TENANTS);
+        let around = random.window();
+        let filters = random.some(2, |random| random.filter(0));
         // Archived blocks outside of the window are not searched.
         let around = if self.has_archive { Window::ALL } else { around };
         let ids = Vec::from_iter((0..=TRACES).filter(|_| random.below(3) > 0).map(trace_id));
@@ -329,7 +334,8 @@ impl Model {
             max_bytes: random.pick(&[8_000, usize::MAX]),
             only: random.pick(&[None, Some(&["k"][..])]),
         };
-        let (reader, mut found) = (reader(store, tenant), vec![(Vec::new(), 0); ids.len()]);
+        let reader = reader(store, tenant);
+        let mut found = vec![(Vec::new(), 0); ids.len()];
         let visited = reader.traces(&ids, around, limits, &mut |place, spans, omitted| {
             assert!(found[place].0.is_empty() && !spans.is_empty());
             found[place] = (spans.to_vec(), omitted);
@@ -366,8 +372,11 @@ impl Model {
     }
 
     fn check_listings(&self, store: &Store, random: &mut Random) {
-        let (tenant, filter, window) = (random.pick(&TENANTS), random.filter(0), random.window());
-        let (reader, mut keys) = (reader(store, tenant), Vec::new());
+        let tenant = random.pick(&TENANTS);
+        let filter = random.filter(0);
+        let window = random.window();
+        let reader = reader(store, tenant);
+        let mut keys = Vec::new();
         for span in self.matching(tenant, &filter, window) {
             for scope in Scope::ALL {
                 scope.any_list(span, |list| {
@@ -404,7 +413,8 @@ impl Model {
 
     fn check_arrivals(&self, store: &Store, random: &mut Random) {
         let after = random.below(self.log.len() as u64 + 1);
-        let (through, lookback_ms) = (after + random.below(6), random.pick(&[0, 2, 700]) * MINUTE_MS);
+        let through = after + random.below(6);
+        let lookback_ms = random.pick(&[0, 2, 700]) * MINUTE_MS;
         let mut expected = Vec::new();
         for (tenant, id) in TENANTS
             .iter()
@@ -498,7 +508,8 @@ fn assert_lists<T: Debug>((found, is_partial): (Vec<T>, bool), expected: Vec<T>)
 }
 
 fn run(seed: u64, has_archive: bool) {
-    let (mut random, archive) = (Random::new(seed), MemoryArchive::new(1));
+    let mut random = Random::new(seed);
+    let archive = MemoryArchive::new(1);
     let mut model = Model {
         has_archive,
         ..Model::default()

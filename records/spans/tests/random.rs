@@ -163,7 +163,8 @@ impl Random {
     }
 
     pub(crate) fn window(&mut self) -> Window {
-        let (start_ns, end_ns) = (self.below(8), self.time());
+        let start_ns = self.below(8);
+        let end_ns = self.time();
         self.pick(&[Window::ALL, Window { start_ns, end_ns }])
     }
 }

@@ -97,7 +97,8 @@ impl Replica {
     }
 
     pub(crate) fn delete(&self, filter: Filter) {
-        let (tenant, window) = (TENANT.into(), Window::ALL);
+        let tenant = TENANT.into();
+        let window = Window::ALL;
         self.apply(&Command::Delete {
             tenant,
             filter: stored_filter(&filter),

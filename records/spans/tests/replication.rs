@@ -54,7 +54,8 @@ struct Group {
 impl Group {
     /// Commits a new request, one that its sender repeats, or a watermark. All of it happens within the hour of the fingerprints.
     fn commit(&mut self) {
-        let (random, index) = (&mut self.random, self.log.len() as u64 + 1);
+        let random = &mut self.random;
+        let index = self.log.len() as u64 + 1;
         let mut visible = self.log.last().map_or(Vec::new(), |last| last.visible.clone());
         let command = match random.below(10) {
             0 => {
@@ -90,7 +91,8 @@ impl Group {
             snapshot.resume(&store.staged().1);
             self.seen
                 .extend((snapshot.skipped_bytes() > 0).then_some("a resumed snapshot"));
-            let (chunks, mut install) = (chunks(&mut snapshot), store.begin_install().unwrap());
+            let chunks = chunks(&mut snapshot);
+            let mut install = store.begin_install().unwrap();
             let arriving = chunks
                 .len()
                 .min(self.random.below(2 * chunks.len() as u64) as usize);
@@ -121,7 +123,8 @@ impl Group {
 
     /// Restarts a member, which loses what isn't flushed and applies its own log again.
     fn crash(&self, member: Member) -> Member {
-        let (applied, replica) = (member.applied(), member.replica.reopen());
+        let applied = member.applied();
+        let replica = member.replica.reopen();
         let member = Member { replica, ..member };
         self.check(&member);
         self.apply(&member, applied);
@@ -147,7 +150,8 @@ impl Group {
     /// Checks that the replica has each span of its entries once. Reads hide copies, so copies would show only in the
     /// count in the checksum.
     fn check(&self, member: &Member) -> Checksum {
-        let (store, index): (&Store, _) = (&member.replica.store, member.applied());
+        let store: &Store = &member.replica.store;
+        let index: _ = member.applied();
         let visible = self.log[..index as usize]
             .last()
             .map_or(&[][..], |entry| &entry.visible);
@@ -184,7 +188,8 @@ impl Group {
         match self.random.below(40) {
             0..=13 => self.commit(),
             14..=25 => {
-                let (leader, lag) = (self.random.below(2) as usize, self.random.below(3));
+                let leader = self.random.below(2) as usize;
+                let lag = self.random.below(3);
                 self.replicate(leader, &mut member, (self.log.len() as u64).saturating_sub(lag));
             }
             26..=31 => {
@@ -220,7 +225,8 @@ fn three_replicas_keep_each_acknowledged_span_once() {
         };
         (0..STEPS).for_each(|_| group.step());
         for _ in 0..3 {
-            let (mut member, last) = (group.members.remove(0), group.log.len() as u64);
+            let mut member = group.members.remove(0);
+            let last = group.log.len() as u64;
             while member.applied() < last {
                 group.replicate(0, &mut member, last);
             }

@@ -48,7 +48,8 @@ fn restored_spans_are_read_like_others_and_never_counted() {
 
 #[test]
 fn a_span_is_missing_unless_the_tenant_can_read_it() {
-    let (replica, mut deleted) = (Replica::new(small()), span(2, 2));
+    let replica = Replica::new(small());
+    let mut deleted = span(2, 2);
     deleted.name = "deleted".into();
     replica.write(&[span(1, 1), deleted.clone()]);
     replica.flush();
@@ -90,7 +91,8 @@ fn restored_spans_that_expired_can_be_restored_again_at_once() {
 
 #[test]
 fn every_span_of_a_tenant_is_visited_or_counted_as_omitted() {
-    let (mut replica, mut deleted) = (Replica::new(small()), span(3, 3));
+    let mut replica = Replica::new(small());
+    let mut deleted = span(3, 3);
     deleted.name = "deleted".into();
     replica.write(&[span(1, 1)]);
     replica.expire(1);

@@ -27,7 +27,8 @@ fn a_long_scan_counts_final_copies_once_and_forgets_those_behind_it() {
         replica.flush();
         replica.write(&spans(first + 250, 0));
     }
-    let (peak, mut durations) = (Arc::new(AtomicU64::new(0)), [0, 0]);
+    let peak = Arc::new(AtomicU64::new(0));
+    let mut durations = [0, 0];
     let noted = peak.clone();
     let of_tenant = || replica.store.reader(TENANT, Arc::new(|| false));
     let reader = Reader::new(of_tenant().reserving(move |bytes| {

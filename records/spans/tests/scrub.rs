@@ -21,7 +21,8 @@ fn flip(path: &Path, at: impl Fn(usize) -> usize) {
 
 /// Returns a replica with one block, whose scrub takes more than two steps.
 fn large() -> Replica {
-    let (replica, mut random) = (Replica::new(Options::default()), Random::new(1));
+    let replica = Replica::new(Options::default());
+    let mut random = Random::new(1);
     let noisy = |id| {
         let noise = (0..1_024).flat_map(|_| random.below(u64::MAX).to_le_bytes());
         let value = quorate_attribute::Value::Bytes(Vec::from_iter(noise).into());
@@ -66,7 +67,8 @@ fn a_scrub_reads_every_byte_in_small_steps_and_keeps_no_file() {
 #[test]
 fn a_store_that_has_met_damage_says_so_and_sends_no_snapshot() {
     let replica = with_one_span();
-    let (store, block) = (&replica.store, replica.files("QRGN").remove(0));
+    let store = &replica.store;
+    let block = replica.files("QRGN").remove(0);
     let mut earlier = store.begin_scrub();
     for _ in 1..store.files().len() {
         assert!(store.scrub_step(&mut earlier).unwrap().is_some());
@@ -90,7 +92,8 @@ fn a_store_that_has_met_damage_says_so_and_sends_no_snapshot() {
 #[test]
 fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_not() {
     let replica = with_one_span();
-    let (store, dir) = (&replica.store, replica.dir.path());
+    let store = &replica.store;
+    let dir = replica.dir.path();
     let orphan = dir.join("7.tmp");
     std::fs::write(&orphan, "left by a crash").unwrap();
     let sound = verify_directory(&SPANS, dir, None);
@@ -126,7 +129,8 @@ fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_no
 fn a_store_that_lacks_purged_entries_is_not_sound() {
     let problems = |dir: &Path, purged| verify_directory(&SPANS, dir, purged).problems.len();
     let replica = with_one_span();
-    let (dir, durable) = (replica.dir.path(), replica.store.durable().0);
+    let dir = replica.dir.path();
+    let durable = replica.store.durable().0;
     let later = durable.map(|Position { term, index }| Position {
         term,
         index: index + 1,

@@ -20,19 +20,18 @@ fn sender() -> Replica {
 
 #[test]
 fn an_interrupted_snapshot_is_resumed_after_a_restart() {
-    let (sender, receiver) = (sender(), Replica::new(small()));
+    let sender = sender();
+    let receiver = Replica::new(small());
     assert!(receiver.store.snapshot().is_err());
-    let (all, mut install) = (
-        chunks(&mut sender.store.snapshot().unwrap()),
-        receiver.store.begin_install().unwrap(),
-    );
+    let all = chunks(&mut sender.store.snapshot().unwrap());
+    let mut install = receiver.store.begin_install().unwrap();
     [&all[0][..], &[], &all[1]]
         .iter()
         .for_each(|chunk| install.write(chunk).unwrap());
     drop(install);
     let receiver = receiver.reopen();
-    let ((staged_bytes, description), mut snapshot) =
-        (receiver.store.staged(), sender.store.snapshot().unwrap());
+    let (staged_bytes, description) = receiver.store.staged();
+    let mut snapshot = sender.store.snapshot().unwrap();
     snapshot.resume(&description);
     assert!(staged_bytes > 0 && snapshot.skipped_bytes() == staged_bytes);
     receiver.install(snapshot);
@@ -47,10 +46,8 @@ fn an_interrupted_snapshot_is_resumed_after_a_restart() {
 
 #[test]
 fn a_snapshot_with_a_missing_or_changed_chunk_leaves_the_state_alone() {
-    let (all, receiver) = (
-        chunks(&mut sender().store.snapshot().unwrap()),
-        Replica::new(small()),
-    );
+    let all = chunks(&mut sender().store.snapshot().unwrap());
+    let receiver = Replica::new(small());
     receiver.write(&[span(9, 1)]);
     for (bad, is_missing) in (0..all.len()).flat_map(|bad| [(bad, true), (bad, false)]) {
         let mut chunks: Vec<Vec<u8>> = all.iter().map(|chunk| chunk.to_vec()).collect();
@@ -62,17 +59,18 @@ fn a_snapshot_with_a_missing_or_changed_chunk_leaves_the_state_alone() {
         assert!(matches!(finished, Err(StoreError::Snapshot(_))), "{finished:?}");
         assert_eq!(receiver.find(&Filter::EVERY_RECORD), [9]);
     }
-    let (mut first, _second) = (
-        receiver.store.begin_install().unwrap(),
-        receiver.store.begin_install().unwrap(),
-    );
+    let mut first = receiver.store.begin_install().unwrap();
+    let _second = receiver.store.begin_install().unwrap();
     assert!(first.write(&all[0]).is_err());
 }
 
 #[test]
 fn a_backup_reuses_sections_and_is_restored_at_term_0() {
-    let (sender, receiver) = (sender(), Replica::new(small()));
-    let (mut stored, mut order, mut skipped_bytes) = (HashMap::new(), Vec::new(), 0);
+    let sender = sender();
+    let receiver = Replica::new(small());
+    let mut stored = HashMap::new();
+    let mut order = Vec::new();
+    let mut skipped_bytes = 0;
     for id in [4, 5] {
         sender.write(&[span(id, 1)]);
         sender.flush();
@@ -89,10 +87,8 @@ fn a_backup_reuses_sections_and_is_restored_at_term_0() {
         skipped_bytes = snapshot.skipped_bytes();
     }
     assert!(skipped_bytes > sender.store.stats().disk_bytes / 2);
-    let (mut install, position) = (
-        receiver.store.begin_install().unwrap(),
-        Position { term: 0, index: 5 },
-    );
+    let mut install = receiver.store.begin_install().unwrap();
+    let position = Position { term: 0, index: 5 };
     order
         .iter()
         .for_each(|hash| install.write(&stored[hash]).unwrap());
@@ -107,7 +103,9 @@ fn a_backup_reuses_sections_and_is_restored_at_term_0() {
 
 #[test]
 fn an_install_voids_a_compaction_that_has_begun() {
-    let (receiver, other, once) = (sender(), Replica::new(small()), Once::new());
+    let receiver = sender();
+    let other = Replica::new(small());
+    let once = Once::new();
     receiver.write(&[span(4, 1)]);
     receiver.flush();
     other.write(&[span(9, 1)]);
@@ -123,7 +121,9 @@ fn an_install_voids_a_compaction_that_has_begun() {
 
 #[test]
 fn a_large_block_is_sent_in_chunks() {
-    let (sender, receiver, mut large) = (Replica::new(small()), Replica::new(small()), span(1, 1));
+    let sender = Replica::new(small());
+    let receiver = Replica::new(small());
+    let mut large = span(1, 1);
     let noise: Vec<u8> = (0..100_000u32)
         .flat_map(|seed| xxhash_rust::xxh3::xxh3_128(&seed.to_le_bytes()).to_le_bytes())
         .collect();

@@ -93,7 +93,8 @@ impl Sequence {
 
 /// Estimates the bits that a plane of `count` numbers takes, from its entropy in `samples`.
 fn plane_bits(samples: &[u64], plane: usize, count: usize) -> f32 {
-    let (mut uses, total) = ([0u16; 256], samples.len() as f32);
+    let mut uses = [0u16; 256];
+    let total = samples.len() as f32;
     let bytes = || {
         samples
             .iter()
@@ -125,28 +126,31 @@ impl ColumnWriter {
         if values.len() < MIN_VALUES {
             return values.iter().for_each(|value| put_u64(&mut self.headers, *value));
         }
-        let (mut flags, mut plain) = (0, Sequence::best(values));
+        let mut flags = 0;
+        let mut plain = Sequence::best(values);
         if let Some(errors) = errors
             && let better = Sequence::best(errors)
             && better.bits < plain.bits
         {
-            (flags, plain, values) = (ERRORS, better, errors);
+            flags = ERRORS;
+            plain = better;
+            values = errors;
         }
         if plain.width > 0 && self.number_values(values) {
-            let (distinct, symbols) = (
-                std::mem::take(&mut self.distinct),
-                std::mem::take(&mut self.symbols),
-            );
+            let distinct = std::mem::take(&mut self.distinct);
+            let symbols = std::mem::take(&mut self.symbols);
             let [forwards, backwards] = [0, 1].map(|way| Sequence::new(&symbols[way], false));
             let way = usize::from(backwards.bits < forwards.bits);
-            let (of_symbols, of_distinct) = ([forwards, backwards][way], Sequence::best(&distinct));
+            let of_symbols = [forwards, backwards][way];
+            let of_distinct = Sequence::best(&distinct);
             let is_better = of_symbols.bits + of_distinct.bits < plain.bits;
             if is_better {
                 self.headers.push(flags | DICTIONARY | (way as u8 * BACKWARDS));
                 self.put_sequence(&symbols[way], of_symbols);
                 self.put_sequence(&distinct, of_distinct);
             }
-            (self.distinct, self.symbols) = (distinct, symbols);
+            self.distinct = distinct;
+            self.symbols = symbols;
             if is_better {
                 return;
             }
@@ -252,7 +256,8 @@ impl<'a> ColumnReader<'a> {
             distinct.clear();
             distinct.resize(values.iter().filter(|symbol| **symbol == NEW).count(), 0);
             self.read_sequence(&mut distinct)?;
-            let (mut known, mut code) = (0u64, 0);
+            let mut known = 0u64;
+            let mut code = 0;
             for value in values {
                 let older = if flags & BACKWARDS == 0 {
                     value.wrapping_sub(SAME + 1)
@@ -270,7 +275,8 @@ impl<'a> ColumnReader<'a> {
     }
 
     fn read_sequence(&mut self, values: &mut [u64]) -> Option<()> {
-        let (width, mut base) = (self.headers.u8()?, self.headers.varint_i64()? as u64);
+        let width = self.headers.u8()?;
+        let mut base = self.headers.varint_i64()? as u64;
         let planes = Some(width & !DIFFERENCES).filter(|planes| *planes <= 8)?;
         let from = if values.len() < MIN_OWN_PLANE {
             &mut self.headers

@@ -12,7 +12,8 @@ pub(super) const MIN_ID_BYTES: usize = 8;
 const MIN_NUMBER_BYTES: usize = 10;
 
 const IS_ID: [bool; 256] = {
-    let (mut table, mut byte) = ([false; 256], 0);
+    let mut table = [false; 256];
+    let mut byte = 0;
     while byte < 128u8 {
         table[byte as usize] = byte.is_ascii_hexdigit() || byte == b'-';
         byte += 1;
@@ -60,17 +61,14 @@ struct Stretch {
 
 /// Appends the stretches of a template that may have an id.
 fn put_stretches(templates: &Templates, code: u32, out: &mut Vec<Stretch>) {
-    let (template, slots) = (
-        templates.dictionary.get(code),
-        &templates.slots[templates.slot_numbers(code)],
-    );
+    let template = templates.dictionary.get(code);
+    let slots = &templates.slots[templates.slot_numbers(code)];
     let mut next = 0;
     while let Some(&(at, first)) = slots.get(next) {
-        let (from, at) = (next, at as usize);
-        let (start, mut end) = (
-            at - template[..at].iter().rev().take_while(|byte| is_id(byte)).count(),
-            at,
-        );
+        let from = next;
+        let at = at as usize;
+        let start = at - template[..at].iter().rev().take_while(|byte| is_id(byte)).count();
+        let mut end = at;
         while slots.get(next).is_some_and(|(at, _)| *at as usize == end) {
             end += 2 + template[end + 2..].iter().take_while(|byte| is_id(byte)).count();
             next += 1;
@@ -90,16 +88,20 @@ fn put_stretches(templates: &Templates, code: u32, out: &mut Vec<Stretch>) {
 
 /// Visits the ids of all texts, and maybe parts of them.
 pub(super) fn each_id_of_table(texts: Texts<'_>, mut visit: impl FnMut(&[u8])) {
-    let (templates, dictionary) = (texts.templates, &texts.templates.dictionary);
-    let (mut stretches, mut starts) = (Vec::new(), vec![0]);
+    let templates = texts.templates;
+    let dictionary = &texts.templates.dictionary;
+    let mut stretches = Vec::new();
+    let mut starts = vec![0];
     for (code, template) in (0..).zip(dictionary.items()) {
         each_id(template, |_, id| visit(id));
         put_stretches(templates, code, &mut stretches);
         starts.push(stretches.len());
     }
-    let (mut text, mut last): (_, (&[u8], &[u64])) = (Vec::new(), (&[], &[]));
+    let mut text: _ = Vec::new();
+    let mut last: (&[u8], &[u64]) = (&[], &[]);
     for (row, &code) in dictionary.codes.iter().enumerate() {
-        let (variables, first_slot) = (texts.variables.of_row(row), templates.slot_numbers(code).start);
+        let variables = texts.variables.of_row(row);
+        let first_slot = templates.slot_numbers(code).start;
         let mut is_first = true;
         for Stretch { slots, bytes, least } in &stretches[starts[code as usize]..starts[code as usize + 1]] {
             if variables[slots.start] < *least {

@@ -55,7 +55,8 @@ const NOT_ASCII: u32 = 4;
 
 /// For each byte, its kinds, and the byte in lower case.
 const BYTES: [(u8, u8); 256] = {
-    let (mut table, mut at) = ([(0, 0); 256], 0);
+    let mut table = [(0, 0); 256];
+    let mut at = 0;
     while at < table.len() {
         let byte = at as u8;
         let kinds = match byte {
@@ -75,10 +76,12 @@ const BYTES: [(u8, u8); 256] = {
 #[inline]
 fn each_window(text: &[u8], mut visit: impl FnMut(u32, bool)) {
     const EACH: u32 = u32::from_ne_bytes([1; GRAM_BYTES]);
-    let (mut window, mut kinds) = (0u32, 0u32);
+    let mut window = 0u32;
+    let mut kinds = 0u32;
     for byte in text {
         let (kind, lower) = BYTES[usize::from(*byte)];
-        (window, kinds) = (window << 8 | u32::from(lower), kinds << 8 | u32::from(kind));
+        window = window << 8 | u32::from(lower);
+        kinds = kinds << 8 | u32::from(kind);
         let all = |kind: u32| kinds & (kind * EACH) == kind * EACH;
         visit(
             window,
@@ -90,7 +93,9 @@ fn each_window(text: &[u8], mut visit: impl FnMut(u32, bool)) {
 /// Returns the keys of the grams of some templates, with few duplicates.
 fn gram_keys(templates: &Dictionary) -> Vec<u32> {
     const RECENT_BITS: u32 = 11;
-    let (mut recent, mut grams, mut count) = ([0; 1 << RECENT_BITS], Vec::new(), 0);
+    let mut recent = [0; 1 << RECENT_BITS];
+    let mut grams = Vec::new();
+    let mut count = 0;
     for template in templates.items() {
         grams.resize(grams.len().max(count + template.len()), 0);
         each_window(template, |window, is_gram| {
@@ -127,7 +132,8 @@ fn pieces(id: &[u8]) -> impl Iterator<Item = u32> {
 /// Appends the keys of all texts, possibly with duplicates.
 pub(crate) fn put_keys(texts: Texts<'_>, keys: &mut Vec<u32>) {
     keys.extend(gram_keys(&texts.templates.dictionary));
-    let (mut longest, mut longest_with_letter) = (0, 0);
+    let mut longest = 0;
+    let mut longest_with_letter = 0;
     each_id_of_table(texts, |id| {
         longest = longest.max(id.len());
         if id.len() > longest_with_letter && has_letter(id) {
@@ -155,7 +161,9 @@ pub(crate) fn lookup(test: &Test) -> Lookup {
     let (Test::Contains(part) | Test::ContainsIgnoringCase(part)) = test else {
         return Lookup::All(Vec::new());
     };
-    let ([max_grams, max_pieces, max_ids], mut all, mut grams) = (MAX_LOOKED_UP, Vec::new(), Vec::new());
+    let [max_grams, max_pieces, max_ids] = MAX_LOOKED_UP;
+    let mut all = Vec::new();
+    let mut grams = Vec::new();
     each_id(part.as_bytes(), |start, id| {
         let from = |offset: usize| {
             let keys = pieces(&id[offset..]).take(max_pieces).map(Lookup::Key);

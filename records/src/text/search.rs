@@ -38,7 +38,8 @@ pub(crate) fn keep_passing<'a>(
     test: &Test,
     selection: &mut [bool],
 ) -> Result<()> {
-    let (mut buffer, ignores_case) = (Vec::new(), matches!(test, Test::ContainsIgnoringCase(_)));
+    let mut buffer = Vec::new();
+    let ignores_case = matches!(test, Test::ContainsIgnoringCase(_));
     let (Test::Contains(part) | Test::ContainsIgnoringCase(part)) = test else {
         let texts = texts()?;
         keep_rows(selection, |row| {
@@ -51,7 +52,8 @@ pub(crate) fn keep_passing<'a>(
     } else {
         part.to_string()
     };
-    let (pieces, dictionary) = (literal_pieces(part.as_bytes()), &templates.dictionary);
+    let pieces = literal_pieces(part.as_bytes());
+    let dictionary = &templates.dictionary;
     let finders: Vec<Finder<'_>> = pieces.iter().map(Finder::new).collect();
     let has_pieces = Vec::from_iter(dictionary.items().map(|template| {
         if ignores_case {
@@ -67,7 +69,8 @@ pub(crate) fn keep_passing<'a>(
     if part.is_empty() || pieces == [part.as_bytes()] || !selection.contains(&true) {
         return Ok(());
     }
-    let (texts, finder) = (texts()?, Finder::new(&part));
+    let texts = texts()?;
+    let finder = Finder::new(&part);
     keep_rows(selection, |row| {
         buffer.clear();
         texts.write(row, &mut buffer);

@@ -11,7 +11,8 @@ pub(super) const ONES: u64 = u64::from_ne_bytes([1; 8]);
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
 pub(super) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
-    let (mut powers, mut at) = ([1; MAX_DIGITS + 1], 1);
+    let mut powers = [1; MAX_DIGITS + 1];
+    let mut at = 1;
     while at <= MAX_DIGITS {
         powers[at] = powers[at - 1] * 10;
         at += 1;
@@ -22,7 +23,8 @@ pub(super) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
 /// For each length, the number of shorter strings of digits. Adding it to a number encodes the length, and so preserves
 /// leading zeros.
 pub(super) const SHORTER: [u64; MAX_DIGITS + 1] = {
-    let (mut counts, mut at) = ([0; MAX_DIGITS + 1], 2);
+    let mut counts = [0; MAX_DIGITS + 1];
+    let mut at = 2;
     while at <= MAX_DIGITS {
         counts[at] = counts[at - 1] + POWERS_OF_TEN[at - 1];
         at += 1;

@@ -23,7 +23,8 @@ struct Splitter<'a> {
 
 /// Appends the template and the variables of a text.
 pub(crate) fn split(text: &str, template: &mut Vec<u8>, variables: &mut Vec<u64>) {
-    let (text, mut at) = (text.as_bytes(), 0);
+    let text = text.as_bytes();
+    let mut at = 0;
     let mut splitter = Splitter {
         text,
         done: 0,
@@ -198,7 +199,8 @@ impl Splitter<'_> {
     }
 
     fn take_address(&mut self, start: usize) -> bool {
-        let (mut at, mut address) = (start, 0);
+        let mut at = start;
+        let mut address = 0;
         for is_last in [false, false, false, true] {
             let rest = &self.text[at..];
             let digits = &rest[..length_of(rest, u8::is_ascii_alphanumeric)];
@@ -208,7 +210,8 @@ impl Splitter<'_> {
             if !is_byte || !is_last && rest.get(digits.len()) != Some(&b'.') {
                 return false;
             }
-            (at, address) = (at + digits.len() + 1, address << 8 | decimal(digits));
+            at = at + digits.len() + 1;
+            address = address << 8 | decimal(digits);
         }
         self.put(start, at - 1 - start, Slot::Address, address);
         true
@@ -224,7 +227,8 @@ impl Splitter<'_> {
         let Some(is_upper) = case_of(uuid).filter(|_| is_uuid) else {
             return false;
         };
-        let (first, last) = (&uuid[..18], &uuid[19..]);
+        let first = &uuid[..18];
+        let last = &uuid[19..];
         let end = self.put(
             start,
             first.len(),

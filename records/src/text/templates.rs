@@ -18,7 +18,8 @@ pub(crate) struct Templates {
 impl Templates {
     /// Validates the templates and finds their slots. Returns `None` if a template is malformed.
     pub(crate) fn new(dictionary: Dictionary) -> Option<Templates> {
-        let (mut slots, mut slot_starts) = (Vec::new(), Vec::with_capacity(dictionary.distinct() + 1));
+        let mut slots = Vec::new();
+        let mut slot_starts = Vec::with_capacity(dictionary.distinct() + 1);
         for template in dictionary.items() {
             slot_starts.push(slots.len());
             let mut at = 0;
@@ -69,7 +70,8 @@ impl Templates {
         variables: &[u64],
         out: &mut Vec<u8>,
     ) {
-        let (template, mut done) = (self.dictionary.get(code), bytes.start);
+        let template = self.dictionary.get(code);
+        let mut done = bytes.start;
         for (&(at, slot), variable) in self.slots[first_slot..].iter().zip(variables) {
             match template[done..at as usize] {
                 [byte] => out.push(byte),

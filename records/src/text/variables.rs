@@ -42,7 +42,8 @@ impl Layout {
         for code in &templates.dictionary.codes {
             uses[*code as usize] += 1;
         }
-        let (mut known, mut starts) = (HashMap::new(), Vec::new());
+        let mut known = HashMap::new();
+        let mut starts = Vec::new();
         let mut columns = Vec::with_capacity(templates.slots.len());
         for (code, template) in (0..).zip(templates.dictionary.items()) {
             for &(at, slot) in &templates.slots[templates.slot_numbers(code)] {
@@ -90,7 +91,8 @@ impl Layout {
 
 impl Variables {
     fn starts(templates: &Templates) -> Option<Vec<u32>> {
-        let (mut starts, mut end) = (Vec::with_capacity(templates.dictionary.codes.len() + 1), 0);
+        let mut starts = Vec::with_capacity(templates.dictionary.codes.len() + 1);
+        let mut end = 0;
         starts.push(0);
         for code in &templates.dictionary.codes {
             end += templates.slot_numbers(*code).len();
@@ -121,7 +123,8 @@ impl Variables {
     /// clocks.
     pub(crate) fn encode_by_column(&self, templates: &Templates, times_ns: &[u64]) -> Sections {
         let layout = Layout::of(templates);
-        let (mut values, mut errors) = (vec![0; layout.variables], vec![0; layout.variables]);
+        let mut values = vec![0; layout.variables];
+        let mut errors = vec![0; layout.variables];
         let mut next = 0;
         layout.each(templates, |row, column, place| {
             values[place] = self.values[next];
@@ -144,13 +147,16 @@ impl Variables {
         times_ns: &[u64],
         bytes: &[u8],
     ) -> Option<Variables> {
-        let (starts, layout) = (Variables::starts(templates)?, Layout::of(templates));
-        let (mut reader, mut columns) = (ColumnReader::new(Reader::new(bytes))?, vec![0; layout.variables]);
+        let starts = Variables::starts(templates)?;
+        let layout = Layout::of(templates);
+        let mut reader = ColumnReader::new(Reader::new(bytes))?;
+        let mut columns = vec![0; layout.variables];
         let are_errors = layout.ranges().map(|(_, range)| reader.read(&mut columns[range]));
         let are_errors: Vec<bool> = are_errors.collect::<Option<_>>()?;
         let mut next: Vec<usize> = layout.starts.iter().map(|(_, start)| *start).collect();
         // For each template, the indexes of its variables that are stored as errors of a prediction.
-        let (mut predicted, mut predicted_starts) = (Vec::new(), vec![0]);
+        let mut predicted = Vec::new();
+        let mut predicted_starts = vec![0];
         for code in 0..templates.dictionary.distinct() as u32 {
             let of_slots = layout.columns[templates.slot_numbers(code)].iter().enumerate();
             let errors = of_slots.filter(|(_, column)| are_errors[**column as usize]);
@@ -159,7 +165,8 @@ impl Variables {
         }
         let mut values = Vec::with_capacity(layout.variables);
         for (code, time_ns) in templates.dictionary.codes.iter().zip(times_ns) {
-            let (first, of_slots) = (values.len(), &layout.columns[templates.slot_numbers(*code)]);
+            let first = values.len();
+            let of_slots = &layout.columns[templates.slot_numbers(*code)];
             values.extend(of_slots.iter().map(|column| {
                 let place = &mut next[*column as usize];
                 columns[std::mem::replace(place, place.wrapping_add(1))]

@@ -319,7 +319,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
     }
 
     fn is_less_loaded(&self, one: usize, other: usize, now_ms: u64) -> bool {
-        let (one, other) = (&self.entries[one], &self.entries[other]);
+        let one = &self.entries[one];
+        let other = &self.entries[other];
         let (one_s, other_s) = match (one.load.latency_s(now_ms), other.load.latency_s(now_ms)) {
             (Some(one_s), Some(other_s)) => (one_s, other_s),
             // A target can be recognized as slow only once another is measured too, so an untried target gets a request
@@ -464,8 +465,11 @@ mod tests {
             let weights = [3.0, 2.0, 1.0, 4.0];
             let mut balancer = balancer(policy, &weights);
             let down = 5_000..25_000;
-            let (mut before, mut during, mut after) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-            let (mut probes, mut rejoined_at_ms) = (0, None);
+            let mut before = BTreeMap::new();
+            let mut during = BTreeMap::new();
+            let mut after = BTreeMap::new();
+            let mut probes = 0;
+            let mut rejoined_at_ms = None;
             let mut now_ms = 0;
             while after.values().sum::<usize>() < PICKS {
                 let pick = balancer.pick(now_ms).unwrap();

@@ -86,7 +86,8 @@ fn with_one_slow_target_least_loaded_halves_the_p99_of_round_robin() {
         for (seed, gap_us) in (0..SEEDS).zip([20_000, 2_000].into_iter().cycle()) {
             let weights = vec![1.0; targets];
             let p99 = |strategy| p99_us(&run(balancer(strategy, &weights, seed), gap_us, mean_us));
-            let (least_loaded, round_robin) = (p99(Strategy::LeastLoaded), p99(Strategy::RoundRobin));
+            let least_loaded = p99(Strategy::LeastLoaded);
+            let round_robin = p99(Strategy::RoundRobin);
             assert!(
                 least_loaded * 2 <= round_robin,
                 "{targets} targets, seed {seed}: {least_loaded} µs against {round_robin} µs"
@@ -113,7 +114,8 @@ fn a_target_that_was_slow_gets_its_share_back() {
 fn a_slow_target_gets_one_request_whichever_is_drawn_first() {
     for seed in 0..1_000 {
         let mut balancer = balancer(Strategy::LeastLoaded, &[1.0, 1.0], seed);
-        let (mut now_ms, mut requests) = (0, [0, 0]);
+        let mut now_ms = 0;
+        let mut requests = [0, 0];
         for _ in 0..50 {
             let pick = balancer.pick(now_ms).unwrap();
             let took_ms = [1, 1_000][pick.target];

@@ -92,7 +92,8 @@ impl Placement {
             .copied()
             .collect();
         let change = |shard| {
-            let (before, after) = (nodes(self, shard), nodes(next, shard));
+            let before = nodes(self, shard);
+            let after = nodes(next, shard);
             let added = after.difference(&before).copied().collect();
             let removed = before.difference(&after).copied().collect();
             ReplicaChange {

@@ -89,7 +89,9 @@ impl<'a> Layout<'a> {
     }
 
     fn of_nodes(cluster: &Cluster) -> Result<Layout<'a>, RingError> {
-        let (mut nodes, mut index, mut zones) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let mut nodes = Vec::new();
+        let mut index = BTreeMap::new();
+        let mut zones = BTreeMap::new();
         for node in &cluster.nodes {
             if index.insert(node.id, nodes.len()).is_some() {
                 return Err(RingError::DuplicateNode { node: node.id });
@@ -123,7 +125,8 @@ impl<'a> Layout<'a> {
             let found = |&node: &u64| self.index_of(node).ok_or(RingError::UnknownNode { group, node });
             nodes.iter().map(found).collect()
         };
-        let (voters, learners) = (indexes(&input.voters)?, indexes(&input.learners)?);
+        let voters = indexes(&input.voters)?;
+        let learners = indexes(&input.learners)?;
         for node in indexes(&input.joining)? {
             self.nodes[node].free_bytes -= i128::from(input.bytes);
         }
@@ -199,7 +202,8 @@ impl<'a> Layout<'a> {
 
     /// Gives `group` a voter on `node`.
     pub(super) fn add(&mut self, group: usize, node: usize) {
-        let (placed, holder) = (&mut self.groups[group], &mut self.nodes[node]);
+        let placed = &mut self.groups[group];
+        let holder = &mut self.nodes[node];
         placed.voters.push(node);
         if !placed.has_data_on(node) {
             holder.free_bytes -= i128::from(placed.input.bytes);
@@ -213,7 +217,8 @@ impl<'a> Layout<'a> {
 
     /// The opposite of [`Layout::add`].
     pub(super) fn remove(&mut self, group: usize, node: usize) {
-        let (placed, holder) = (&mut self.groups[group], &mut self.nodes[node]);
+        let placed = &mut self.groups[group];
+        let holder = &mut self.nodes[node];
         placed.voters.retain(|&voter| voter != node);
         if !placed.has_data_on(node) {
             holder.free_bytes += i128::from(placed.input.bytes);
@@ -266,10 +271,8 @@ impl<'a> Layout<'a> {
     }
 
     fn move_of(&self, group: &GroupLayout) -> Option<PlannedMove> {
-        let (add, remove) = (
-            self.ids(&group.voters, &group.before),
-            self.ids(&group.before, &group.voters),
-        );
+        let add = self.ids(&group.voters, &group.before);
+        let remove = self.ids(&group.before, &group.voters);
         let copies = add
             .iter()
             .filter(|node| !group.input.learners.contains(node))

@@ -60,8 +60,12 @@ fn best_move(layout: &Layout, mut sources: Vec<usize>, to: usize, scope: Scope) 
 
 /// The largest shard that takes neither node past its share, or else the smallest one that gains something.
 fn best_shard(layout: &Layout, from: usize, to: usize, scope: Scope) -> Option<usize> {
-    let (source, target) = (layout.nodes[from].usage, layout.nodes[to].usage);
-    let gap = (source.held.saturating_sub(source.share)).min(target.share.saturating_sub(target.held));
+    let source = layout.nodes[from].usage;
+    let target = layout.nodes[to].usage;
+    let gap = source
+        .held
+        .saturating_sub(source.share)
+        .min(target.share.saturating_sub(target.held));
     let shards = layout.nodes[from].shards.iter().copied();
     let useful = shards.filter(|&shard| {
         may_move(layout, shard, from, to, scope) && source.gains_by_giving(target, layout.groups[shard].size)
@@ -79,7 +83,8 @@ fn best_shard(layout: &Layout, from: usize, to: usize, scope: Scope) -> Option<u
 }
 
 fn may_move(layout: &Layout, shard: usize, from: usize, to: usize, scope: Scope) -> bool {
-    let (placed, target) = (&layout.groups[shard], &layout.nodes[to]);
+    let placed = &layout.groups[shard];
+    let target = &layout.nodes[to];
     let is_planned = !placed.has_data_on(from);
     // A move with a more urgent reason must not wait for a copy that only serves the balance.
     let is_free =

@@ -77,7 +77,8 @@ pub(super) fn divide(holders: &[Holder], one_copy: u128, copies: usize, zone_lim
     let mut open: Vec<usize> = (0..holders.len()).collect();
     open.order_by_key(|&index| std::cmp::Reverse(holders[index].units));
     let zones = holders.iter().map(|holder| holder.zone + 1).max().unwrap_or(0);
-    let (mut rest, zone_cap) = (one_copy * copies as u128, one_copy * zone_limit as u128);
+    let mut rest = one_copy * copies as u128;
+    let zone_cap = one_copy * zone_limit as u128;
     loop {
         divide_among(holders, &open, rest, one_copy, &mut shares);
         let mut of_zone = vec![0; zones];
@@ -89,7 +90,8 @@ pub(super) fn divide(holders: &[Holder], one_copy: u128, copies: usize, zone_lim
         };
         let (inside, outside): (Vec<usize>, _) = open.iter().partition(|&&index| holders[index].zone == full);
         divide_among(holders, &inside, zone_cap, one_copy, &mut shares);
-        (open, rest) = (outside, rest.saturating_sub(zone_cap));
+        open = outside;
+        rest = rest.saturating_sub(zone_cap);
     }
 }
 

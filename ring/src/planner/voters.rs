@@ -84,7 +84,8 @@ fn excess_in_zone(layout: &Layout, group: usize, node: usize) -> usize {
 
 /// Returns the rank of a voter for removal. The voter with the highest rank leaves first.
 fn removal_rank(layout: &Layout, group: usize, node: usize) -> impl Ord + use<> {
-    let (input, voter) = (layout.groups[group].input, &layout.nodes[node]);
+    let input = layout.groups[group].input;
+    let voter = &layout.nodes[node];
     (
         voter.leaves.is_some(),
         voter.health != Health::Up,

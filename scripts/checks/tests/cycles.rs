@@ -36,7 +36,8 @@ fn imports(root: &Path) -> Imports {
 }
 
 fn reachable<'a>(imports: &'a Imports, start: &'a str) -> BTreeSet<&'a str> {
-    let (mut seen, mut todo) = (BTreeSet::new(), vec![start]);
+    let mut seen = BTreeSet::new();
+    let mut todo = vec![start];
     while let Some(file) = todo.pop() {
         let next = imports.get(file).into_iter().flat_map(BTreeMap::keys);
         todo.extend(next.map(String::as_str).filter(|next| seen.insert(*next)));

@@ -55,7 +55,8 @@ fn folders() -> BTreeSet<String> {
 #[test]
 fn named_paths_exist() {
     let folders = folders();
-    let (mut checked, mut missing) = (0, Vec::new());
+    let mut checked = 0;
+    let mut missing = Vec::new();
     for (document, text) in documents() {
         for span in code_spans(&text).filter(|span| is_path(span, &folders)) {
             if !root().join(span).exists() {
@@ -106,7 +107,8 @@ fn headings_get_the_anchors_that_github_gives_them() {
 
 #[test]
 fn links_lead_to_files_and_anchors_that_exist() {
-    let (mut checked, mut broken) = (0, Vec::new());
+    let mut checked = 0;
+    let mut broken = Vec::new();
     for (document, text) in documents() {
         let links = prose(&text).flat_map(|line| line.split("](").skip(1));
         for link in links.filter_map(|rest| rest.split(')').next()) {
@@ -213,7 +215,8 @@ fn invariant_ids(text: &str) -> BTreeSet<&str> {
 fn invariants_that_code_names_are_listed() {
     let code = code();
     let text = std::fs::read_to_string(root().join("docs/internals/invariants.md")).unwrap();
-    let (named, listed) = (invariant_ids(&code), invariant_ids(&text));
+    let named = invariant_ids(&code);
+    let listed = invariant_ids(&text);
     let unlisted: Vec<_> = named.difference(&listed).collect();
     assert!(
         !named.is_empty() && unlisted.is_empty(),

@@ -44,7 +44,8 @@ impl Modules {
 
     /// Reads the body of module `own`, whose children have their files in `folder`.
     fn parse(&mut self, own: usize, mut rest: &[&str], folder: &Path) {
-        let (mut is_for_tests, mut file) = (false, None);
+        let mut is_for_tests = false;
+        let mut file = None;
         while !rest.is_empty() {
             let module = &mut self.0[own];
             let (length, ends_item) = match *rest {
@@ -145,7 +146,8 @@ impl Modules {
         if let Some(next) = next {
             return self.follow(user, next, rest, hops);
         }
-        let (hops, imported) = (hops.checked_sub(1)?, module.imported.get(name));
+        let hops = hops.checked_sub(1)?;
+        let imported = module.imported.get(name);
         match imported {
             Some(source) if self.is_within(user, at) => self.follow(user, at, &[source, rest].concat(), hops),
             _ if imported.is_some() || module.defined.contains(name) => Some((at, Some(name.clone()))),

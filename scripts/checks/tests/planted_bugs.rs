@@ -5,7 +5,8 @@ use crate::repository::{files, read, root, shown};
 #[test]
 fn every_planted_bug_and_crash_point_is_listed() {
     let lists = read(&root().join("lib/fault/src/switched.rs"));
-    let (mut used, mut unlisted) = (0, Vec::new());
+    let mut used = 0;
+    let mut unlisted = Vec::new();
     for file in files(&root(), "rs") {
         let source = read(&file);
         let calls = ["mutant!(", "crash_point!("].map(|call| source.split(call).skip(1));

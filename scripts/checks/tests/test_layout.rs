@@ -93,7 +93,8 @@ fn no_crate_compiles_a_file_of_another() {
             let around = packages
                 .iter()
                 .filter(|other| module.file.starts_with(&other.folder));
-            let (owner, file) = (around.map(|other| &other.folder).max(), shown(&module.file));
+            let owner = around.map(|other| &other.folder).max();
+            let file = shown(&module.file);
             assert!(
                 owner == Some(&package.folder) && !file.contains("/fuzz/") || file == EXAMPLE,
                 "{} compiles {file}: move what they share to a crate in test-support",

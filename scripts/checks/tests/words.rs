@@ -37,12 +37,15 @@ fn retired(text: &str) -> Vec<(&'static str, &'static str)> {
 fn retired_words_are_not_used() {
     let mut found = Vec::new();
     for path in ["rs", "md"].map(|extension| files(&root(), extension)).concat() {
-        let (file, text) = (shown(&path), read(&path));
+        let file = shown(&path);
+        let text = read(&path);
         if EXEMPT.contains(&file.as_str()) {
             continue;
         }
         for (word, replacement) in retired(&text) {
-            let line = (text.lines()).position(|line| retired(line).contains(&(word, replacement)));
+            let line = text
+                .lines()
+                .position(|line| retired(line).contains(&(word, replacement)));
             // If no single line has the phrase, it spans a line break.
             let place = line.map_or(file.clone(), |line| format!("{file}:{}", line + 1));
             found.push(format!("{place}: instead of \"{word}\", write {replacement}"));

@@ -30,7 +30,8 @@ impl<'a> MetadataRow<'a> {
     pub(crate) fn decode(reader: &mut Reader<'a>) -> Option<Self> {
         let family = reader.text()?;
         let kind = *MetricType::ALL.get(usize::from(reader.u8()?))?;
-        let (help, unit) = (reader.text()?, reader.text()?);
+        let help = reader.text()?;
+        let unit = reader.text()?;
         let fits = !family.is_empty() && family.len() + help.len() + unit.len() <= MAX_METADATA_BYTES;
         fits.then_some(Self {
             family,

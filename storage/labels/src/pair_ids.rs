@@ -53,7 +53,8 @@ impl Postings {
             Self::One(first) => *self = Self::List(Box::new(SmallVec::from([*first, id]))),
             Self::List(ids) if ids.len() < LIST_MAX => ids.push(id),
             Self::List(ids) => {
-                let (set, newest) = (ids.iter().collect(), SmallVec::from([id]));
+                let set = ids.iter().collect();
+                let newest = SmallVec::from([id]);
                 *self = Self::Many(Box::new(Many { set, newest }));
             }
         }

@@ -28,7 +28,8 @@ impl PairLists {
     #[must_use]
     #[inline]
     pub fn push(&mut self, pairs: &[PairId]) -> bool {
-        let (number, at) = (self.len / SEGMENT_SERIES, self.len % SEGMENT_SERIES);
+        let number = self.len / SEGMENT_SERIES;
+        let at = self.len % SEGMENT_SERIES;
         if number == self.segments.len() {
             if let Some(last) = self.segments.last_mut() {
                 last.bytes.shrink_to_fit();

@@ -83,7 +83,8 @@ impl Pairs {
 
     /// Compares two pairs in the order of label sets: by name, then by value.
     pub fn compare(&self, a: PairId, b: PairId) -> Ordering {
-        let (name, other) = (self.name_of(a), self.name_of(b));
+        let name = self.name_of(a);
+        let other = self.name_of(b);
         if name == other {
             self.value_bytes(a).cmp(self.value_bytes(b))
         } else {

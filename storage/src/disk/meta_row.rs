@@ -178,7 +178,8 @@ impl ShardMeta {
         };
         let has_membership = flag(reader)?;
         let membership = has_membership.then_some(Bytes::copy_from_slice(reader.bytes()?));
-        let (now_ms, watermark_ms) = (reader.varint_i64()?, reader.varint_i64()?);
+        let now_ms = reader.varint_i64()?;
+        let watermark_ms = reader.varint_i64()?;
         let has_limits = flag(reader)?;
         let limits = has_limits.then_some(Limits::decode(reader)?);
         let next_id = reader.varint()?;

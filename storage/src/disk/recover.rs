@@ -38,7 +38,8 @@ pub(crate) fn load_exemplars_and_metadata(
     meta: &ShardMeta,
 ) -> Result<ExemplarsAndMetadata, StorageError> {
     let range = exemplar_range(key, meta.epoch, meta.state_block);
-    let (mut bytes, mut rows) = (Vec::new(), 0);
+    let mut bytes = Vec::new();
+    let mut rows = 0;
     scan(db, key.shard, &range, |row_key, value| {
         let damaged = |detail: &str| {
             StorageError::corrupt(key.shard, format!("row {rows} of metadata and exemplars"), detail)
@@ -160,7 +161,8 @@ pub(crate) fn unlisted(
     key: ReplicaKey,
     meta: Option<&ShardMeta>,
 ) -> Result<Vec<RowRange>, StorageError> {
-    let (mut chunks, mut series) = (Vec::new(), Vec::new());
+    let mut chunks = Vec::new();
+    let mut series = Vec::new();
     if let Some(meta) = meta {
         chunks.extend(meta.blocks.iter().map(|g| chunk_range(key, g.number)));
         series.push(activity_range(key, meta.epoch, meta.state_block));

@@ -167,7 +167,8 @@ impl Mask {
         }
         windows.sort_unstable_by_key(|w| w.start_ms);
         let mut later = windows.iter().peekable();
-        let (mut open, mut disjoint) = (BinaryHeap::<(u64, i64)>::new(), SmallVec::new());
+        let mut open = BinaryHeap::<(u64, i64)>::new();
+        let mut disjoint = SmallVec::new();
         let mut at_ms = Some(i64::MIN);
         while let Some(start_ms) = at_ms {
             while let Some(w) = later.next_if(|w| w.start_ms <= start_ms) {

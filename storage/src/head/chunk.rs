@@ -115,7 +115,8 @@ impl OpenChunk {
         }
         if self.chain.is_empty() {
             if sample.1 == self.word && (delta == self.delta || self.count == 1) {
-                (self.delta, self.count) = (delta, self.count + 1);
+                self.delta = delta;
+                self.count = self.count + 1;
                 return true;
             }
             self.encode_run(arena, last.0);
@@ -144,7 +145,8 @@ impl OpenChunk {
 
     /// Gives an empty chunk its first sample.
     pub(crate) fn begin(&mut self, sample: Sample) {
-        (self.word, self.count) = (sample.1, 1);
+        self.word = sample.1;
+        self.count = 1;
     }
 
     /// The first timestamp of a run.
@@ -202,7 +204,8 @@ impl OpenChunk {
             (own.0 >= last.0) & (own.1 >= last.1) & (own.0 + own.1 <= last.0 + last.1 + WINDOW_SLACK_BITS);
         let leading = select_unpredictable(stays, last.0, own.0);
         let trailing = select_unpredictable(stays, last.1, own.1);
-        (self.window_leading, self.window_trailing) = (leading as u8, trailing as u8);
+        self.window_leading = leading as u8;
+        self.window_trailing = trailing as u8;
         let highest = 63u32.wrapping_sub(leading + trailing) % 64;
         let window = select_unpredictable(stays, 0b10, 0b11 << 12 | leading << 6 | highest);
         let window_bits = select_unpredictable(stays, 2, 14);
@@ -490,7 +493,8 @@ impl BitReader<'_> {
     /// The next `count` (1..=64) bits.
     #[inline(always)]
     fn get(&mut self, count: u32) -> Option<u64> {
-        let (word, at) = (self.peek(), self.at);
+        let word = self.peek();
+        let at = self.at;
         self.skip(count)?;
         let here = 64 - (at % 8) as u32;
         if count <= here {
@@ -592,8 +596,10 @@ mod tests {
             rest in proptest::collection::vec((1..30_000i64, 0..3u64), 0..4),
         ) {
             let mut samples = Vec::from_iter((0..count as i64).map(|at| (first_ms + at * i64::from(delta), bits)));
-            let (mut arena, mut last_ms) = (Arena::default(), samples[count - 1].0);
-            let (run, mut read) = (open_chunk(&samples, false, &mut arena), Vec::new());
+            let mut arena = Arena::default();
+            let mut last_ms = samples[count - 1].0;
+            let run = open_chunk(&samples, false, &mut arena);
+            let mut read = Vec::new();
             prop_assert_eq!(arena.bytes(), 0);
             run.copy(&arena, last_ms).decode(|t, v| { read.push((t, v)); true }).unwrap();
             prop_assert_eq!(&read, &samples);

@@ -95,7 +95,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<HistogramSample>, ChunkError> {
         .varint_usize()
         .filter(|n| (1..=SAMPLES_MAX).contains(n))
         .ok_or(ChunkError::Malformed)?;
-    let (mut times, mut histograms) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut histograms = Vec::new();
     ints::decode(&mut reader, count, &mut times).map_err(|_| ChunkError::Malformed)?;
     if times.windows(2).any(|two| two[0] >= two[1]) {
         return Err(ChunkError::Malformed);

@@ -330,11 +330,13 @@ impl HeadCopy {
             }
         };
         // Arrays, so that the decoder's loop keeps its state in registers.
-        let (mut timestamps, mut values) = ([0; SAMPLES_MAX], [0.0; SAMPLES_MAX]);
+        let mut timestamps = [0; SAMPLES_MAX];
+        let mut values = [0.0; SAMPLES_MAX];
         for sealed in self.chunks.iter().map(Some).chain([None]) {
             let mut count = 0;
             let take = |t, bits| {
-                (timestamps[count], values[count]) = (t, f64::from_bits(bits));
+                timestamps[count] = t;
+                values[count] = f64::from_bits(bits);
                 count += 1;
                 t <= window_ms.1
             };

@@ -120,7 +120,8 @@ impl SeriesTable {
 
     /// The ended series in memory that have these labels.
     pub(crate) fn find_ended(&self, tenant: u32, labels: &[u8]) -> SmallVec<u32, 1> {
-        let (hash, mut found) = (hash(tenant, labels), SmallVec::new());
+        let hash = hash(tenant, labels);
+        let mut found = SmallVec::new();
         self.by_hash.find(hash, |id| {
             if self.is_series(id, (tenant | ENDED, hash), labels) {
                 found.push(id);
@@ -296,7 +297,8 @@ impl SeriesTable {
     /// Empties all heads, in order of ids: chunks of floats, and of histograms. The error names the series
     /// whose chunks are damaged.
     pub(crate) fn take_heads(&mut self) -> Result<(SeriesChunks, SeriesChunks), (u64, ChunkError)> {
-        let (mut floats, mut histograms) = (Vec::new(), Vec::new());
+        let mut floats = Vec::new();
+        let mut histograms = Vec::new();
         for (slot, head) in self.heads.iter_mut() {
             if !head.is_empty() {
                 let id = slot as u64 + 1;

@@ -71,7 +71,8 @@ mod tests {
     proptest! {
         #[test]
         fn behaves_like_a_map(ops in proptest::collection::vec((1u64..5000, any::<u32>(), any::<bool>()), 0..200)) {
-            let (mut metrics, mut map) = (Metrics::default(), BTreeMap::new());
+            let mut metrics = Metrics::default();
+            let mut map = BTreeMap::new();
             for (series, number, add) in &ops {
                 // A copy that shares pages must not change.
                 let before = metrics.clone();

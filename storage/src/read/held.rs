@@ -215,7 +215,8 @@ impl SeriesWindow {
 
     fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         let view = &self.view;
-        let (start_ms, end_ms) = (view.start_ms, view.end_ms);
+        let start_ms = view.start_ms;
+        let end_ms = view.end_ms;
         let mut ends = SmallVec::<usize, 8>::new();
         if let Some((archived, series)) = self.in_archive() {
             view.with_reader(|reader| {
@@ -273,7 +274,8 @@ impl SeriesWindow {
     /// Appends the native histograms in the window; whether there are any.
     fn histograms(&self, unflushed: &HistogramCopy, out: &mut SampleColumns) -> Result<bool, StorageError> {
         let view = &self.view;
-        let (start_ms, end_ms) = (view.start_ms, view.end_ms);
+        let start_ms = view.start_ms;
+        let end_ms = view.end_ms;
         let mut found = HistogramWindow::default();
         if let Some((archived, series)) = self.in_archive() {
             view.with_reader(|reader| {

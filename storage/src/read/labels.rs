@@ -130,7 +130,8 @@ impl Shard {
         }
         let index = state.table.index_of(tenant);
         let mut found = index.map_or_else(T::default, |index| in_memory(&state.table, index, ids, window_ms));
-        let (flushed, deleted) = (state.flushed.clone(), state.deleted.clone());
+        let flushed = state.flushed.clone();
+        let deleted = state.deleted.clone();
         drop(state);
         for index_block in self.disk_index(&flushed).index_blocks(tenant, window_ms) {
             for matchers in matcher_sets {

@@ -229,7 +229,8 @@ impl Shard {
             let Some(reference) = columns.refs.get(at) else {
                 break;
             };
-            let (timestamp_ms, bits) = (columns.timestamps[at], bits_of(columns.values[at]));
+            let timestamp_ms = columns.timestamps[at];
+            let bits = bits_of(columns.values[at]);
             at += 1;
             let Some(id) = registration.id_of(*reference, &mut outcome) else {
                 continue;
@@ -305,7 +306,8 @@ struct Rules {
 impl Rules {
     fn new(state: &State, part: &PartView<'_>) -> Self {
         let limits = state.clock.limits();
-        let (accepted_ms, closed_ms) = (state.accepted_ms(part.tenant), state.archived.closed_ms);
+        let accepted_ms = state.accepted_ms(part.tenant);
+        let closed_ms = state.archived.closed_ms;
         let is_closed = closed_ms > accepted_ms && !archive::passes_closed_days(part);
         Self {
             watermark_ms: if is_closed { closed_ms } else { accepted_ms },

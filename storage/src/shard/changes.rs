@@ -89,13 +89,16 @@ impl Changes {
 
     /// Attributes the following changes to this entry.
     pub(crate) fn begin(&mut self, entry: u64) {
-        (self.entry, self.is_backfill, self.current) = (entry, false, NONE);
+        self.entry = entry;
+        self.is_backfill = false;
+        self.current = NONE;
     }
 
     /// Attributes the following samples to a part of the entry.
     pub(crate) fn begin_part(&mut self, tenant: &str, is_backfill: bool) {
         if is_backfill != self.is_backfill {
-            (self.is_backfill, self.current) = (is_backfill, NONE);
+            self.is_backfill = is_backfill;
+            self.current = NONE;
         }
         if is_backfill {
             self.of(tenant).backfill = self.entry;

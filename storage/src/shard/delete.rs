@@ -29,7 +29,8 @@ impl Shard {
     /// Deletes what the shard holds of the series that match, in the window. Which series and samples
     /// those are follows from the log alone; only where they lie differs between replicas.
     pub(crate) fn apply_deletion(&self, state: &mut State, deletion: &Deletion) -> Result<(), StorageError> {
-        let (start_ms, end_ms) = (deletion.start_ms, deletion.end_ms);
+        let start_ms = deletion.start_ms;
+        let end_ms = deletion.end_ms;
         if start_ms > end_ms {
             return Ok(());
         }
@@ -109,7 +110,8 @@ impl Shard {
         lives: &mut Lives,
     ) -> Result<RoaringBitmap, StorageError> {
         state.predecessors = PredecessorCache::default();
-        let (mut series, mut whole) = (RoaringBitmap::new(), RoaringBitmap::new());
+        let mut series = RoaringBitmap::new();
+        let mut whole = RoaringBitmap::new();
         let window_ms = (deletion.start_ms, deletion.end_ms);
         let index_blocks = self
             .disk_index(&state.flushed)
@@ -251,7 +253,8 @@ type Without = fn(&[Chunk], i64, i64) -> Result<(Vec<Chunk>, u64), ChunkError>;
 
 /// Returns the chunks of histograms without the samples in the window, and the number of removed samples.
 fn without_histograms(chunks: &[Chunk], start_ms: i64, end_ms: i64) -> Result<(Vec<Chunk>, u64), ChunkError> {
-    let (mut kept, mut removed) = (Vec::with_capacity(chunks.len()), 0);
+    let mut kept = Vec::with_capacity(chunks.len());
+    let mut removed = 0;
     for chunk in chunks {
         if !chunk.overlaps(start_ms, end_ms) {
             kept.push(chunk.clone());
@@ -268,7 +271,8 @@ fn without_histograms(chunks: &[Chunk], start_ms: i64, end_ms: i64) -> Result<(V
 
 /// Returns the chunks without the samples in the window, and the number of removed samples.
 fn without(chunks: &[Chunk], start_ms: i64, end_ms: i64) -> Result<(Vec<Chunk>, u64), ChunkError> {
-    let (mut kept, mut removed) = (Vec::with_capacity(chunks.len()), 0);
+    let mut kept = Vec::with_capacity(chunks.len());
+    let mut removed = 0;
     let mut samples = Vec::new();
     for chunk in chunks {
         if !chunk.overlaps(start_ms, end_ms) {

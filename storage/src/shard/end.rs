@@ -40,7 +40,8 @@ impl Shard {
         // Series with exemplars stay, because exemplars refer to their series by id, and there are few of them.
         let mut stay = state.exemplars.series();
         stay |= state.activity.active();
-        let (mut ended, mut empty) = (RoaringBitmap::new(), RoaringBitmap::new());
+        let mut ended = RoaringBitmap::new();
+        let mut empty = RoaringBitmap::new();
         for (id, newest_ms) in state.table.newest_of_open().filter(|(id, _)| !stay.contains(*id)) {
             // A sender that catches up, or an import, writes just after the newest samples of its series.
             let span = span_of(newest_ms);

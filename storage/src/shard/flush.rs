@@ -201,7 +201,8 @@ impl Shard {
         };
         crash_point!("flush_before_slab");
         self.ingest_sealed(&mut sealed)?;
-        let (moved, deleted) = (sealed.moved.ids.clone(), sealed.meta.ended.deleted.clone());
+        let moved = sealed.moved.ids.clone();
+        let deleted = sealed.meta.ended.deleted.clone();
         self.write_index(&mut sealed.meta, sealed.moved)?;
         crash_point!("flush_after_ingest");
         let frozen = Some(sealed.frozen);
@@ -391,7 +392,8 @@ impl Shard {
             return Ok(Vec::new());
         };
         let mut writers: BTreeMap<i64, BlockWriter> = BTreeMap::new();
-        let (mut timestamps, mut bits) = (Vec::new(), Vec::new());
+        let mut timestamps = Vec::new();
+        let mut bits = Vec::new();
         let order = in_order(&sealed.frozen.series, &sealed.metrics);
         for (at, (metric, (id, chunks))) in order.iter().copied().enumerate() {
             prefetch_next(&order[at..]);

@@ -48,7 +48,8 @@ impl Batch {
     }
 
     fn takes_in(&self, block: &IndexBlock) -> bool {
-        let (own, other) = (self.series.len() as u64, u64::from(block.series));
+        let own = self.series.len() as u64;
+        let other = u64::from(block.series);
         other <= 2 * own
             && own + other <= BLOCK_SERIES_MAX
             && self.label_bytes + block.label_bytes <= BLOCK_LABEL_BYTES_MAX
@@ -64,7 +65,8 @@ pub(super) struct Moved {
 
 impl Moved {
     pub(super) fn of(state: &State) -> Self {
-        let (mut moved, mut bytes) = (Self::default(), 0);
+        let mut moved = Self::default();
+        let mut bytes = 0;
         let table = &state.table;
         // Series with exemplars stay in memory, because exemplars refer to them by id. Such a series ends only when the
         // log's time is set back.
@@ -133,7 +135,8 @@ impl Shard {
             flush.tenant(&tenant, series)?;
         }
         SstFile::ingest_all(&mut flush.files)?;
-        (meta.ended.index_blocks, meta.ended.deleted) = (flush.index_blocks, flush.deleted);
+        meta.ended.index_blocks = flush.index_blocks;
+        meta.ended.deleted = flush.deleted;
         Ok(())
     }
 }

@@ -34,7 +34,8 @@ pub(crate) struct StaleLabels {
 /// Applies the watermarks of tenants with a shorter retention to the spans of activity. Returns the series that are
 /// left in no span.
 fn drop_of_tenants(state: &mut State) -> RoaringBitmap {
-    let (mut gone, mut due_ms) = (RoaringBitmap::new(), i64::MAX);
+    let mut gone = RoaringBitmap::new();
+    let mut due_ms = i64::MAX;
     for (tenant, watermark_ms) in state.retentions.watermarks(&state.clock) {
         let next = span_of(watermark_ms)
             .saturating_add(1)

@@ -34,7 +34,8 @@ impl Shard {
         let next_span_ms = span_of(now_ms).saturating_add(1).saturating_mul(ACTIVITY_SPAN_MS);
         let later = state.activity.within(next_span_ms, i64::MAX).into_owned();
         let with_exemplars = state.exemplars.series();
-        let (mut ended, mut empty) = (RoaringBitmap::new(), RoaringBitmap::new());
+        let mut ended = RoaringBitmap::new();
+        let mut empty = RoaringBitmap::new();
         for (id, newest_ms) in state.table.newest_of_open() {
             if newest_ms > now_ms || (newest_ms != i64::MIN && later.contains(id)) {
                 ended.insert(id);

@@ -45,7 +45,8 @@ impl Shard {
         state: &mut State,
         change: impl FnOnce(&mut State),
     ) -> Result<(), StorageError> {
-        let (clock, retentions) = (state.clock, state.retentions.clone());
+        let clock = state.clock;
+        let retentions = state.retentions.clone();
         change(state);
         state.tenant_watermarks_due_ms = i64::MIN;
         if state.clock.limits().active_series {

@@ -145,7 +145,8 @@ impl SnapshotInstall {
             return Err(self.damaged("its version is unknown, or it begins twice"));
         };
         let source = ShardMeta::decode(row).map_err(|detail| self.damaged(detail))?;
-        let (shard, count) = (&self.shard, source.blocks.len());
+        let shard = &self.shard;
+        let count = source.blocks.len();
         if offsets.as_ref().is_some_and(|offsets| offsets.len() != count) {
             return Err(self.damaged("it doesn't number each of its blocks"));
         }
@@ -298,7 +299,8 @@ impl Incoming {
             return self.index_row(shard, index_block, &key[reader.position()..], value);
         }
         let second = reader.array().map(u64::from_be_bytes);
-        let (epoch, state_block) = (self.meta.epoch, self.meta.state_block);
+        let epoch = self.meta.epoch;
+        let state_block = self.meta.state_block;
         let key = match (kind, first, second, reader.is_empty()) {
             (Some(KIND_LABELS), Some(id), None, true) if id < self.source.next_id => {
                 decode_labels_row(value).map_err(damaged)?;
@@ -383,7 +385,8 @@ fn parse_meta_frame(payload: &[u8]) -> Option<(&[u8], Option<Vec<u64>>)> {
         (&VERSION, row) => Some((row, None)),
         (&VERSION_RESUMABLE, rest) => {
             let mut reader = Reader::new(rest);
-            let (row, mut offsets) = (reader.bytes()?, Vec::new());
+            let row = reader.bytes()?;
+            let mut offsets = Vec::new();
             while !reader.is_empty() {
                 offsets.push(reader.varint()?);
             }

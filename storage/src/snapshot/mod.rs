@@ -306,7 +306,8 @@ impl ShardSnapshot {
         from: &[u8],
         mut take: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
     ) -> Result<Option<Vec<u8>>, StorageError> {
-        let (shard, range) = (self.key.shard, &self.ranges[range]);
+        let shard = self.key.shard;
+        let range = &self.ranges[range];
         let mut rows = range_iterator(&self.db, shard, range)?;
         rows.seek(from);
         while let Some((key, value)) = rows.item() {

@@ -121,7 +121,8 @@ impl ShardSnapshot {
     ) -> Result<Option<Vec<u8>>, StorageError> {
         let range = &self.ranges[section.range];
         let prefix = &range.from[..PREFIX_BYTES + section.prefix.len() - 1];
-        let (is_labels, mut run) = (range.cf != CF_CHUNKS && kind_of(range) == Some(KIND_LABELS), None);
+        let is_labels = range.cf != CF_CHUNKS && kind_of(range) == Some(KIND_LABELS);
+        let mut run = None;
         let next = self.read_rows(section.range, &[prefix, from].concat(), |key, value| {
             let of_row = trailing_u64(key)
                 .filter(|_| is_labels)

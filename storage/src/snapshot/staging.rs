@@ -140,7 +140,8 @@ impl Staging {
         skipped: Digest,
         file: &mut SstFile,
     ) -> Result<(), StorageError> {
-        let (shard, offset) = (self.shard.clone(), number - self.staged.first);
+        let shard = self.shard.clone();
+        let offset = number - self.staged.first;
         self.turn_to(offset, file)?;
         let staged = self.staged.blocks.get(&offset);
         if staged.is_none_or(|staged| staged.digest != skipped) {

@@ -79,11 +79,9 @@ impl Shard {
             })
         });
         let mut rows: Vec<Row> = rows.collect();
-        let (flushed, tombstones, deleted) = (
-            state.flushed.clone(),
-            state.tombstones.clone(),
-            state.deleted.clone(),
-        );
+        let flushed = state.flushed.clone();
+        let tombstones = state.tombstones.clone();
+        let deleted = state.deleted.clone();
         let index = self.disk_index(&flushed).uncached();
         let watermarks: Vec<(&str, i64)> = index
             .tenants()
@@ -134,8 +132,9 @@ impl Shard {
 
 impl Pass<'_> {
     fn add(&mut self, row: &Row) -> Result<(), StorageError> {
-        let (db, mut columns, mut histograms) =
-            (&self.shard.db, SampleColumns::new(), HistogramWindow::default());
+        let db = &self.shard.db;
+        let mut columns = SampleColumns::new();
+        let mut histograms = HistogramWindow::default();
         let damaged = || StorageError::chunk(self.shard.key.shard, row.id);
         if let Some(key) = row.key {
             let mask = self.tombstones.over(row.id);

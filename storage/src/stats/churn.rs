@@ -67,7 +67,8 @@ impl Churn {
             let start_ms =
                 span_of(state.clock.now_ms.saturating_sub(window_ms)).saturating_mul(ACTIVITY_SPAN_MS);
             let window_ms = (start_ms.max(state.watermark_ms(tenant)), i64::MAX);
-            let (flushed, deleted) = (state.flushed.clone(), state.deleted.clone());
+            let flushed = state.flushed.clone();
+            let deleted = state.deleted.clone();
             drop(state);
             for index_block in shard.disk_index(&flushed).index_blocks(tenant, window_ms) {
                 index_block.each(Selection::within(window_ms, &deleted), |mut found| {
@@ -94,7 +95,8 @@ impl Churn {
 
     /// Counts a series of an index block as active from its oldest to its newest sample.
     fn add_ended(&mut self, labels: &Labels, series: EndedSeries, first_span: i64) {
-        let (began, ended) = (span_of(series.oldest_ms), span_of(series.newest_ms));
+        let began = span_of(series.oldest_ms);
+        let ended = span_of(series.newest_ms);
         for number in began.max(first_span)..=ended {
             let span = self.spans.entry(number).or_default();
             span.active += 1;

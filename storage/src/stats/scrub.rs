@@ -135,7 +135,8 @@ impl Shard {
     pub fn files(&self) -> Result<Vec<PathBuf>, StorageError> {
         let mut paths = Vec::new();
         for cf in [CF_CHUNKS, CF_SERIES] {
-            let (from, to) = (self.key.prefix(), self.key.end());
+            let from = self.key.prefix();
+            let to = self.key.end();
             let files = files_of(&self.db, &RowRange { cf, from, to });
             let files = files.map_err(StorageError::rocks(self.key.shard, "listing files"))?;
             paths.extend(
@@ -155,10 +156,12 @@ impl Shard {
             from: part.next.clone(),
             to: part.range.to.clone(),
         };
-        let (mut bytes, mut has_ended) = (0, true);
+        let mut bytes = 0;
+        let mut has_ended = true;
         scan_while(&self.db, shard, &rest, |key, value| {
             if bytes >= STEP_BYTES {
-                (part.next, has_ended) = (key.to_vec(), false);
+                part.next = key.to_vec();
+                has_ended = false;
                 return Ok(ControlFlow::Break(()));
             }
             unseal(value).map_err(|damage| {

@@ -221,7 +221,8 @@ impl Replica {
         let disk = Disk::beside(&self.disk.archive);
         let node = disk.open();
         node.install(&mut self.node.shard.snapshot().unwrap());
-        (self.node, self.disk) = (node, disk);
+        self.node = node;
+        self.disk = disk;
         self.node.catch_up(&self.log);
     }
 }

@@ -392,7 +392,8 @@ impl QueryApi for Fake {
     ) -> BoxFuture<'_, Result<QueryResponse<BTreeMap<String, Metadata>>, ApiError>> {
         let request = format!("{} {params:?}", caller.tenant);
         let family = |name: &str, kind, help: &str| {
-            let (help, unit) = (help.to_owned(), "s".to_owned());
+            let help = help.to_owned();
+            let unit = "s".to_owned();
             (name.to_owned(), Metadata { kind, help, unit })
         };
         let found = [

@@ -127,7 +127,8 @@ impl LineApi for FakeLines {
         position: String,
         _: ReadOptions,
     ) -> Reply<'a, Arrived> {
-        let (stored, from) = (self.entries.lock(), position.parse::<usize>().unwrap());
+        let stored = self.entries.lock();
+        let from = position.parse::<usize>().unwrap();
         let to = stored
             .len()
             .min(from.saturating_add(self.page_lines.unwrap_or(usize::MAX)));

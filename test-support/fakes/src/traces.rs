@@ -228,10 +228,12 @@ impl TraceApi for FakeTraces {
         };
         match &search.query {
             Query::TraceQl(text) if text == "crowded" => {
-                (result.traces, result.outside_reach_ns) = (Vec::new(), Some(64_000_000_000));
+                result.traces = Vec::new();
+                result.outside_reach_ns = Some(64_000_000_000);
             }
             Query::TraceQl(text) if text == "late" => {
-                (result.traces, result.searched_back_to_ns) = (Vec::new(), Some(search.window.end_ns));
+                result.traces = Vec::new();
+                result.searched_back_to_ns = Some(search.window.end_ns);
             }
             // The limit sets the size of the response, in MiB.
             Query::TraceQl(text) if text == "large" => {

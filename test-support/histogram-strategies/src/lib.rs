@@ -75,7 +75,8 @@ macro_rules! define {
 
             fn make_custom(histogram: &mut Histogram) {
                 histogram.schema = CUSTOM_SCHEMA;
-                (histogram.zero_threshold, histogram.zero_count) = (0.0, 0.0);
+                histogram.zero_threshold = 0.0;
+                histogram.zero_count = 0.0;
                 histogram.negative_spans.clear();
                 histogram.negative_buckets.clear();
                 if let Some(first) = histogram.positive_spans.first_mut() {

@@ -177,7 +177,8 @@ impl Decoder {
         assert!(outcome.is_ok() || (batch.is_empty() && batch.samples() == 0));
         assert!(batch.len() <= LIMITS.max_series_per_request);
         assert!(batch.timestamps().len() <= LIMITS.max_samples_per_request);
-        let (mut samples, mut canonical) = (0, Vec::new());
+        let mut samples = 0;
+        let mut canonical = Vec::new();
         for series in batch.iter() {
             if let Ok(labels) = series.canonicalize(&LIMITS, &mut canonical) {
                 assert!(labels.iter().is_sorted_by(|one, next| one.0 < next.0));
@@ -268,7 +269,8 @@ fn lines(format: LineFormat, body: &[u8], parameters: &[(String, String)]) -> us
 /// blank gives a line.
 fn syslog_frames(body: &[u8]) -> usize {
     let split = |piece_bytes| {
-        let (mut framer, mut messages) = (Framer::default(), Vec::new());
+        let mut framer = Framer::default();
+        let mut messages = Vec::new();
         let mut found = |message: &[u8], cut_bytes| messages.push((message.to_vec(), cut_bytes));
         for mut rest in body.chunks(piece_bytes) {
             while !rest.is_empty() {

@@ -59,7 +59,8 @@ pub fn batch<'a>(lines: impl IntoIterator<Item = &'a Line>, needs: &Needs) -> Li
 
 /// What a query returns of these lines.
 pub fn entries(query: &LineQuery, lines: &[Line]) -> Vec<Entry> {
-    let (filter, mut entries) = (query.filter(), Vec::new());
+    let filter = query.filter();
+    let mut entries = Vec::new();
     let batch = batch(lines.iter().filter(|line| matches(&filter, line)), &Needs::ALL);
     query.pipeline().run(&batch, &mut |_, entry| {
         entries.push(entry);
@@ -76,10 +77,8 @@ pub fn samples(
     options: &EvalOptions<'_>,
 ) -> Result<Value, QueryError> {
     let partial = |range: &RangePlan, lines: &[Line]| {
-        let (filter, mut aggregator) = (
-            range.filter(),
-            range.aggregator(options.max_memory_bytes as usize),
-        );
+        let filter = range.filter();
+        let mut aggregator = range.aggregator(options.max_memory_bytes as usize);
         let is_selected = |line: &&Line| range.window().contains(line.time_ns) && matches(&filter, line);
         for lines in lines.chunks(batch_lines) {
             aggregator.add(&batch(lines.iter().filter(is_selected), &range.needs()))?;

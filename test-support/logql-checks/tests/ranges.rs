@@ -80,7 +80,7 @@ proptest! {
         let text = function.replace('S', "{s=~`.+`}").replace('R', &format!("[{range_ms}ms] offset {offset_ms}ms"));
         let Query::Metrics(query) = parse(&text).unwrap() else { unreachable!() };
         let plan = query.plan(Times::Range { start_ms, end_ms: start_ms + length_ms, step_ms }).unwrap();
-        let lines: Vec<_> = (points.iter())
+        let lines: Vec<_> = points.iter()
             .map(|(s, t, time_ms, v)| line(&format!("s={s},t={t}"), &format!("v={v},u={t}"), *time_ms as u64, &"x".repeat(*v)))
             .collect();
         let groups: Vec<_> = lines.chunks(group_lines).collect();

@@ -260,7 +260,8 @@ fn templates_skip_their_lines_once_the_query_has_to_end() {
     let query = parse_lines("{a=`b`} | line_format `x`", false).unwrap();
     let batch = batch(&[line("a=b", "", 1, "text")], &Needs::ALL);
     for has_to_end in [false, true] {
-        let (mut pipeline, mut passed) = (query.pipeline().stopping(Arc::new(move || has_to_end)), 0);
+        let mut pipeline = query.pipeline().stopping(Arc::new(move || has_to_end));
+        let mut passed = 0;
         pipeline.run(&batch, &mut |_, _| {
             passed += 1;
             true

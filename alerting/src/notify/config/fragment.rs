@@ -32,7 +32,8 @@ pub struct FragmentProblems {
 impl FragmentProblems {
     /// Returns problems that consist of a single error.
     pub fn refusal(why: String) -> FragmentProblems {
-        let (errors, warnings) = (vec![why], Vec::new());
+        let errors = vec![why];
+        let warnings = Vec::new();
         FragmentProblems { errors, warnings }
     }
 }
@@ -41,9 +42,11 @@ impl NotifyConfig {
     /// Adds the fragments, whose routes are tried before the configuration's own. As in a stored configuration, an
     /// error in one part doesn't keep the other parts from working.
     pub(super) fn add_fragments(&mut self, fragments: &[Fragment], globals: &Globals) {
-        let (mut routes, mut tree_bytes) = (Vec::new(), 0);
+        let mut routes = Vec::new();
+        let mut tree_bytes = 0;
         for fragment in fragments {
-            let (report, mut receivers) = (Report::default(), Vec::new());
+            let report = Report::default();
+            let mut receivers = Vec::new();
             let read = Diagnostics::gather(&fragment.text, |root, _| {
                 receivers = receiver_places(root);
                 self.parsed_bytes += root.memory_bytes();
@@ -78,7 +81,8 @@ impl NotifyConfig {
         report: &Report,
     ) -> Option<usize> {
         let diagnostics = &report.diagnostics;
-        let (mut fields, mut schedules) = (Fields::of(root, diagnostics), BTreeMap::new());
+        let mut fields = Fields::of(root, diagnostics);
+        let mut schedules = BTreeMap::new();
         let receivers = read_receivers(&mut fields, globals, &mut schedules, report);
         for node in schedules.values() {
             diagnostics.at(node, "a fragment can't have a schedule");
@@ -186,7 +190,8 @@ receivers: [{name: all}, {name: db}]";
             ("other-receiver", "route: {receiver: all}"),
             ("syntax", "route: ["),
         ] {
-            let (name, text) = (name.into(), text.into());
+            let name = name.into();
+            let text = text.into();
             fragments.push(Fragment { name, text });
         }
         let config = NotifyConfig::read_with_fragments(Some(OWN), &[], &fragments).unwrap();

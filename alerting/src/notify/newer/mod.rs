@@ -133,7 +133,8 @@ fn in_receiver(receiver: &Node, global: Option<&Node>, used: &BTreeSet<&str>) ->
         .iter()
         .filter(|(key, _)| key.name.ends_with("_configs"));
     sections.find_map(|(key, _)| {
-        let (section, integrations) = (key.name.as_str(), items(receiver, &key.name));
+        let section = key.name.as_str();
+        let integrations = items(receiver, &key.name);
         if !keys::is_known(section) || (is_used && ONLY_READ.contains(&section) && !integrations.is_empty()) {
             return Some(at(&format!("sending to `{section}`"), key.line));
         }

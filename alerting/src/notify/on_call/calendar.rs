@@ -44,7 +44,8 @@ pub fn calendar(on_call: &OnCall, overrides: &Overrides, person: &str, url: &str
             shifts = timeline.shifts(today_ms..last_ms, on_call.max_work());
         }
         for joined in shifts.chunk_by(|a, b| a.person == b.person) {
-            let (first, last) = (joined[0], joined[joined.len() - 1]);
+            let first = joined[0];
+            let last = joined[joined.len() - 1];
             if first.person == Some(person) {
                 event(
                     &format!("{name}/{person}"),

@@ -93,7 +93,8 @@ impl OnCall {
         }
         for node in people.iter().take(MAX_PEOPLE) {
             let mut fields = Fields::of(node, diagnostics);
-            let (name, receiver) = (fields.text("name"), plain_receiver(&mut fields, "receiver"));
+            let name = fields.text("name");
+            let receiver = plain_receiver(&mut fields, "receiver");
             fields.finish();
             check_name(node, &name, "a person", diagnostics);
             if on_call.people.insert(name.clone(), receiver).is_some() {
@@ -178,7 +179,8 @@ impl OnCall {
 
     /// Returns a warning for each schedule in which nobody is on call at some time of the next year.
     pub(super) fn gaps(&self, now_ms: i64) -> Vec<Diagnostic> {
-        let (none, end_ms) = (Overrides::default(), now_ms.saturating_add(GAPS_WITHIN_MS));
+        let none = Overrides::default();
+        let end_ms = now_ms.saturating_add(GAPS_WITHIN_MS);
         let warnings = self.shifts(&none, now_ms..end_ms).filter_map(|(name, schedule, shifts)| {
             let checked_until_ms = shifts.last()?.end_ms;
             let mut gaps = shifts.iter().filter(|shift| shift.person.is_none());
@@ -214,7 +216,8 @@ impl OnCall {
 
     /// Returns a warning for each schedule in which a member of a layer has no shift within the next year.
     pub(super) fn people_without_shifts(&self, now_ms: i64) -> Vec<Diagnostic> {
-        let (none, end_ms) = (Overrides::default(), now_ms.saturating_add(GAPS_WITHIN_MS));
+        let none = Overrides::default();
+        let end_ms = now_ms.saturating_add(GAPS_WITHIN_MS);
         let warnings = self.shifts(&none, now_ms..end_ms).filter_map(|(name, schedule, shifts)| {
             let checked_ms = now_ms..shifts.last()?.end_ms;
             let layers = schedule.layers.iter();

@@ -284,7 +284,8 @@ fn check(case: &Case, location: &str) -> Result<(), TestCaseError> {
         clock(case.sunday.0),
         clock(case.sunday.1)
     );
-    let (config, zone) = (read(location, &layers), TimeZone::get(location).unwrap());
+    let config = read(location, &layers);
+    let zone = TimeZone::get(location).unwrap();
     let from_ms = ms(&format!("{}-01-01T00:00Z", case.year));
     let overrides = case
         .overrides
@@ -303,7 +304,8 @@ fn check(case: &Case, location: &str) -> Result<(), TestCaseError> {
             };
             (format!("{}", 9 - number), one)
         });
-    let (overrides, to_ms) = (Overrides::stored(overrides), from_ms + 3_653 * DAY_MS);
+    let overrides = Overrides::stored(overrides);
+    let to_ms = from_ms + 3_653 * DAY_MS;
     let (.., shifts) = config.on_call.shifts(&overrides, from_ms..to_ms).next().unwrap();
     let timeline = config.on_call.timeline("db", &overrides).unwrap();
     let mut covered_ms = from_ms;

@@ -88,7 +88,9 @@ impl<'a> Timeline<'a> {
         for (person, until_ms, source) in overrides.chain(layers) {
             shift.end_ms = shift.end_ms.min(until_ms);
             if let Some(receiver) = person.and_then(|person| self.people.get(person)) {
-                (shift.person, shift.receiver, shift.source) = (person, receiver, source);
+                shift.person = person;
+                shift.receiver = receiver;
+                shift.source = source;
                 break;
             }
         }
@@ -101,7 +103,8 @@ impl<'a> Timeline<'a> {
         // The constant 4 is the cost of the shift itself, which the caller has to write out.
         let layers: usize = self.schedule.layers.iter().map(Layer::work).sum();
         let max_steps = max_work / (4 + layers + self.overrides.len() / 100);
-        let (mut shifts, mut time_ms) = (Vec::<Shift<'a>>::new(), period_ms.start);
+        let mut shifts = Vec::<Shift<'a>>::new();
+        let mut time_ms = period_ms.start;
         for _ in 0..max_steps {
             if time_ms >= period_ms.end {
                 break;

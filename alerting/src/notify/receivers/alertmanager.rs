@@ -33,10 +33,8 @@ impl Receiver for Alertmanager {
 
     async fn send(&self, sending: &mut Sending<'_>) -> Result<(), Verdict> {
         let url = join_url(&sending.secret_url(&self.url).await?, "api/v2/alerts");
-        let (message, ahead_ms) = (
-            sending.render.message(),
-            sending.now_ms.saturating_add(FIRES_FOR_MS),
-        );
+        let message = sending.render.message();
+        let ahead_ms = sending.now_ms.saturating_add(FIRES_FOR_MS);
         let alerts = message.alerts.iter().map(|alert| {
             AlertJson::new(
                 alert,

@@ -48,7 +48,8 @@ impl Receiver for DingTalk {
     async fn send(&self, sending: &mut Sending<'_>) -> Result<(), Verdict> {
         let mut url = sending.secret_url(&self.webhook_url).await?;
         if let Some(secret) = &self.secret {
-            let (secret, now_ms) = (sending.secret(secret).await?, sending.now_ms);
+            let secret = sending.secret(secret).await?;
+            let now_ms = sending.now_ms;
             let signature = hmac_base64(secret.as_bytes(), format!("{now_ms}\n{secret}").as_bytes());
             url = with_query(
                 &url,

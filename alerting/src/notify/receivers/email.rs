@@ -185,7 +185,8 @@ impl Email {
 
 /// Renders a list of addresses. Returns the rendered text and the addresses in it, of which there is at least one.
 fn addresses(sending: &mut Sending<'_>, text: &Text) -> Result<(String, Vec<String>), Verdict> {
-    let (key, shown) = (text.key(), sending.required(text)?);
+    let key = text.key();
+    let shown = sending.required(text)?;
     match Mailbox::parse_list(&shown) {
         Ok(all) if all.is_empty() => Err(Verdict::Never(format!("`{key}` has no address for these alerts"))),
         Ok(all) => Ok((shown, all.into_iter().map(|mailbox| mailbox.address).collect())),
@@ -219,7 +220,8 @@ fn read_smarthost(keys: &mut Keys<'_>, globals: &Globals) -> (String, u16) {
 }
 
 fn read_login(keys: &mut Keys<'_>, globals: &Globals) -> Option<Login> {
-    let (password, secret) = (keys.secret("auth_password"), keys.secret("auth_secret"));
+    let password = keys.secret("auth_password");
+    let secret = keys.secret("auth_secret");
     let identity = keys.string("auth_identity");
     let Some(username) = keys
         .string("auth_username")

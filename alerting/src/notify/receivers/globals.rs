@@ -123,7 +123,8 @@ impl Globals {
 
     /// Counts an integration against the memory limit, and returns whether it may be read.
     pub(super) fn admits(&self, integration: &Node, diagnostics: &Diagnostics) -> bool {
-        let (before, max) = (self.integrations.get(), self.max_integrations);
+        let before = self.integrations.get();
+        let max = self.max_integrations;
         self.integrations.set(before + 1);
         if before == max {
             diagnostics.at(

@@ -25,7 +25,8 @@ impl Receiver for IncidentIo {
     const SECRET_KEYS: &'static [&'static str] = &["alert_source_token"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
-        let (url, token) = (keys.secret_url("url"), keys.secret("alert_source_token"));
+        let url = keys.secret_url("url");
+        let token = keys.secret("alert_source_token");
         let own = keys.own_http_config();
         if own
             .as_ref()

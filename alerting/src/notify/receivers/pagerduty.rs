@@ -143,7 +143,8 @@ fn read_details(keys: &mut Keys<'_>) -> JsonTemplate {
 
 impl PagerDuty {
     fn event(&self, sending: &mut Sending<'_>, key: &str) -> Json {
-        let (action, group) = (sending.by_status("trigger", "resolve"), sending.group_hash());
+        let action = sending.by_status("trigger", "resolve");
+        let group = sending.group_hash();
         let has_client = self.v2.is_some() || sending.is_firing();
         let render = &mut sending.render;
         let summary = render.cut(&self.description, SUMMARY);

@@ -40,7 +40,8 @@ impl Receiver for Pushover {
     const SECRET_KEYS: &'static [&'static str] = &["token", "user_key"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
-        let (user_key, token) = (keys.templated_secret("user_key"), keys.templated_secret("token"));
+        let user_key = keys.templated_secret("user_key");
+        let token = keys.templated_secret("token");
         let [html, monospace] = ["html", "monospace"].map(|name| keys.flag(name).unwrap_or_default());
         if html && monospace {
             keys.error("at most one of monospace & html must be configured");

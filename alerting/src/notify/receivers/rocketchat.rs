@@ -88,10 +88,8 @@ impl Receiver for RocketChat {
     }
 
     async fn send(&self, sending: &mut Sending<'_>) -> Result<(), Verdict> {
-        let (token, user) = (
-            sending.secret(&self.token).await?,
-            sending.secret(&self.token_id).await?,
-        );
+        let token = sending.secret(&self.token).await?;
+        let user = sending.secret(&self.token_id).await?;
         let body = self.body(&mut sending.render);
         let request = sending.post(join_url(&self.api_url, "api/v1/chat.postMessage"), &body);
         let request = request.header("X-Auth-Token", token).header("X-User-Id", user);

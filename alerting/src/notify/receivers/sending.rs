@@ -101,7 +101,8 @@ impl<'a> Sending<'a> {
     pub(super) async fn templated_secret(&mut self, secret: &Secret) -> Result<String, Verdict> {
         let text = self.secret_template(secret).await?;
         let value = self.render.exactly(&text).map_err(|_| broken(secret))?;
-        let (key, value) = (secret.key, value.trim());
+        let key = secret.key;
+        let value = value.trim();
         if value.is_empty() {
             return Err(Verdict::Never(format!("`{key}` is empty for these alerts")));
         }

@@ -166,8 +166,10 @@ impl Receiver for Slack {
 /// Reads where messages go and with which credentials. An integration's own credentials take precedence over those of
 /// `global`.
 fn read_endpoint(keys: &mut Keys<'_>, globals: &Globals) -> (Endpoint, Arc<HttpConfig>) {
-    let (url, mut token) = (keys.secret_url("api_url"), keys.secret("app_token"));
-    let (app_url, own_http) = (keys.url("app_url"), keys.own_http_config());
+    let url = keys.secret_url("api_url");
+    let mut token = keys.secret("app_token");
+    let app_url = keys.url("app_url");
+    let own_http = keys.own_http_config();
     if url.is_some() && token.is_some() {
         keys.reject("at most one of api_url & app_token must be configured");
     }

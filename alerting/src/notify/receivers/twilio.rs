@@ -31,7 +31,8 @@ impl Receiver for Twilio {
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let auth_token = keys.secret("auth_token");
-        let (from, messaging_service_sid) = (keys.string("from"), keys.string("messaging_service_sid"));
+        let from = keys.string("from");
+        let messaging_service_sid = keys.string("messaging_service_sid");
         if from.is_none() && messaging_service_sid.is_none() {
             keys.error("missing from or messaging_service_sid");
         }
@@ -59,10 +60,8 @@ impl Receiver for Twilio {
             escape_path(&self.account_sid)
         );
         let login = format!("{}:{}", self.account_sid, sending.secret(&self.auth_token).await?);
-        let (to, message) = (
-            sending.required(&self.to)?,
-            sending.render.fit(&self.message, MESSAGE),
-        );
+        let to = sending.required(&self.to)?;
+        let message = sending.render.fit(&self.message, MESSAGE);
         let mut fields = vec![("To", to.as_str())];
         fields.extend(self.from.as_deref().map(|from| ("From", from)));
         fields.extend(

@@ -245,9 +245,12 @@ impl<'a> Renderer<'a> {
             }
             Err(_) => None,
         };
-        let (key, max) = (text.key(), limit.max_size());
+        let key = text.key();
+        let max = limit.max_size();
         // The count doubles until it is too high, so the work depends on the limit and not on the size of the group.
-        let (mut best, mut fitting, mut too_many) = (None, 0, all.min(MAX_TEMPLATE_ALERTS + 1));
+        let mut best = None;
+        let mut fitting = 0;
+        let mut too_many = all.min(MAX_TEMPLATE_ALERTS + 1);
         while too_many.saturating_sub(fitting) > 1 + fitting / 32 {
             let count = (fitting * 2).clamp(1, fitting.midpoint(too_many));
             let some = self.run(text, format, Some(count), max);
@@ -354,7 +357,8 @@ impl<'a> Renderer<'a> {
         {
             return (Err(RenderError::Exhausted), None);
         }
-        let (usual, alerts) = (Bounds::default(), self.message.alerts.len());
+        let usual = Bounds::default();
+        let alerts = self.message.alerts.len();
         let bounds = Bounds {
             steps: usual.steps + STEPS_PER_ALERT * alerts.min(MAX_TEMPLATE_ALERTS) as u32,
             output_bytes: usual.output_bytes.max(bytes),

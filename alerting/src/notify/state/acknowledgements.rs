@@ -40,7 +40,8 @@ impl Notifications {
             timeouts.filter(|timeout_ms| *timeout_ms > 0).min()
         };
         // Alerts with the same expiry share one `Acknowledgement`.
-        let (mut shared, mut changed) = (BTreeMap::new(), Vec::new());
+        let mut shared = BTreeMap::new();
+        let mut changed = Vec::new();
         for labels in alerts {
             let lasts_ms = duration_ms.or_else(|| timeout_ms(labels));
             let expires_at_ms = lasts_ms.map(|lasts_ms| context.now_ms.saturating_add(lasts_ms));
@@ -220,7 +221,8 @@ impl Notifications {
 
     /// Returns the alerts that the receiver of a notification needn't attend to.
     pub(super) fn handled_for(&self, intent: &Intent, context: Context<'_>) -> BTreeSet<u64> {
-        let (id, place) = (&intent.group, intent.integration);
+        let id = &intent.group;
+        let place = intent.integration;
         let is_plain_repeat = intent.reason == Reason::Repeat && !self.is_off_call(id, place, context);
         if context.has_schedule(&id.receiver) && !is_plain_repeat {
             return self.kept_from(id, place, context);

@@ -116,7 +116,8 @@ impl Notifications {
         let Some((members, group)) = known.filter(|_| self.has_escalations(id, context)) else {
             return self.set_escalation_timer(id, None);
         };
-        let (now_ms, has_twins) = (context.now_ms, members.routes.len() > 1);
+        let now_ms = context.now_ms;
+        let has_twins = members.routes.len() > 1;
         let steps = open_steps(&members.routes, &group.labels, context);
         let alerts = members.alerts.iter().filter_map(|labels| self.alerts.get(labels));
         let alerts: Vec<Arc<Alert>> = alerts

@@ -289,8 +289,10 @@ impl Notifications {
             .get(id)
             .is_some_and(|members| members.routes.len() > 1);
         let known = self.groups.get(id).map(|group| &group.quiet);
-        let (mut quiet, mut news) = (BTreeMap::new(), Vec::new());
-        let (mut firing, mut resolved) = (Vec::new(), Vec::new());
+        let mut quiet = BTreeMap::new();
+        let mut news = Vec::new();
+        let mut firing = Vec::new();
+        let mut resolved = Vec::new();
         alerts.retain(|alert| {
             let print = alert.fingerprint();
             let has_open_route = || {

@@ -161,7 +161,8 @@ impl Notifications {
             .flat_map(|members| &members.alerts);
         let alerts = members.filter_map(|labels| self.alerts.get(labels));
         let as_decided = |alert: &Arc<Alert>| {
-            let (print, at_ms) = (alert.fingerprint(), intent.created_at_ms);
+            let print = alert.fingerprint();
+            let at_ms = intent.created_at_ms;
             let is_resolved = intent.resolved.contains(&print);
             if !is_resolved && !intent.firing.contains(&print) {
                 return None;
@@ -222,7 +223,8 @@ impl Notifications {
         if drops && may_have_arrived {
             return self.give_up(name, why, context);
         }
-        let (id, error) = (intent.group.clone(), cut(why, MAX_TEXT));
+        let id = intent.group.clone();
+        let error = cut(why, MAX_TEXT);
         let detail = format!("{}: {why}", describe_integration(intent, context));
         let is_in_doubt = may_have_arrived || (intent.is_in_doubt && !drops);
         // Repeated failures aren't recorded, so that a receiver that is down for hours fills neither the history nor
@@ -264,7 +266,8 @@ impl Notifications {
             return;
         };
         let integration = describe_integration(&intent, context);
-        let (id, place) = (intent.group, intent.integration);
+        let id = intent.group;
+        let place = intent.integration;
         let notified = LogEntry {
             at_ms: intent.created_at_ms,
             firing: intent.firing,

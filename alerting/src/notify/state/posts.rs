@@ -6,7 +6,8 @@ use crate::notify::alert::Alert;
 impl Notifications {
     /// Adds or updates an alert that a client has posted. A start or an end of 0 means that the client left it out.
     pub fn post(&mut self, mut alert: Alert, context: Context<'_>) {
-        let (known, now_ms) = (self.alerts.get(&alert.labels), context.now_ms);
+        let known = self.alerts.get(&alert.labels);
+        let now_ms = context.now_ms;
         // While a rule has the same alert, only the rule resolves it.
         if known.is_some_and(|known| known.ends_at_ms == 0) {
             return;

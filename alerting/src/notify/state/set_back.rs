@@ -27,7 +27,8 @@ impl Notifications {
                     let left_ms = alert.ends_at_ms.saturating_sub(alert.updated_at_ms);
                     alert.ends_at_ms = now_ms.saturating_add(left_ms.max(0));
                 }
-                (alert.starts_at_ms, alert.updated_at_ms) = (alert.starts_at_ms.min(now_ms), now_ms);
+                alert.starts_at_ms = alert.starts_at_ms.min(now_ms);
+                alert.updated_at_ms = now_ms;
             }
         });
         self.groups.change_all(|group| {

@@ -42,7 +42,8 @@ type Errors<'a> = HashMap<(&'a GroupId, u32), &'a str>;
 impl Notifications {
     /// Returns the status of each firing alert.
     pub fn statuses<'a>(&'a self, context: Context<'a>) -> impl Iterator<Item = AlertStatus> + 'a {
-        let (rules, now_ms) = (&context.config.inhibit_rules, context.now_ms);
+        let rules = &context.config.inhibit_rules;
+        let now_ms = context.now_ms;
         let firing = move || {
             self.alerts
                 .iter()
@@ -55,7 +56,8 @@ impl Notifications {
         let errors: Errors<'_> = failed
             .map(|(_, intent)| ((&intent.group, intent.integration), intent.error.as_str()))
             .collect();
-        let (unrouted, duties) = (self.unrouted(context), Duties::at(&self.overrides, context));
+        let unrouted = self.unrouted(context);
+        let duties = Duties::at(&self.overrides, context);
         firing().map(move |alert| {
             let source = inhibitions.source_of(rules, &alert.labels, now_ms);
             let mut silenced_by: Vec<String> = self

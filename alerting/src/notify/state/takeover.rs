@@ -10,7 +10,8 @@ impl Notifications {
     /// Records that nobody has evaluated rules or sent notifications for some time before now. No alert of a rule is
     /// escalated until [`Notifications::rules_caught_up`] is called.
     pub fn take_over(&mut self, now_ms: i64) {
-        (self.takeover.at_ms, self.takeover.awaits_rules) = (now_ms, true);
+        self.takeover.at_ms = now_ms;
+        self.takeover.awaits_rules = true;
     }
 
     /// Returns the time of the takeover in Unix milliseconds, or `None` once escalations no longer wait for the rules.

@@ -152,10 +152,8 @@ fn at_the_limit_a_critical_alert_gets_the_next_room_and_is_sent_at_once() {
 
 #[test]
 fn a_critical_alert_does_not_wait_for_the_interval_of_a_resolved_alert() {
-    let (old, critical) = (
-        &[("alertname", "Old")][..],
-        &[("alertname", "Z"), ("severity", "critical")][..],
-    );
+    let old = &[("alertname", "Old")][..];
+    let critical = &[("alertname", "Z"), ("severity", "critical")][..];
     for steps in [[(old, true), (critical, false)], [(critical, false), (old, true)]] {
         let mut bench = Bench::new(&format!(
             "route: {{receiver: one, group_by: [alertname], group_wait: 0s, group_interval: 1h}}\n\

@@ -187,10 +187,8 @@ fn no_edit_sends_a_secret_elsewhere() {
 #[test]
 fn no_secret_reaches_a_host_by_inheritance_or_by_a_template() {
     let mail = "smtp_smarthost: 'mail:25', smtp_auth_password: hunter2";
-    let (login, proxy) = (
-        "http_config: {basic_auth: {password: p}}",
-        "http_config: {proxy_url: 'http://p/'}",
-    );
+    let login = "http_config: {basic_auth: {password: p}}";
+    let proxy = "http_config: {proxy_url: 'http://p/'}";
     let plain = format!("{mail}, smtp_require_tls: false");
     for (global, stored, edited, why) in [
         (

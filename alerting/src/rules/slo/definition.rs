@@ -39,8 +39,10 @@ fn read(node: &Node, reader: &SloReader<'_>) -> Option<Definition> {
     let service = has(node, "service").then(|| read_name(&mut fields, "service"));
     let percent = required(&mut fields, "target", parse_target);
     let window_ms = fields.read("window", parse_window).unwrap_or(DEFAULT_WINDOW_MS);
-    let (labels, annotations) = (fields.map("labels"), fields.map("annotations"));
-    let (page, ticket) = (read_alert(&mut fields, "page"), read_alert(&mut fields, "ticket"));
+    let labels = fields.map("labels");
+    let annotations = fields.map("annotations");
+    let page = read_alert(&mut fields, "page");
+    let ticket = read_alert(&mut fields, "ticket");
     let given_by = has(node, "by").then(|| fields.one_or_more("by"));
 
     let counted = match (has(node, "good"), has(node, "errors")) {

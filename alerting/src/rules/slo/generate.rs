@@ -70,10 +70,12 @@ const TICKET: Urgency = Urgency {
 /// Returns two groups: one with the rules that a page needs, and one with the rules over long ranges, which must not
 /// delay the first.
 pub(super) fn groups(slo: &Definition) -> Vec<RuleGroup> {
-    let (labels, budget) = (slo.series_labels(), slo.budget());
+    let labels = slo.series_labels();
+    let budget = slo.budget();
     let plain = |name, expr| record(name, expr, labels.clone());
     let quick_ranges = ranges(&slo.conditions.page);
-    let (current, period) = (error_ratio(SHORTEST_MS), error_ratio(slo.window_ms));
+    let current = error_ratio(SHORTEST_MS);
+    let period = error_ratio(slo.window_ms);
 
     let mut quick = vec![plain(EVENTS, slo.sum(&slo.total[&SHORTEST_MS]))];
     quick.extend(quick_ranges.iter().map(|range_ms| slo.ratio_rule(*range_ms)));
@@ -173,7 +175,8 @@ impl Definition {
 
     /// Returns the rule for the share of failed events, which is from 0 to 1, and 0 without traffic.
     fn ratio_rule(&self, range_ms: i64) -> Rule {
-        let (part, total) = (self.sum(&self.part[&range_ms]), self.sum(&self.total[&range_ms]));
+        let part = self.sum(&self.part[&range_ms]);
+        let total = self.sum(&self.total[&range_ms]);
         let expr = match self.counted {
             // If there are events but no series of good ones, all have failed.
             Counted::Good => format!("clamp_min(1 - {part}\n  / ({total} > 0), 0)\nor {total} > bool 0"),
@@ -199,7 +202,8 @@ impl Definition {
         let holds = |condition: Condition| {
             let [long, short] = [condition.long_ms, condition.short_ms].map(|range_ms| {
                 let ratio = self.selector(&error_ratio(range_ms));
-                let (rate, budget) = (condition.rate, self.budget());
+                let rate = condition.rate;
+                let budget = self.budget();
                 format!("max without ({}) ({ratio}) > {rate} * {budget}", series::WINDOW)
             });
             // The short range comes first, because the alert gets the value of the left operand, and that range shows

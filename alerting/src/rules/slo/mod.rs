@@ -56,7 +56,8 @@ pub fn retention_warning<'a>(
         1 => " and of 1 other SLO".to_owned(),
         more => format!(" and of {more} other SLOs"),
     };
-    let (kept, wanted) = (show_days(retention_ms), show_days(*longest_ms));
+    let kept = show_days(retention_ms);
+    let wanted = show_days(*longest_ms);
     Some(format!(
         "samples are kept for {kept}, so the error budget of {first}{others} covers only that time, not {wanted}. \
          To keep them longer: quorate cluster limits set retention={wanted}"

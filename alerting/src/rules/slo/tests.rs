@@ -93,7 +93,8 @@ fn manifest() -> String {
 fn generated_rules_read_back_as_a_file_of_prometheus() {
     let second = OWN.replace("shop", "cart").replace("errors", "good") + "    by: [k8s.zone, region]\n";
     let text = [OWN, &second, SLOTH, OPEN_SLO].join("---\n");
-    let (file, groups) = (read(&text), groups(&text));
+    let file = read(&text);
+    let groups = groups(&text);
     assert_eq!(
         read_rules(&write_rules_in_blocks(&groups), READING).unwrap(),
         groups

@@ -15,7 +15,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Reads the head of a message, and returns its first line and the value of one header.
 fn read_head(reader: &mut BufReader<TcpStream>, header: &str) -> Result<(String, String)> {
-    let (mut first, mut value) = (String::new(), String::new());
+    let mut first = String::new();
+    let mut value = String::new();
     reader.read_line(&mut first)?;
     loop {
         let mut line = String::new();
@@ -42,7 +43,8 @@ pub(super) fn serve(
             std::thread::sleep(ACCEPT_PAUSE);
             continue;
         };
-        let (handle, mut reader) = (handle.clone(), BufReader::new(stream));
+        let handle = handle.clone();
+        let mut reader = BufReader::new(stream);
         std::thread::spawn(move || {
             while let Ok((first, caller)) = read_head(&mut reader, "caller") {
                 let (status, body) = handle(first.split(' ').nth(1).unwrap_or("/"), &caller);

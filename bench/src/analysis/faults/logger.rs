@@ -82,7 +82,8 @@ impl Logger {
 
     /// Writes one line. `request` is a route, a status and a duration in milliseconds.
     fn write(&self, level: &str, message: &str, request: Option<(&str, u16, u128)>) {
-        let (now, id) = (Timestamp::now(), format!("{:016x}", self.random.lock().bits()));
+        let now = Timestamp::now();
+        let id = format!("{:016x}", self.random.lock().bits());
         let text = match (self.service.as_str(), request) {
             ("frontend" | "orders" | "payments", None) => {
                 json!({"level": level, "ts": now.to_string(), "msg": message, "trace": id}).to_string()

@@ -38,7 +38,8 @@ pub(in crate::analysis) fn run(args: &Args, directory: &Path) -> Result<()> {
         "its place",
         "with similar"
     ]];
-    let (mut found, mut failure) = (0, None);
+    let mut found = 0;
+    let mut failure = None;
     for (cause, result) in causes.iter().zip(results) {
         let Ok(fired) = result.map_err(|error| failure = Some(error)) else {
             rows.push(row![cause.name, cause.culprit, "failed"]);

@@ -78,7 +78,8 @@ impl Metrics {
 
     pub(super) fn render(&self) -> Result<String> {
         self.measure_process()?;
-        let (mut text, mut family) = (String::new(), "");
+        let mut text = String::new();
+        let mut family = "";
         let mut declare = |text: &mut String, name: &'static str, kind: &str| {
             if std::mem::replace(&mut family, name) != name {
                 *text += &format!("# TYPE {name} {kind}\n");

@@ -294,7 +294,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
         "with similar",
         "among services"
     ]];
-    let (mut trials, mut failure) = (Vec::new(), None);
+    let mut trials = Vec::new();
+    let mut failure = None;
     for ((name, culprit, _), result) in FAULTS.into_iter().zip(results) {
         let Ok(fired) = result.map_err(|error| failure = Some(error)) else {
             rows.push(row![name, culprit, "failed"]);

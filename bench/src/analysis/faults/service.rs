@@ -143,7 +143,8 @@ pub(in crate::analysis) fn run(args: &Args) -> anyhow::Result<()> {
     });
     let listener = TcpListener::bind("127.0.0.1:0")?;
     println!("{}", listener.local_addr()?);
-    let (server, worker) = (service.clone(), service.clone());
+    let server = service.clone();
+    let worker = service.clone();
     spawn(move || http::serve(&listener, move |path, caller| server.respond(path, caller)));
     spawn(move || worker.work_in_background());
     for line in std::io::stdin().lines() {
@@ -247,7 +248,8 @@ impl Service {
 
     fn call(&self, peer: &str, path: &str) -> Result<String> {
         let client = self.peers.get(peer).ok_or_else(|| Error::other("no such peer"))?;
-        let (labels, began) = (format!("peer={peer:?}"), Instant::now());
+        let labels = format!("peer={peer:?}");
+        let began = Instant::now();
         let result = self.timed("http_client_request_duration_seconds", &labels, || {
             client.get(path)
         });
@@ -261,7 +263,8 @@ impl Service {
         let result = if route == "/metrics" {
             self.scrape()
         } else {
-            let (labels, began) = (format!("route={route:?}"), Instant::now());
+            let labels = format!("route={route:?}");
+            let began = Instant::now();
             self.metrics.add("http_requests_in_flight", "", 1.0);
             let result = self.timed("http_request_duration_seconds", &labels, || {
                 self.suffer()?;

@@ -89,7 +89,8 @@ impl Shop {
 
     /// Returns the complete lines that the services have logged since the last call.
     pub(super) fn new_lines(&mut self) -> Result<String> {
-        let (mut file, mut lines) = (File::open(self.folder.join(LINES_FILE))?, String::new());
+        let mut file = File::open(self.folder.join(LINES_FILE))?;
+        let mut lines = String::new();
         file.seek(SeekFrom::Start(self.read_bytes))?;
         file.read_to_string(&mut lines)?;
         lines.truncate(lines.rfind('\n').map_or(0, |at| at + 1));
@@ -119,8 +120,10 @@ impl Drop for Shop {
 /// Sends requests at random times, at a rate that rises and falls, however slowly they are answered.
 fn visit(frontend: SocketAddr, mut random: Random) -> Arc<Client> {
     let client = Arc::new(Client::new(frontend, "visitor"));
-    let (weak, began) = (Arc::downgrade(&client), Instant::now());
-    let (period_s, phase) = (40.0 + 60.0 * random.unit(), random.unit());
+    let weak = Arc::downgrade(&client);
+    let began = Instant::now();
+    let period_s = 40.0 + 60.0 * random.unit();
+    let phase = random.unit();
     std::thread::spawn(move || {
         while let Some(client) = weak.upgrade() {
             let path = *random.pick(&["/browse", "/browse", "/search", "/checkout"]);

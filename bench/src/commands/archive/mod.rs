@@ -72,14 +72,17 @@ pub(super) fn run(args: &Args) -> Result<()> {
     check_program("--minio", args.store.minio.as_deref())?;
     args.samples.check()?;
     args.records.check()?;
-    let (program, store) = (quorate_binary()?, args.store.describe());
+    let program = quorate_binary()?;
+    let store = args.store.describe();
     if args.quick {
         println!("The default sizes are those of --quick.");
     }
     println!("The store is {store}. A cold query is the first after a restart, which empties the cache.\n");
     let mut problems = Vec::new();
     for part in &args.parts {
-        let (directory, began, mut report) = (args.data.directory()?, Instant::now(), Report::default());
+        let directory = args.data.directory()?;
+        let began = Instant::now();
+        let mut report = Report::default();
         let setup = Setup {
             program: &program,
             directory: &std::path::absolute(directory.path())?,

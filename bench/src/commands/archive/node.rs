@@ -104,7 +104,8 @@ impl<'a> Member<'a> {
     /// this restarts the node.
     pub(super) fn index_bytes(&mut self) -> Result<u64> {
         self.stop()?;
-        let (options, folder) = (rocksdb::Options::default(), self.node.data_dir.join("db"));
+        let options = rocksdb::Options::default();
+        let folder = self.node.data_dir.join("db");
         let files =
             rocksdb::DB::open_cf_for_read_only(&options, folder, [INDEX_FAMILY], false)?.live_files()?;
         let of_index = files

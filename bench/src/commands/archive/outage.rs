@@ -29,7 +29,8 @@ struct Attempts {
 
 impl Attempts {
     fn make(&mut self, attempt: impl FnOnce() -> Result<()>) {
-        let (began, is_flawless) = (Instant::now(), self.succeeded == self.count);
+        let began = Instant::now();
+        let is_flawless = self.succeeded == self.count;
         match attempt() {
             Ok(()) => self.succeeded += 1,
             Err(error) if is_flawless => eprintln!("while the store is down: {error:#}"),
@@ -51,14 +52,16 @@ pub(super) fn measure(
     eprintln!("without the store for {seconds} s ...");
     let client = Tenant::new("default", member.running()?.targets.clone());
     let ask = |question: &Question| Answer::parse(&client.ask("GET", &question.path, "")?);
-    let (expected_recent, expected_old) = (ask(recent)?, ask(old)?);
+    let expected_recent = ask(recent)?;
+    let expected_old = ask(old)?;
     member.restart()?;
     // The restart has closed the connections of the first client.
     let client = Tenant::new("default", member.running()?.targets.clone());
     let ask = |question: &Question| Answer::parse(&client.ask("GET", &question.path, "")?);
     let config = ureq::Agent::config_builder().timeout_global(Some(REQUEST_TIMEOUT));
     let agent: ureq::Agent = config.http_status_as_error(false).build().into();
-    let (mut writes, mut queries) = (Attempts::default(), Attempts::default());
+    let mut writes = Attempts::default();
+    let mut queries = Attempts::default();
     let (answer_old, traffic) = std::thread::scope(|scope| {
         let (waiting, traffic) = store.count(|| {
             store.down_during(|| {
@@ -67,7 +70,8 @@ pub(super) fn measure(
                     member.node.log.with_extension("backup"),
                 );
                 let _backup = Process::spawn("the backup", backup, &log)?;
-                let (waiting, began) = (scope.spawn(|| ask(old)), Instant::now());
+                let waiting = scope.spawn(|| ask(old));
+                let began = Instant::now();
                 while began.elapsed() < Duration::from_secs(seconds) {
                     writes.make(|| write(&agent, &member.node.http));
                     queries.make(|| match difference(&ask(recent)?, &expected_recent, false) {

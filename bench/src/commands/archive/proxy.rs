@@ -55,12 +55,14 @@ impl Proxy {
     /// Starts a proxy for `server`, which is `host:port`. It adds no delay at first.
     pub(super) fn start(server: String) -> io::Result<Proxy> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        let (address, shared) = (listener.local_addr()?, Arc::<Shared>::default());
+        let address = listener.local_addr()?;
+        let shared = Arc::<Shared>::default();
         let serving = shared.clone();
         std::thread::spawn(move || {
             let clients = listener.incoming().flatten();
             for client in clients.take_while(|_| !serving.is_dropped.load(Ordering::Relaxed)) {
-                let (shared, server) = (serving.clone(), server.clone());
+                let shared = serving.clone();
+                let server = server.clone();
                 // An error closes the connection, which the client notices.
                 std::thread::spawn(move || shared.relay(&client, &server));
             }
@@ -146,7 +148,8 @@ fn copy(mut from: &TcpStream, mut to: &TcpStream, inspect: impl Fn(&[u8])) {
 /// request.
 fn request_line(bytes: &[u8]) -> Option<(&'static str, String)> {
     let mut words = bytes.split(|byte| b" ?".contains(byte));
-    let (first, path) = (words.next()?, words.next()?);
+    let first = words.next()?;
+    let path = words.next()?;
     let method = METHODS.into_iter().find(|method| method.as_bytes() == first)?;
     path.starts_with(b"/")
         .then(|| (method, String::from_utf8_lossy(path).into_owned()))
@@ -165,7 +168,8 @@ mod tests {
     fn requests_on_one_connection_are_each_delayed_counted_and_held() {
         let server = MockServer::start(|_| Response::new(200, vec![7; 300_000]));
         let proxy = Proxy::start(server.address()).unwrap();
-        let (agent, url) = (ureq::agent(), format!("http://{}/object?part=1", proxy.address));
+        let agent = ureq::agent();
+        let url = format!("http://{}/object?part=1", proxy.address);
         let read =
             |mut response: ureq::http::Response<ureq::Body>| response.body_mut().read_to_vec().unwrap();
         let get = || assert_eq!(read(agent.get(&url).call().unwrap()), [7; 300_000]);

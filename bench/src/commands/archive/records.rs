@@ -120,8 +120,11 @@ pub(super) fn measure(args: &RecordsArgs, setup: &Setup<'_>, report: &mut Report
             &format!("local {signal}"),
             member.of_signal(LOCAL_BYTES, signal)? as u64,
         );
-        let (mut before, mut after) = (Vec::new(), Vec::new());
-        let (mut slowest_s, mut most_bytes, mut most_requests) = (0.0, None, None);
+        let mut before = Vec::new();
+        let mut after = Vec::new();
+        let mut slowest_s = 0.0;
+        let mut most_bytes = None;
+        let mut most_requests = None;
         for repeat in LOOKUPS {
             before.push(find(local.running()?, repeat)?);
             let (answer, seconds, traffic) = member.cold(&store, |running| find(running, repeat))?;
@@ -193,7 +196,8 @@ impl Load<'_> {
             member.back_up_until(store, || {
                 for (signal, (archived_before, local_before)) in SIGNALS.into_iter().zip(sizes_before) {
                     let (archived, local) = sizes(signal)?;
-                    let (archived, local) = (archived - archived_before, local - local_before);
+                    let archived = archived - archived_before;
+                    let local = local - local_before;
                     ensure!(
                         archived > 0.0 && local <= archived * MAX_LOCAL_SHARE,
                         "of the batch's {signal}, {archived} bytes are archived and {local} are local"
@@ -247,7 +251,8 @@ impl Load<'_> {
             "{url}: {}: {body}",
             response.status()
         );
-        let (json, mut spans): (Value, _) = (serde_json::from_str(&body)?, Matrix::new());
+        let json: Value = serde_json::from_str(&body)?;
+        let mut spans: _ = Matrix::new();
         for trace in json["data"].as_array().context("the response has no traces")? {
             for span in trace["spans"].as_array().context("a trace has no spans")? {
                 // The names of the processes follow from the order of the spans, which is not defined.

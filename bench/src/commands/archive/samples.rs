@@ -84,10 +84,8 @@ struct Cold {
 }
 
 pub(super) fn measure(args: &SamplesArgs, setup: &Setup<'_>, report: &mut Report) -> Result<()> {
-    let (churn, store) = (
-        quarter::up_to_now(args.services, args.days),
-        setup.new_store("store")?,
-    );
+    let churn = quarter::up_to_now(args.services, args.days);
+    let store = setup.new_store("store")?;
     report.load = format!(
         "One node with {SHARDS} shards has {} days of {} pods, with a local retention of {}d.",
         args.days, churn.pods, args.local_days
@@ -120,10 +118,8 @@ pub(super) fn measure(args: &SamplesArgs, setup: &Setup<'_>, report: &mut Report
     // The later steps don't depend on this one.
     let split = run.split(&member, report);
     report.note_failure(split);
-    let (recent, old) = (
-        &run.questions[0],
-        run.questions.iter().find(|it| !run.is_local(it)),
-    );
+    let recent = &run.questions[0];
+    let old = run.questions.iter().find(|it| !run.is_local(it));
     let old = old.context("no query reads archived days")?;
     outage::measure(&mut member, &run.store, (recent, old), args.down_seconds, report)?;
     run.move_away(&member, report)
@@ -181,11 +177,13 @@ impl Run<'_> {
     fn archive(&self, member: &mut Member<'_>, report: &mut Report) -> Result<()> {
         const UPLOADED: &str = "quorate_backup_uploaded_bytes_total";
         self.store.without_delay(|| member.node.run("backup create"))?;
-        let (before, folder_before) = (member.table_bytes()?, disk_bytes(&member.node.data_dir));
+        let before = member.table_bytes()?;
+        let folder_before = disk_bytes(&member.node.data_dir);
         let uploaded = member.node.metric(UPLOADED)?;
         member.archive_samples(&self.store, self.args.local_days)?;
         let uploaded = member.node.metric(UPLOADED)? - uploaded;
-        let (after, folder_after) = (member.table_bytes()?, disk_bytes(&member.node.data_dir));
+        let after = member.table_bytes()?;
+        let folder_after = disk_bytes(&member.node.data_dir);
         let index = member.index_bytes()?;
         report.note_bytes("data folder before", folder_before);
         report.note_bytes("data folder after archiving", folder_after);
@@ -241,7 +239,8 @@ impl Run<'_> {
         eprintln!("asking with an empty cache ...");
         let requests = |traffic: &Option<Traffic>| traffic.as_ref().map(|traffic| traffic.requests);
         let (_, of_start) = self.store.count(|| member.restart())?;
-        let (mut answers, mut all) = (Vec::new(), Vec::new());
+        let mut answers = Vec::new();
+        let mut all = Vec::new();
         for question in &self.questions {
             let ask = |running: &Running| client(running).ask("GET", &question.path, "");
             let (body, seconds, traffic) = member.cold(&self.store, ask)?;
@@ -305,9 +304,13 @@ impl Run<'_> {
         let mut head = Vec::from(["ms", "before", "cold", "its requests", "warm"].map(str::to_owned));
         head.extend(self.args.peer.as_deref().map(version).transpose()?);
         head.push(queries::bar());
-        let (mut rows, mut keeping_up, mut ratios) = (vec![head], 0, Vec::new());
+        let mut rows = vec![head];
+        let mut keeping_up = 0;
+        let mut ratios = Vec::new();
         for (at, question) in self.questions.iter().enumerate() {
-            let (before_ms, cold, warm_ms) = (before_ms[at][0], &cold[at], &warm_ms[at]);
+            let before_ms = before_ms[at][0];
+            let cold = &cold[at];
+            let warm_ms = &warm_ms[at];
             let bar_ms = warm_ms
                 .get(1)
                 .map_or(before_ms, |peer_ms| before_ms.max(*peer_ms));

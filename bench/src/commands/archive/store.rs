@@ -41,7 +41,8 @@ pub(super) struct Store {
 impl Store {
     /// Creates an empty store below `directory`.
     pub(super) fn create(args: &StoreArgs, directory: &Path) -> Result<Store> {
-        let (folder, key_file) = (directory.join("store"), directory.join("key"));
+        let folder = directory.join("store");
+        let key_file = directory.join("key");
         std::fs::create_dir(&folder)?;
         std::fs::write(&key_file, "a key that protects nothing but a benchmark")?;
         let mut store = Store {

@@ -85,7 +85,8 @@ pub(super) fn measure(args: &YearArgs, setup: &Setup<'_>, report: &mut Report) -
     let mut tenth = History::write(args, setup, (days / 10.0).round() as u32 + LOCAL_DAYS + 1)?;
     let few_days = tenth.archive()?;
     // The nodes take turns, so that changes in the machine's speed affect both.
-    let (mut memories_mib, mut starts_ms) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
+    let mut memories_mib = [Vec::new(), Vec::new()];
+    let mut starts_ms = [Vec::new(), Vec::new()];
     for _ in 0..args.restarts {
         for (at, history) in [&mut tenth, &mut year].into_iter().enumerate() {
             starts_ms[at].push(history.member.restart()?);

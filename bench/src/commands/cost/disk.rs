@@ -93,7 +93,8 @@ fn record(args: &Args) -> Result<Replay> {
     std::fs::write(directory.path().join("prometheus.yml"), config.to_string())?;
     let prometheus = Server::start(args, Product::Prometheus, directory, |_| {})?;
 
-    let (pages, between) = (hosts + scrapes - 1, Duration::from_millis(args.record_ms.into()));
+    let pages = hosts + scrapes - 1;
+    let between = Duration::from_millis(args.record_ms.into());
     eprintln!("recording for {:.0?} ...", between.mul_f64(pages as f64));
     let recordings = in_parallel(
         [("node", &exporter), ("prometheus", &prometheus)],

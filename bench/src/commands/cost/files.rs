@@ -33,11 +33,13 @@ enum Purpose {
 impl Space {
     /// Counts all files below the data directory of a product.
     pub(crate) fn of(product: Product, root: &Path) -> Result<Space> {
-        let (mut space, mut directories) = (Space::default(), vec![root.to_owned()]);
+        let mut space = Space::default();
+        let mut directories = vec![root.to_owned()];
         while let Some(directory) = directories.pop() {
             for entry in std::fs::read_dir(directory)? {
                 let entry = entry?;
-                let (path, metadata) = (entry.path(), entry.metadata()?);
+                let path = entry.path();
+                let metadata = entry.metadata()?;
                 if metadata.is_dir() {
                     directories.push(path);
                     continue;

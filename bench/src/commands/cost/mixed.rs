@@ -79,10 +79,8 @@ fn measure_all(args: &Args, shards: &[u32], load: LoadOptions) -> Result<Vec<Cos
         let directory = args.data.directory()?;
         Ok((start_nodes(directory.path(), *shards)?, directory))
     };
-    let (clusters, started) = (
-        shards.iter().map(start).collect::<Result<Vec<_>>>()?,
-        Instant::now(),
-    );
+    let clusters = shards.iter().map(start).collect::<Result<Vec<_>>>()?;
+    let started = Instant::now();
     in_parallel(&clusters, |(nodes, _)| await_leaders(nodes, started))?;
     let costs = in_parallel(clusters.iter().zip(shards), |((nodes, _), shards)| {
         measure(nodes, *shards, load)
@@ -108,7 +106,9 @@ fn measure(nodes: &[Running], shards: u32, load: LoadOptions) -> Result<Cost> {
     warm_up.send_fleets(&mut fleets, &targets, None, None)?;
 
     eprintln!("measuring for {:?} ...", INTERVAL * load.scrapes);
-    let (before_s, begin, is_staggered) = (cpu_seconds()?, Instant::now(), true);
+    let before_s = cpu_seconds()?;
+    let begin = Instant::now();
+    let is_staggered = true;
     let pace = Some(Pace { begin, is_staggered });
     let sent = LoadOptions { start_ms, ..load }.send_fleets(&mut fleets, &targets, None, pace)?;
     let used_s = cpu_seconds()? - before_s;

@@ -74,7 +74,8 @@ fn measure(args: &Args, kind: Kind, products: &[Product]) -> Result<Vec<Usage>> 
     // At full speed, servers would take the cores from each other, and their queues would grow.
     let mut fleets: Vec<Vec<Hosts>> = Vec::new();
     for server in &servers {
-        let (running, mut hosts) = (&server.running, load.fleets());
+        let running = &server.running;
+        let mut hosts = load.fleets();
         let sent = warm_up.send_fleets(
             &mut hosts,
             &running.targets,
@@ -99,7 +100,8 @@ fn measure(args: &Args, kind: Kind, products: &[Product]) -> Result<Vec<Usage>> 
                 load.request_period()
                     .mul_f64(turn as f64 / (products.len() * senders) as f64),
             );
-            let (running, authority) = (&server.running, server.running.authority()?);
+            let running = &server.running;
+            let authority = server.running.authority()?;
             let window = Window::open(server, load.scrapes)?;
             let pace = Pace {
                 begin: window.begin,

@@ -85,7 +85,8 @@ fn render<F: Figures>(rows: &[Vec<(&F, Option<&F>)>]) -> String {
     let mut lines = Vec::new();
     for row in rows {
         let Some((first, _)) = row.first() else { continue };
-        let (mut head, mut line) = (vec![String::new()], vec![first.product().to_owned()]);
+        let mut head = vec![String::new()];
+        let mut line = vec![first.product().to_owned()];
         for (at, column) in first.columns().iter().enumerate() {
             let value = |figures: &F| figures.columns().get(at)?.value;
             let values: Vec<f64> = row.iter().filter_map(|&(own, _)| value(own)).collect();
@@ -119,7 +120,8 @@ fn render<F: Figures>(rows: &[Vec<(&F, Option<&F>)>]) -> String {
 /// The least value, the median and the greatest value.
 fn spread(mut values: Vec<f64>) -> Option<[f64; 3]> {
     values.sort_by(f64::total_cmp);
-    let (least, most) = (*values.first()?, *values.last()?);
+    let least = *values.first()?;
+    let most = *values.last()?;
     let median = f64::midpoint(values[(values.len() - 1) / 2], values[values.len() / 2]);
     Some([least, median, most])
 }

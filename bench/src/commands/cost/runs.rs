@@ -25,7 +25,8 @@ impl Runs {
     ) -> Result<()> {
         ensure!(!subjects.is_empty(), "none of the products is installed");
         let kind = self.kind;
-        let (mut all, mut failures) = (Vec::new(), 0_usize);
+        let mut all = Vec::new();
+        let mut failures = 0_usize;
         for run in 1..=self.count {
             let mut results: Vec<F> = Vec::new();
             for group in subjects.chunks(if self.together { subjects.len() } else { 1 }) {

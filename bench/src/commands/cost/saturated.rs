@@ -132,7 +132,8 @@ fn measure_product(product: Product, load: LoadOptions, args: &Args) -> Result<C
     let running = product.start_program(&args.peer.program(product)?, directory.path(), |_| {})?;
     let processes = running.pids.len() as f64;
     let empty_bytes: u64 = sum(&running, measure::memory_bytes)?;
-    let (cpu_before_s, written_before) = (running.cpu_seconds()?, sum(&running, measure::written_bytes)?);
+    let cpu_before_s = running.cpu_seconds()?;
+    let written_before = sum(&running, measure::written_bytes)?;
     let sent = running.send(&load)?;
     let used_s = running.cpu_seconds()? - cpu_before_s;
     let written: u64 = sum(&running, measure::written_bytes)? - written_before;
@@ -142,7 +143,8 @@ fn measure_product(product: Product, load: LoadOptions, args: &Args) -> Result<C
         .await_samples(&load)
         .with_context(|| format!("{} does not have what it took", product.name()))?;
 
-    let (mut idle_s, mut half) = (None, None);
+    let mut idle_s = None;
+    let mut half = None;
     if !args.quick {
         std::thread::sleep(IDLE.0);
         let idle_from_s = running.cpu_seconds()?;

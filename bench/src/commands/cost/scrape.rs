@@ -183,7 +183,8 @@ fn apply(server: &Server, config: &Path) -> Result<()> {
 /// Checks that all targets were up and scraped in each interval that was measured, and that pages were stored in full.
 fn check(server: &Server, targets: &Targets, intervals: u32, end_ms: i64) -> Result<()> {
     let window = format!("{}s", i64::from(intervals) * INTERVAL_MS / 1_000);
-    let (count, scrapes) = (targets.count as f64, targets.count as f64 * f64::from(intervals));
+    let count = targets.count as f64;
+    let scrapes = targets.count as f64 * f64::from(intervals);
     let every_tenth = r#"{job="node",instance=~"host-[0-9]+0[.].+",__name__!~"up|scrape_.+"}"#;
     for (query, expected, tolerance) in [
         (r#"sum(up{job="node"})"#.to_owned(), count, 0.0),

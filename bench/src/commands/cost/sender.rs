@@ -24,7 +24,8 @@ fn added_samples(sender: Product) -> f64 {
 }
 
 pub(crate) fn run(args: &Args) -> Result<()> {
-    let (products, senders) = (args.products(&PRODUCTS)?, args.senders()?);
+    let products = args.products(&PRODUCTS)?;
+    let senders = args.senders()?;
     let series = args.series.map_or(1_000_000, NonZero::get);
     let targets = Targets::open(args, |samples| {
         (series as f64 / (samples + added_samples(Product::Prometheus))).ceil() as usize
@@ -95,7 +96,8 @@ fn measure(
             let flushed = server.running.figure("quorate_group_stored_samples")?;
             ensure!(flushed > 0.0, "no shard was flushed during the run");
         }
-        let (product, data) = (server.product, server.running.directory.clone());
+        let product = server.product;
+        let data = server.running.directory.clone();
         let _directory = server.stop()?;
         let space = Space::of(product, &data)?;
         Ok(usage.with_bytes_at_rest(space.data_bytes + space.log_bytes))

@@ -92,7 +92,8 @@ pub(crate) fn await_leaders(nodes: &[Running], started: Instant) -> Result<()> {
             .sum::<Result<f64>>()
     };
     std::thread::sleep(MIN_AGE.saturating_sub(WITHOUT_ELECTIONS + started.elapsed()));
-    let (mut terms, mut changed) = (sum_of_terms()?, Instant::now());
+    let mut terms = sum_of_terms()?;
+    let mut changed = Instant::now();
     let deadline = changed + LEADERS_LIMIT;
     while changed.elapsed() < WITHOUT_ELECTIONS {
         ensure!(
@@ -102,7 +103,8 @@ pub(crate) fn await_leaders(nodes: &[Running], started: Instant) -> Result<()> {
         std::thread::sleep(POLL);
         let now = sum_of_terms()?;
         if now != terms {
-            (terms, changed) = (now, Instant::now());
+            terms = now;
+            changed = Instant::now();
         }
     }
     Ok(())

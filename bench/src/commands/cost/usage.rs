@@ -67,7 +67,8 @@ impl MeanMemory {
     fn start(pids: Vec<u32>) -> MeanMemory {
         let (stop, stopped) = mpsc::channel();
         let thread = std::thread::spawn(move || {
-            let (mut sum, mut readings) = (0, 0);
+            let mut sum = 0;
+            let mut readings = 0;
             loop {
                 sum += pids
                     .iter()
@@ -109,7 +110,8 @@ impl<'s> Window<'s> {
     /// Waits for the end of the last interval, so that all periodic work is counted.
     pub(crate) fn close(self, samples: u64, sent: Option<&Sent>) -> Result<Usage> {
         std::thread::sleep(self.length.saturating_sub(self.begin.elapsed()));
-        let (product, running) = (self.server.product, &self.server.running);
+        let product = self.server.product;
+        let running = &self.server.running;
         let used_s = running.cpu_seconds()? - self.cpu_before_s;
         let peaks = running.pids.iter().map(|pid| measure::peak_memory_bytes(*pid));
         Ok(Usage {

@@ -28,7 +28,9 @@ fn queries() -> Result<Vec<Query>> {
     while let Some(value) = left.pop() {
         if let Some(text) = value["expr"].as_str() {
             queries.push(Query {
-                text: (text.replace("$instance", &instance(0))).replace("$__rate_interval", "1m"),
+                text: text
+                    .replace("$instance", &instance(0))
+                    .replace("$__rate_interval", "1m"),
                 is_instant: value["instant"] == true,
             });
         }
@@ -43,7 +45,9 @@ fn queries() -> Result<Vec<Query>> {
 
 /// Keeps refreshing the dashboard at `host:port` for `length`. Fails if a query fails, or if most panels are empty.
 pub(crate) fn view(target: &str, length: Duration) -> Result<()> {
-    let (queries, begun, step_s) = (queries()?, Instant::now(), INTERVAL.as_secs() as i64);
+    let queries = queries()?;
+    let begun = Instant::now();
+    let step_s = INTERVAL.as_secs() as i64;
     for refresh in (0..).map(|number| REFRESH * number).take_while(|at| *at < length) {
         std::thread::sleep(refresh.saturating_sub(begun.elapsed()));
         // Grafana aligns a range with its step.
@@ -83,10 +87,8 @@ mod tests {
 
     #[test]
     fn the_dashboard_is_viewed_as_it_says_and_has_no_other_variables() {
-        let (dashboard, queries) = (
-            serde_json::from_str::<Value>(DASHBOARD).unwrap(),
-            queries().unwrap(),
-        );
+        let dashboard = serde_json::from_str::<Value>(DASHBOARD).unwrap();
+        let queries = queries().unwrap();
         assert_eq!(dashboard["refresh"], format!("{}s", REFRESH.as_secs()));
         assert_eq!(dashboard["time"]["from"], format!("now-{}h", RANGE_S / 3_600));
         assert_eq!(queries.len(), DASHBOARD.matches(r#""expr""#).count());

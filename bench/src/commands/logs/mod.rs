@@ -107,7 +107,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
         start_s,
         peer_keeps_json: args.peer_keeps_json,
     };
-    let (mut costs, mut reads) = (Vec::new(), Vec::new());
+    let mut costs = Vec::new();
+    let mut reads = Vec::new();
     for (product, program) in programs(args, Product::Quorate)? {
         let (mut cost, timed) = measure_cost(args, (product, &program), &load, |running| {
             READS
@@ -266,7 +267,8 @@ fn measure_loki(args: &Args, program: &Path, reader: &Reader<'_>) -> Result<Time
 
 /// Measures all files in one store, and then each in a store of its own.
 fn measure_files(args: &Args, start_ns: u64) -> Result<()> {
-    let (all, mut costs) = (Files::read(&args.files, start_ns)?, Vec::new());
+    let all = Files::read(&args.files, start_ns)?;
+    let mut costs = Vec::new();
     for (product, program) in programs(args, Product::Quorate)? {
         costs.push(measure_cost(args, (product, &program), &all, |_| Ok(()))?.0);
     }

@@ -116,7 +116,10 @@ pub(crate) struct Timed {
 impl Timed {
     /// Fails unless the peer has found as many lines.
     pub(crate) fn check(&self, theirs: &Timed, peer: Product) -> Result<()> {
-        let (name, peer, own, theirs) = (self.name, peer.name(), self.lines, theirs.lines);
+        let name = self.name;
+        let peer = peer.name();
+        let own = self.lines;
+        let theirs = theirs.lines;
         ensure!(
             own == theirs,
             "for {name}, quorate finds {own} lines and {peer} {theirs}"
@@ -135,7 +138,9 @@ pub(crate) struct Reader<'a> {
 impl Reader<'_> {
     pub(crate) fn time(&self, read: &Read, product: Product, running: &Running) -> Result<Timed> {
         let api = LokiApi::new(&format!("http://{}", running.targets[0]));
-        let (began, mut times_ms, mut counts) = (Instant::now(), Vec::new(), Vec::new());
+        let began = Instant::now();
+        let mut times_ms = Vec::new();
+        let mut counts = Vec::new();
         for repeat in (0..REPEATS).take_while(|repeat| *repeat < MIN_REPEATS || began.elapsed() < ENOUGH) {
             let request = self.request(read, product, repeat);
             let asked = Instant::now();
@@ -144,7 +149,8 @@ impl Reader<'_> {
             let lines = count_lines(read, product, &response);
             counts.push(lines.with_context(|| format!("{} was asked {request}", product.name()))?);
         }
-        let (name, lines) = (read.name, counts[0]);
+        let name = read.name;
+        let lines = counts[0];
         ensure!(
             lines > 0 && counts.iter().all(|count| *count == lines),
             "for {name}, {} finds {counts:?} lines, which should be the same each time and not 0",

@@ -40,7 +40,8 @@ pub(crate) fn measure(node: &Running, churn: &Churn, quiet: Duration) -> Result<
         Ok(node.query(&query, churn.end_ms)?.iter().sum())
     };
     let matcher = format!("pod=~\".+-[1-{}]\"", REPLICAS - 1);
-    let (pods, deleted) = (count("")?, count(&matcher)?);
+    let pods = count("")?;
+    let deleted = count(&matcher)?;
     let before = State::of(node)?;
     let began = Instant::now();
     let selector = format!("{{{matcher}}}");
@@ -51,7 +52,8 @@ pub(crate) fn measure(node: &Running, churn: &Churn, quiet: Duration) -> Result<
         let answer = ask(&node.targets[0], &format!("admin/tsdb/{call}"), parameters)?;
         ensure!(answer.is_empty(), "{call} failed: {answer}");
     }
-    let (took_s, cleaned) = (began.elapsed().as_secs_f64(), State::of(node)?);
+    let took_s = began.elapsed().as_secs_f64();
+    let cleaned = State::of(node)?;
     node.await_quiet(quiet)?;
     let at_rest = State::of(node)?;
     let left = count("")?;

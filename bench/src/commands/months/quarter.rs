@@ -99,7 +99,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         .clone()
         .map_or_else(|| Product::VictoriaMetrics.program(), Ok)?;
     let peer_version = version(&peer)?;
-    let (churn, churn_file) = (churn(args)?, directory.join(CHURN_FILE));
+    let churn = churn(args)?;
+    let churn_file = directory.join(CHURN_FILE);
     let questions = queries::questions(churn.end_ms, &args.only);
     ensure!(
         !questions.is_empty(),
@@ -201,7 +202,8 @@ pub(crate) fn write(churn: Churn, node: &Running, peer: Option<&Running>) -> Res
     eprintln!("writing {} scrapes of {} pods ...", churn.scrapes, churn.pods);
     let servers = Vec::from_iter([node].into_iter().chain(peer));
     let targets = Vec::from_iter(servers.iter().map(|server| server.targets[0].as_str()));
-    let (began, mut player) = (Instant::now(), Player::new(churn));
+    let began = Instant::now();
+    let mut player = Player::new(churn);
     player.play(churn.scrapes, &targets)?;
     if let Some(refusal) = player.refusals.first {
         bail!(

@@ -131,7 +131,8 @@ pub(crate) fn questions(end_ms: i64, only: &str) -> Vec<Question> {
                     format!("label/{label}/values")
                 }
             };
-            let (end_s, form) = (end_ms / 1_000, form.finish());
+            let end_s = end_ms / 1_000;
+            let form = form.finish();
             let path = format!("/api/v1/{route}?start={}&end={end_s}&{form}", end_s - length_s);
             all.push(Question {
                 name: format!("{name}, {range}"),
@@ -191,7 +192,8 @@ impl Question {
                 .ok()
         };
         let [quorate, peer] = self.time(clients, times);
-        let (quorate, peer) = (timing("quorate", quorate), timing("the peer", peer));
+        let quorate = timing("quorate", quorate);
+        let peer = timing("the peer", peer);
         if let Some((ours, theirs)) = quorate.zip(peer)
             && !self.agree(ours.results, theirs.results)
         {

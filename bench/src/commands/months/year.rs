@@ -125,7 +125,8 @@ fn play<const N: usize>(args: &Args, days: [u32; N]) -> Result<[State; N]> {
     for day in days {
         eprintln!("writing up to day {day} of {} ...", days[N - 1]);
         let (node, _) = start(directory.path())?;
-        let (began, scrapes) = (Instant::now(), day * args.samples_per_day);
+        let began = Instant::now();
+        let scrapes = day * args.samples_per_day;
         player.play(scrapes, &[&node.targets[0]])?;
         eprintln!(
             "written in {:.0?}, with {:.0} s of the node's CPU",
@@ -164,7 +165,8 @@ fn examine(node: Running, directory: &Path, args: &Args, days: u32, refusals: Re
     node.kill()?;
     let (node, restart_after_kill_ms) = start(directory)?;
     node.stop()?;
-    let (mut restarts_ms, mut restarted_mib) = (Vec::new(), Vec::new());
+    let mut restarts_ms = Vec::new();
+    let mut restarted_mib = Vec::new();
     for _ in 0..args.restarts {
         let (node, took_ms) = start(directory)?;
         restarts_ms.push(took_ms);

@@ -107,7 +107,8 @@ pub(crate) fn alert_waits(notified: &NotifiedAlerts, storm: Span) -> Vec<Span> {
         .map(|(second, notified)| (second.cast_signed() * 1_000, notified.first_ms))
         .collect();
     ticks.sort_unstable();
-    let (mut waits, mut to_ms) = (Vec::new(), storm.to_ms);
+    let mut waits = Vec::new();
+    let mut to_ms = storm.to_ms;
     for (from_ms, arrived_ms) in ticks.into_iter().rev() {
         waits.push(Span { from_ms, to_ms });
         to_ms = to_ms.min(arrived_ms);

@@ -148,7 +148,9 @@ impl Storm<'_> {
             self.webhook.hold(STORM_PATH);
         }
         self.put_rule(&instance_down())?;
-        let (is_over, mut course, mut failures) = (AtomicBool::new(false), Course::default(), Vec::new());
+        let is_over = AtomicBool::new(false);
+        let mut course = Course::default();
+        let mut failures = Vec::new();
         let (end_ms, waits) = std::thread::scope(|scope| {
             let is_over = &is_over;
             let probes = [probes::silence_repeatedly, probes::delete_repeatedly].map(|probe| {
@@ -327,7 +329,8 @@ fn instance_down() -> Value {
 fn store_series(tenant: &Tenant, numbers: std::ops::Range<u64>) -> Result<()> {
     let mut text = String::new();
     for number in numbers {
-        let (cluster, namespace) = (number % 10, number % 97);
+        let cluster = number % 10;
+        let namespace = number % 97;
         writeln!(
             text,
             r#"up{{job="node",instance="host-{number:07}.example.net:9100",cluster="eu-west-{cluster}",namespace="team-{namespace}",pod="node-exporter-{number:x}"}} 0"#

@@ -72,7 +72,8 @@ pub(super) struct Data(Vec<Line>);
 
 impl Data {
     pub(super) fn generate(seed: u64, start_s: u64) -> Data {
-        let (random, mut lines) = (&mut Random::new(seed), Vec::<Line>::new());
+        let random = &mut Random::new(seed);
+        let mut lines = Vec::<Line>::new();
         let is_dev = |stream: usize| ENVIRONMENTS[stream % ENVIRONMENTS.len()] == "dev";
         for second in start_s..start_s + LENGTH_S {
             let app = *random.pick(&[0, 0, 0, 1, 1, 2, 2, 3, 4, OTLP]);
@@ -148,21 +149,17 @@ fn metadata(text: &str, random: &mut Random) -> Vec<(&'static str, String)> {
 }
 
 fn text_of(app: &str, random: &mut Random) -> String {
-    let (level, method, path) = (
-        *random.pick(&LEVELS),
-        *random.pick(&METHODS),
-        *random.pick(&PATHS),
-    );
-    let (status, msg) = (*random.pick(&STATUSES), *random.pick(&MESSAGES));
-    let (time_ms, bytes) = (random.below(3_000), random.below(9_000));
-    let (duration, size) = (
-        format!("{time_ms}ms"),
-        format!("{bytes}{}", random.pick(&["B", "kB", "KiB"])),
-    );
-    let (user, address) = (
-        *random.pick(&["alice", "bob", "root"]),
-        format!("192.0.2.{}", random.below(6)),
-    );
+    let level = *random.pick(&LEVELS);
+    let method = *random.pick(&METHODS);
+    let path = *random.pick(&PATHS);
+    let status = *random.pick(&STATUSES);
+    let msg = *random.pick(&MESSAGES);
+    let time_ms = random.below(3_000);
+    let bytes = random.below(9_000);
+    let duration = format!("{time_ms}ms");
+    let size = format!("{bytes}{}", random.pick(&["B", "kB", "KiB"]));
+    let user = *random.pick(&["alice", "bob", "root"]);
+    let address = format!("192.0.2.{}", random.below(6));
     // No two lines have the same ratio.
     let ratio = random.unit();
     let logfmt = format!(

@@ -158,7 +158,8 @@ impl Generator {
                 (self.pipeline(limit < ALL_LINES, 85), request)
             }
             48..70 => {
-                let (query, sort) = (self.metric(), self.pick(&["sort", "sort_desc"]));
+                let query = self.metric();
+                let sort = self.pick(&["sort", "sort_desc"]);
                 // Loki doesn't define where NaN sorts, and a division may return it.
                 let sorts = self.random.percent(10) && !query.names().contains(&"operator");
                 (
@@ -326,7 +327,8 @@ impl Generator {
         };
         for percent in [70, 15] {
             if self.random.percent(percent) {
-                let (name, grouping) = (self.pick(&AGGREGATIONS), self.pick(GROUPINGS));
+                let name = self.pick(&AGGREGATIONS);
+                let grouping = self.pick(GROUPINGS);
                 query = match self.random.below(4) {
                     0 => query.inside(name, &format!("{name}("), ")"),
                     1 => query.inside(name, &format!("{name}("), &format!(") {grouping}")),
@@ -376,7 +378,8 @@ impl Generator {
     }
 
     fn ranked(&mut self) -> Query {
-        let (name, count) = (self.pick(&["topk", "bottomk"]), 1 + self.random.below(4));
+        let name = self.pick(&["topk", "bottomk"]);
+        let count = 1 + self.random.below(4);
         let grouping = self.pick(&["", " by (env)", " without (level, pod)"]);
         let source = self.pick(&[r#"{app="api"} | json"#, r#"{app="worker"} | logfmt"#]);
         let before =

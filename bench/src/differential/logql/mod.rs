@@ -78,7 +78,8 @@ impl<'a> Comparison<'a> {
     /// Sends `count` random queries. A query that is answered differently is simplified for as long as it differs in
     /// the same way. The features that it then still uses are the kind of the difference.
     pub(crate) fn generated(&self, count: u64) -> Result<Report> {
-        let (mut generator, mut report) = (Generator::new(self.seed, self.start_s), Report::default());
+        let mut generator = Generator::new(self.seed, self.start_s);
+        let mut report = Report::default();
         for _ in 0..count {
             let (mut query, mut request) = generator.next();
             let mut ask = |query: &Query| {

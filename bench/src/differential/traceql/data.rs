@@ -36,7 +36,9 @@ pub(super) fn generate(seed: u64, start_s: u64) -> Vec<Span> {
 }
 
 fn trace(random: &mut Random, number: u64, start_s: u64, streams: &[Arc<Stream>]) -> Vec<Span> {
-    let (is_deep, lacks_root, has_gaps) = (number % 20 == 1, number % 20 == 2, number % 10 == 3);
+    let is_deep = number % 20 == 1;
+    let lacks_root = number % 20 == 2;
+    let has_gaps = number % 10 == 3;
     let count = if is_deep { 30 } else { 1 + random.below(12) };
     let began_ns = start_s * SECOND_NS + random.below(LENGTH_S * SECOND_NS);
     // Each span is paired with a flag that says whether its ancestors lead to a root.

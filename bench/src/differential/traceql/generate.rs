@@ -141,16 +141,15 @@ impl Generator {
         });
         let mut stages = self.stages(10);
         if self.random.percent(10) {
-            let (start_ns, end_ns) = (
-                (self.start_s + 120) * 1_000_000_000,
-                (self.start_s + 420) * 1_000_000_000,
-            );
+            let start_ns = (self.start_s + 120) * 1_000_000_000;
+            let end_ns = (self.start_s + 420) * 1_000_000_000;
             let more = [
                 String::new(),
                 ", 20".to_owned(),
                 format!(", 10, {start_ns}, {end_ns}"),
             ];
-            let (selection, more) = (self.span_test(), self.random.pick(&more));
+            let selection = self.span_test();
+            let more = self.random.pick(&more);
             stages.push(Query::Stage(format!("compare( {{ {selection} }}{more} )")));
             return (Query::Pipeline(stages), request);
         }
@@ -220,7 +219,8 @@ impl Generator {
     }
 
     fn aggregate(&mut self) -> Query {
-        let (function, operand) = (self.pick(&["avg", "min", "max", "sum"]), self.pick(&OPERANDS));
+        let function = self.pick(&["avg", "min", "max", "sum"]);
+        let operand = self.pick(&OPERANDS);
         let (value, bound) = match operand {
             _ if self.random.percent(40) => ("count()".to_owned(), self.pick(&["1", "2", "3"])),
             "duration" => (format!("{function}( {operand} )"), self.pick(&DURATIONS)),
@@ -284,12 +284,12 @@ impl Generator {
     }
 
     fn span_test(&mut self) -> String {
-        let (order, equality) = (self.pick(&ORDERS), self.pick(&ORDERS[..2]));
-        let (whole, number) = (self.pick(&WHOLE_NUMBERS), *self.random.pick(&INTEGERS));
-        let (any, float) = (
-            self.pick(&["span.size", "span.ratio", "span.mixed", "span.codes"]),
-            *self.random.pick(&FLOATS),
-        );
+        let order = self.pick(&ORDERS);
+        let equality = self.pick(&ORDERS[..2]);
+        let whole = self.pick(&WHOLE_NUMBERS);
+        let number = *self.random.pick(&INTEGERS);
+        let any = self.pick(&["span.size", "span.ratio", "span.mixed", "span.codes"]);
+        let float = *self.random.pick(&FLOATS);
         match self.random.below(24) {
             0..8 => {
                 let (name, values) = *self.random.pick(&TEXTS);
@@ -326,7 +326,9 @@ impl Generator {
     }
 
     fn tree_test(&mut self) -> String {
-        let (order, equality, trace) = (self.pick(&ORDERS), self.pick(&ORDERS[..2]), self.random.below(60));
+        let order = self.pick(&ORDERS);
+        let equality = self.pick(&ORDERS[..2]);
+        let trace = self.random.below(60);
         match self.random.below(8) {
             0..3 => format!("span:childCount {order} {}", self.random.below(4)),
             3 => "nestedSetParent < 0".to_owned(),
@@ -341,7 +343,9 @@ impl Generator {
     }
 
     fn item_test(&mut self) -> String {
-        let (order, equality, target) = (self.pick(&ORDERS), self.pick(&ORDERS[..2]), self.random.below(4));
+        let order = self.pick(&ORDERS);
+        let equality = self.pick(&ORDERS[..2]);
+        let target = self.random.below(4);
         match self.random.below(10) {
             0..3 => self.text_test("event:name", &EVENTS),
             3 => self.text_test("event.level", &WORDS),

@@ -241,7 +241,8 @@ fn is_structural(query: &Query) -> bool {
 fn without_unions(query: &Query) -> Query {
     match query {
         Query::Binary(left, operator, right) => {
-            let (left, right) = (Box::new(without_unions(left)), Box::new(without_unions(right)));
+            let left = Box::new(without_unions(left));
+            let right = Box::new(without_unions(right));
             let (forth, back) = match *operator {
                 "&>>" => (">>", "<<"),
                 "&<<" => ("<<", ">>"),

@@ -191,7 +191,8 @@ fn has_zeros(answer: &Answer) -> bool {
 
 /// Returns the rewritten queries for Quorate and for Tempo, or `None` if one of the causes can't affect the query.
 fn rewritten(query: &Query, causes: &[&Known]) -> Option<[Query; 2]> {
-    let (mut ours, mut theirs) = (query.clone(), query.clone());
+    let mut ours = query.clone();
+    let mut theirs = query.clone();
     for (name, remedy) in causes {
         if *name == known::ITEMS && known::is_plain(&theirs) {
             return None;

@@ -60,7 +60,8 @@ impl Batch {
 
     #[inline]
     fn entry(&mut self, labels: &[u8], time_ns: u64, text: &[u8], metadata: &[u8]) {
-        let (seconds, nanos) = (time_ns / 1_000_000_000, time_ns % 1_000_000_000);
+        let seconds = time_ns / 1_000_000_000;
+        let nanos = time_ns % 1_000_000_000;
         let time_bytes = 2 + varint_bytes(seconds) + varint_bytes(nanos);
         let entry_bytes = 2 + time_bytes + 1 + varint_bytes(text.len() as u64) + text.len() + metadata.len();
         let out = self.next_entry(labels);
@@ -115,7 +116,9 @@ impl Batch {
     pub(super) fn clear(&mut self) {
         self.closed.clear();
         self.stream.clear();
-        (self.lines, self.split, self.retimed) = (0, 0, 0);
+        self.lines = 0;
+        self.split = 0;
+        self.retimed = 0;
     }
 
     /// Splits the lines of a body from [`Batch::compressed`] into two batches. The second is empty if there is only one
@@ -128,7 +131,8 @@ impl Batch {
                 fields(stream).skip(1).map(move |entry| (labels, entry))
             })
         };
-        let (mut halves, middle) = (<[Batch; 2]>::default(), entries().count().div_ceil(2));
+        let mut halves = <[Batch; 2]>::default();
+        let middle = entries().count().div_ceil(2);
         for (number, (labels, entry)) in entries().enumerate() {
             let half = &mut halves[usize::from(number >= middle)];
             field(half.next_entry(labels), SECOND, entry);

@@ -24,12 +24,14 @@ impl Clock {
     #[inline]
     pub(super) fn distinct(&mut self, time_ns: u64) -> u64 {
         if time_ns > self.given_ns {
-            (self.latest_ns, self.given_ns) = (time_ns, time_ns);
+            self.latest_ns = time_ns;
+            self.given_ns = time_ns;
             return time_ns;
         }
         self.shifted += 1;
         if time_ns >= self.latest_ns {
-            (self.latest_ns, self.given_ns) = (time_ns, self.given_ns + 1);
+            self.latest_ns = time_ns;
+            self.given_ns = self.given_ns + 1;
             return self.given_ns;
         }
         // The line is out of order. Moving it after the latest line could falsify its time by hours, so it gets a small
@@ -64,7 +66,8 @@ mod tests {
     proptest! {
         #[test]
         fn times_in_any_order_stay_close_and_become_distinct(times_ms in prop::collection::vec(1..6_u64, 0..200)) {
-            let (mut clock, mut seen) = (Clock::default(), HashSet::new());
+            let mut clock = Clock::default();
+            let mut seen = HashSet::new();
             for time_ms in times_ms {
                 let given_ns = clock.distinct(time_ms * 1_000_000);
                 prop_assert_eq!(given_ns / 1_000_000, time_ms);

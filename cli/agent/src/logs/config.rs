@@ -131,7 +131,9 @@ impl LogsConfig {
             let files = fields.list("files").iter();
             let config = LogsConfig {
                 files: files.map(|node| source(node, diagnostics, folder)).collect(),
-                journal: (fields.section("journal")).map(|node| journal(node, diagnostics, folder)),
+                journal: fields
+                    .section("journal")
+                    .map(|node| journal(node, diagnostics, folder)),
             };
             if config.is_empty() {
                 fields.error("expected `files` or `journal`");
@@ -192,7 +194,8 @@ fn glob(text: &str, folder: &Path) -> Result<Pattern, GlobError> {
 
 fn source(node: &Node, diagnostics: &Diagnostics, folder: &Path) -> Source {
     let mut fields = Fields::of(node, diagnostics);
-    let (paths, exclude) = (fields.one_or_more("paths"), fields.one_or_more("exclude"));
+    let paths = fields.one_or_more("paths");
+    let exclude = fields.one_or_more("exclude");
     if paths.is_empty() {
         fields.error("`paths` is missing");
     }
@@ -242,8 +245,12 @@ fn reading(fields: &mut Fields<'_>) -> Reading {
     let mut reading = Reading {
         format: choice(fields, "format", &formats).unwrap_or(default.format),
         encoding: choice(fields, "encoding", &encodings).flatten(),
-        line_end_timeout: (fields.read("line_end_timeout", duration)).unwrap_or(default.line_end_timeout),
-        time_format: (fields.read("time_format", time_format)).unwrap_or(default.time_format),
+        line_end_timeout: fields
+            .read("line_end_timeout", duration)
+            .unwrap_or(default.line_end_timeout),
+        time_format: fields
+            .read("time_format", time_format)
+            .unwrap_or(default.time_format),
         time_zone: fields.read("time_zone", zone).unwrap_or(default.time_zone),
         ..default
     };
@@ -262,8 +269,9 @@ fn reading(fields: &mut Fields<'_>) -> Reading {
                 reading.multiline = Multiline::FirstLine(Box::new(search));
             }
             reading.max_lines = fields.count("max_lines").unwrap_or(reading.max_lines);
-            reading.multiline_timeout =
-                (fields.read("timeout", duration)).unwrap_or(reading.multiline_timeout);
+            reading.multiline_timeout = fields
+                .read("timeout", duration)
+                .unwrap_or(reading.multiline_timeout);
             fields.finish();
         }
     }

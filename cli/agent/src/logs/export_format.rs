@@ -118,7 +118,8 @@ mod tests {
     fn text_and_binary_fields_are_read_in_pieces_of_any_size() {
         let export = b"__CURSOR=a\nOTHER\n\x02\0\0\0\0\0\0\0\n\n\nMESSAGE=x=1\n\n__CURSOR=b\nMESSAGE\n\x04\0\0\0\0\0\0\0y\n\nz\n\n";
         for size in 1..export.len() {
-            let (mut decoder, mut entries) = (Decoder::default(), Vec::new());
+            let mut decoder = Decoder::default();
+            let mut entries = Vec::new();
             for piece in export.chunks(size) {
                 decoder.feed(piece, |entry| entries.push(entry.values[..3].join(&b'|')));
             }

@@ -30,18 +30,26 @@ struct Follower<'a> {
 
 /// Reads until the sender of `stop` is dropped.
 pub(super) fn follow(options: &LogsOptions, queue: &Queue, places: Places, stop: &Receiver<()>) {
-    let (config, labels, max_open_files) = (&options.config, &options.labels, options.max_open_files);
-    let (stats, state, mut next_commit) = (&*queue.stats, &places.state, Instant::now());
+    let config = &options.config;
+    let labels = &options.labels;
+    let max_open_files = options.max_open_files;
+    let stats = &*queue.stats;
+    let state = &places.state;
+    let mut next_commit = Instant::now();
     let mut follower = Follower {
         files: Files::new(&config.files, labels, stats, max_open_files, state, next_commit),
-        journal: (config.journal.as_ref())
+        journal: config
+            .journal
+            .as_ref()
             .map(|source| Journal::new(source, labels, stats, state.journal.clone())),
         batch: Batch::default(),
         queue,
         places,
     };
     follower.files.label_by(options.pods.as_deref());
-    let (mut is_stalled, mut is_reported, mut next_report) = (false, false, next_commit);
+    let mut is_stalled = false;
+    let mut is_reported = false;
+    let mut next_report = next_commit;
     loop {
         let now = Instant::now();
         follower.files.scan_if_due(&mut follower.batch, now);
@@ -61,7 +69,8 @@ pub(super) fn follow(options: &LogsOptions, queue: &Queue, places: Places, stop:
                     tracing::warn!(
                         "reading has stopped, because {stall}; files that are deleted meanwhile may lose lines"
                     );
-                    (is_reported, next_report) = (true, now + STALL_REPORT);
+                    is_reported = true;
+                    next_report = now + STALL_REPORT;
                 }
                 None if std::mem::take(&mut is_reported) => tracing::info!("reading goes on"),
                 _ => {}

@@ -190,7 +190,8 @@ impl Places {
     }
 
     fn rewrite(&self) -> io::Result<(File, usize)> {
-        let (content, new) = (self.state.encoded(), self.folder.join("places.new"));
+        let content = self.state.encoded();
+        let new = self.folder.join("places.new");
         let mut file = File::create(&new)?;
         file.write_all(&content)?;
         file.sync_all()?;

@@ -19,7 +19,9 @@ pub fn preview_logs<E>(
     labels: &BTreeMap<String, String>,
     mut show: impl FnMut(&Line) -> Result<(), E>,
 ) -> Result<u64, E> {
-    let (stats, mut batch, now) = (Stats::default(), Batch::default(), Instant::now());
+    let stats = Stats::default();
+    let mut batch = Batch::default();
+    let now = Instant::now();
     let mut files = Files::new(&config.files, labels, &stats, 0, &State::default(), now);
     files.expect_no_growth();
     files.scan_if_due(&mut batch, now);

@@ -93,7 +93,8 @@ impl Queue {
         if !self.buffer.lock().has_room(batch.size_bytes()) {
             return Err(Stall::Full);
         }
-        let (body, mut buffer) = (batch.compressed(), self.buffer.lock());
+        let body = batch.compressed();
+        let mut buffer = self.buffer.lock();
         buffer.push_if(&body, |next| places.commit(next, changes))?;
         self.stats.buffer_bytes.set(buffer.bytes);
         self.stats.lines.add(batch.lines);

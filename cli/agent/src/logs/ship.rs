@@ -137,7 +137,8 @@ mod tests {
             urls: vec![node.url("/api/v1/write"); 2],
             tenant: None,
         };
-        let (mut batch, mut clock) = (Batch::default(), Clock::default());
+        let mut batch = Batch::default();
+        let mut clock = Clock::default();
         for text in texts {
             batch.push("{}", &mut clock, 1, text.as_bytes(), &[]);
         }

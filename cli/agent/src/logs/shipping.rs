@@ -38,11 +38,13 @@ impl Shipping {
         if options.config.is_empty() && !folder.exists() {
             return Ok(None);
         }
-        let (sender, stats) = (Sender::of_lines(remote)?, Arc::<Stats>::default());
+        let sender = Sender::of_lines(remote)?;
+        let stats = Arc::<Stats>::default();
         let (queue, places) = Queue::open(folder, options.max_buffer_bytes, stats.clone())?;
         let queue = Arc::new(queue);
         tasks.spawn(Shipper::new(sender, stats.clone()).keep_sending(queue.clone()));
-        let ((stop, stopping), (has_stopped, stopped)) = (mpsc::channel(), oneshot::channel());
+        let (stop, stopping) = mpsc::channel();
+        let (has_stopped, stopped) = oneshot::channel();
         if !options.config.is_empty() {
             std::thread::Builder::new().name("logs".into()).spawn(move || {
                 let run = || follow(&options, &queue, places, &stopping);

@@ -103,10 +103,8 @@ pub(super) async fn run(args: RestoreArgs, reader: TenantReader) -> anyhow::Resu
             .await?
             .with_context(|| format!("can't read the rules group of backup {backup}"))?;
     }
-    let (definitions, mut report) = (
-        &rows.definitions,
-        Report::new(args.dry_run, args.replace, args.only.clone()),
-    );
+    let definitions = &rows.definitions;
+    let mut report = Report::new(args.dry_run, args.replace, args.only.clone());
     let mut failures = Vec::new();
     for kind in kinds {
         let restored = match kind {

@@ -106,7 +106,8 @@ pub(super) async fn silences(
             .or_default()
             .push(other);
     }
-    let (mut batch, now_ms) = (Batch::new(), now_ms());
+    let mut batch = Batch::new();
+    let now_ms = now_ms();
     for (id, silence) in silences {
         if !report.selects(&[id]) {
             continue;
@@ -225,7 +226,8 @@ pub(super) async fn dashboards(
             )?;
             continue;
         }
-        let (json, mut current) = (text()?, Current::Missing);
+        let json = text()?;
+        let mut current = Current::Missing;
         if stored.iter().any(|other| other.uid == *uid) {
             let other = client.dashboard(uid).await?;
             let revision = other.summary.unwrap_or_default().revision;

@@ -48,7 +48,8 @@ async fn restore<R: Record>(
     report: &mut Report,
     read: impl FnOnce(i64, &mut dyn FnMut(R) -> bool) -> anyhow::Result<OmittedRecords> + Send + 'static,
 ) -> anyhow::Result<()> {
-    let (dry_run, noun) = (report.is_dry_run, R::NOUN);
+    let dry_run = report.is_dry_run;
+    let noun = R::NOUN;
     let retention_ms = store::<R>(client, Vec::new(), dry_run).await?.retention_ms;
     let from_ms = now_ms().saturating_sub_unsigned(retention_ms);
     let (total, omitted) = store_missing(client, dry_run, move |store| read(from_ms, store)).await?;

@@ -88,10 +88,8 @@ pub(super) async fn follow(
         state.earlier_from_ns = None;
         file.save(&state)?;
     }
-    let (mut follower, mut saved) = (
-        Follower::new(reader, &search.query, state.position.clone()),
-        Instant::now(),
-    );
+    let mut follower = Follower::new(reader, &search.query, state.position.clone());
+    let mut saved = Instant::now();
     loop {
         let lines = follower.next().await?;
         let has_lines = !lines.is_empty();

@@ -66,7 +66,8 @@ pub(super) async fn export(
 ) -> anyhow::Result<()> {
     let index =
         IndexPattern::parse(args.index.as_deref().unwrap_or(DEFAULT_INDEX)).context("invalid --index")?;
-    let (config, timeout) = (args.http_config_file.as_deref(), shared.connect.timeout());
+    let config = args.http_config_file.as_deref();
+    let timeout = shared.connect.timeout();
     let receiver = BulkReceiver::new(url, config, timeout, args.follow)?;
     let (client, cluster, tenant) = shared.connect.identified().await?;
     let reader = Reader {
@@ -80,10 +81,8 @@ pub(super) async fn export(
         url,
         &index.0,
     ))?);
-    let (mut writer, mut progress) = (
-        Writer::new(receiver, index, args.skip_refused),
-        Progress::default(),
-    );
+    let mut writer = Writer::new(receiver, index, args.skip_refused);
+    let mut progress = Progress::default();
     let outcome = if args.follow {
         let file = state_file(args.state_file.as_deref(), id)?;
         following::follow(&reader, &search, (id, &file), &mut writer, &mut progress).await

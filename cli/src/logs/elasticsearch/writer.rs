@@ -37,7 +37,8 @@ impl Writer {
             let index = self.index.name(document::time_of(line)?)?;
             documents.push(Document::new(&index, &id.to_string(), &document::source(line)?));
         }
-        let (mut existing, mut refused) = (Vec::new(), Vec::new());
+        let mut existing = Vec::new();
+        let mut refused = Vec::new();
         for ((id, line), outcome) in lines.iter().zip(self.receiver.create(&documents).await?) {
             match outcome {
                 Outcome::Created => self.created += 1,

@@ -132,14 +132,16 @@ impl BulkReceiver {
         let mut pending = VecDeque::from_iter(0..documents.len());
         let mut attempts = Attempts::new(self.max_attempts);
         while !pending.is_empty() {
-            let (mut body, mut sent) = (String::new(), Vec::new());
+            let mut body = String::new();
+            let mut sent = Vec::new();
             while let Some(&at) = pending.front().filter(|_| sent.len() < REQUEST_DOCUMENTS)
                 && (sent.is_empty() || body.len() + documents[at].0.len() <= self.request_bytes)
             {
                 body.push_str(&documents[at].0);
                 sent.extend(pending.pop_front());
             }
-            let (body_bytes, mut failure) = (body.len(), None);
+            let body_bytes = body.len();
+            let mut failure = None;
             match self.post(body, sent.len()).await? {
                 Reply::Items(items) => {
                     for (&at, item) in sent.iter().zip(items) {

@@ -84,7 +84,8 @@ impl Endpoint {
 
     /// The server, the status and the start of the body, for an error.
     pub fn summary(&self, response: &Response) -> String {
-        let (url, message) = (self.url.to_string(), String::from_utf8_lossy(&response.body));
+        let url = self.url.to_string();
+        let message = String::from_utf8_lossy(&response.body);
         let url = url.split('?').next().unwrap_or_default();
         let summary = format!("{url} answered {}: {:.1000}", response.status, message.trim());
         summary.trim_end_matches(": ").to_owned()

@@ -110,8 +110,8 @@ impl Destination {
                     .flush()
                     .and_then(|()| file.sync_data())
                     .context("can't write the file")?;
-                (checkpoint.file_bytes, checkpoint.written) =
-                    (file.stream_position()?, writer.written.clone());
+                checkpoint.file_bytes = file.stream_position()?;
+                checkpoint.written = writer.written.clone();
                 Ok(true)
             }
             Sink::Cluster(sender) => sender.drain().await.map(|()| sender.totals.refused() == 0),

@@ -80,7 +80,8 @@ impl<W: Write> Writer<W> {
                 .and_then(|waiting| waiting.pop_front_if(|exemplar| exemplar.timestamp <= *timestamp_ms));
             if let Some(exemplar) = exemplar {
                 let pairs = exemplar.labels.iter().map(|label| (&*label.name, &*label.value));
-                let (value, time) = (number(exemplar.value), seconds(exemplar.timestamp));
+                let value = number(exemplar.value);
+                let time = seconds(exemplar.timestamp);
                 write!(self.out, " # {{{}}} {value} {time}", pair_texts(pairs).join(","))?;
                 self.written.exemplars += 1;
             }
@@ -132,7 +133,8 @@ fn is_plain(name: &str, colon: bool) -> bool {
 }
 
 fn label_text<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> String {
-    let (mut name, mut others) = (None, Vec::new());
+    let mut name = None;
+    let mut others = Vec::new();
     for (label, value) in labels {
         match label {
             "__name__" => name = Some(value),

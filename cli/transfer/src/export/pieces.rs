@@ -73,7 +73,8 @@ impl Plan {
         let known = |metric: &String| self.expected.remove_entry(metric);
         self.expected = metrics.iter().filter_map(known).collect();
         self.metrics = metrics.into();
-        (self.start_ms, self.end_ms) = (*times_ms.start(), *times_ms.end());
+        self.start_ms = *times_ms.start();
+        self.end_ms = *times_ms.end();
         self.next_ms = self.start_ms;
     }
 
@@ -101,13 +102,15 @@ impl Plan {
             start_ms: self.next_ms,
             end_ms: self.end_ms,
         };
-        let (mut bytes, mut names) = (self.expected_of(first), first.len());
+        let mut bytes = self.expected_of(first);
+        let mut names = first.len();
         if bytes > PIECE_BYTES / 2.0 {
             let length_ms = (self.length_ms() * PIECE_BYTES / 2.0 / bytes) as i64;
             piece.end_ms = self.end_ms.min(self.next_ms + length_ms.max(1) - 1);
         } else if self.next_ms == self.start_ms {
             let fits = |metric: &&String| {
-                (bytes, names) = (bytes + self.expected_of(metric), names + metric.len() + 1);
+                bytes = bytes + self.expected_of(metric);
+                names = names + metric.len() + 1;
                 bytes <= PIECE_BYTES / 2.0 && names <= NAMES_BYTES
             };
             piece
@@ -166,7 +169,8 @@ mod tests {
     /// Runs a plan whose metrics have the given bytes per millisecond. Returns the pieces that fit, and the number that
     /// didn't.
     fn walk(plan: &mut Plan, bytes_per_ms: impl Fn(&str) -> f64) -> (Vec<Piece>, usize) {
-        let (mut pieces, mut wasted) = (Vec::new(), 0);
+        let mut pieces = Vec::new();
+        let mut wasted = 0;
         while let Some(piece) = plan.next() {
             let rate: f64 = piece.metrics.iter().map(|metric| bytes_per_ms(metric)).sum();
             if piece.can_be_cut() && rate * (piece.end_ms - piece.start_ms + 1) as f64 > PIECE_BYTES {

@@ -87,7 +87,8 @@ impl Receiver {
             return Ok(());
         }
         let message = String::from_utf8_lossy(&response.body);
-        let (summary, wait) = (self.endpoint.summary(&response), retry_after(&response));
+        let summary = self.endpoint.summary(&response);
+        let wait = retry_after(&response);
         let behind = || anyhow::anyhow!("{summary}\n{BEHIND}");
         Err(match response.status.as_u16() {
             408 | 429 => Failure::Throttled(anyhow::Error::msg(summary), wait),

@@ -33,8 +33,10 @@ impl Body {
             self.push(labels, run, &[]);
             return self.push(labels, None, exemplars);
         }
-        let (from, samples) = (self.bytes.len(), self.samples);
-        let (mut series, mut field) = (Vec::with_capacity(256), Vec::new());
+        let from = self.bytes.len();
+        let samples = self.samples;
+        let mut series = Vec::with_capacity(256);
+        let mut field = Vec::new();
         for (name, value) in labels.iter() {
             field.clear();
             push_bytes(&mut field, 1, name.as_bytes());
@@ -110,7 +112,8 @@ impl Run<'_> {
 /// that are out of order. It treats an empty float histogram, such as a stale marker, as an integer histogram, so those
 /// form runs of their own.
 pub(super) fn runs(series: &SeriesData) -> impl Iterator<Item = Run<'_>> {
-    let (mut timestamps_ms, mut values) = (&series.timestamps_ms[..], &series.values[..]);
+    let mut timestamps_ms = &series.timestamps_ms[..];
+    let mut values = &series.values[..];
     let mut histograms = &series.histograms[..];
     let is_empty =
         |histogram: &Histogram| !matches!(histogram.count, Some(Count::CountFloat(count)) if count > 0.0);
@@ -125,7 +128,8 @@ pub(super) fn runs(series: &SeriesData) -> impl Iterator<Item = Run<'_>> {
                 values.split_off(..count)?,
             ));
         }
-        let (first, until_ms) = (histograms.first()?, timestamps_ms.first().unwrap_or(&i64::MAX));
+        let first = histograms.first()?;
+        let until_ms = timestamps_ms.first().unwrap_or(&i64::MAX);
         let belongs = |next: &&Histogram| next.timestamp <= *until_ms && is_empty(next) == is_empty(first);
         let count = histograms.iter().take(RUN_HISTOGRAMS).take_while(belongs).count();
         histograms.split_off(..count).map(Run::Histograms)

@@ -63,7 +63,9 @@ impl Source {
         times_ms: RangeInclusive<i64>,
     ) -> anyhow::Result<Option<(RangeInclusive<i64>, Vec<String>)>> {
         let (mut start_ms, end_ms) = times_ms.into_inner();
-        let (mut hours, mut is_near, mut failures) = (1, false, Failures::default());
+        let mut hours = 1;
+        let mut is_near = false;
+        let mut failures = Failures::default();
         while start_ms <= end_ms {
             let range_ms = hours_from(start_ms, hours, end_ms);
             match self.query_metrics(&range_ms, "").await {
@@ -92,14 +94,16 @@ impl Source {
         more: &str,
     ) -> anyhow::Result<Vec<String>> {
         let (mut start_ms, end_ms) = times_ms.into_inner();
-        let (mut hours, mut failures) = ((end_ms - start_ms) / HOUR_MS + 2, Failures::default());
+        let mut hours = (end_ms - start_ms) / HOUR_MS + 2;
+        let mut failures = Failures::default();
         let mut metrics = BTreeSet::new();
         while start_ms <= end_ms {
             let range_ms = hours_from(start_ms, hours, end_ms);
             match self.query_metrics(&range_ms, more).await {
                 Ok(found) => {
                     metrics.extend(found);
-                    (start_ms, failures) = (range_ms.end() + 1, Failures::default());
+                    start_ms = range_ms.end() + 1;
+                    failures = Failures::default();
                 }
                 Err(error) => {
                     failures.retry(error, hours > 1).await?;
@@ -166,7 +170,8 @@ impl Source {
 
     /// Reads a piece. Returns `None` if it takes more than `max_bytes`.
     async fn read(&self, piece: &Piece, max_bytes: f64) -> Result<Option<Vec<SeriesData>>, ClientError> {
-        let (mut all, mut bytes) = (Vec::new(), 0.0);
+        let mut all = Vec::new();
+        let mut bytes = 0.0;
         for selector in self.selectors(&any_of(&piece.metrics)) {
             let end_ms = query_end(piece.end_ms);
             let mut stream = self

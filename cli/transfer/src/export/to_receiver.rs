@@ -131,7 +131,8 @@ impl Export<'_> {
             .collect();
         let mut pass = 0;
         while !left.is_empty() {
-            let (mut body, mut last) = (Body::default(), None);
+            let mut body = Body::default();
+            let mut last = None;
             for (labels, runs) in &mut left {
                 let Some(run) = runs.next() else { continue };
                 let exemplars = due(&mut self.exemplars, labels, run.last_ms());

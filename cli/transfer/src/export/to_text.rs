@@ -65,13 +65,16 @@ pub(super) async fn export(
     let ordered = families
         .iter()
         .flat_map(|family| family.metrics.iter().map(move |metric| (metric, family)));
-    let places: HashMap<&str, (usize, &Family)> = (ordered.clone().enumerate())
+    let places: HashMap<&str, (usize, &Family)> = ordered
+        .clone()
+        .enumerate()
         .map(|(place, (metric, family))| (metric.as_str(), (place, family)))
         .collect();
     let mut exemplars = job.source.exemplars(&times_ms).await?;
     let all_exemplars: u64 = exemplars.values().map(|waiting| waiting.len() as u64).sum();
 
-    let (mut plan, position) = (Plan::default(), &job.state.position);
+    let mut plan = Plan::default();
+    let position = &job.state.position;
     let left = ordered
         .map(|(metric, _)| metric)
         .filter(|metric| !position.done.contains(*metric));

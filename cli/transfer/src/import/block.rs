@@ -219,7 +219,8 @@ impl Block {
         out.samples.clear();
         out.histograms.clear();
         for _ in 0..cursor.uvarint()? {
-            let (name, value) = (cursor.uvarint()?, cursor.uvarint()?);
+            let name = cursor.uvarint()?;
+            let value = cursor.uvarint()?;
             let label = (self.symbols.get(name)?, self.symbols.get(value)?);
             out.labels.push((label.0.to_owned(), label.1.to_owned()));
         }
@@ -286,7 +287,8 @@ fn open_index(file: File) -> anyhow::Result<(File, Symbols, u64, u64)> {
     for _ in 0..6 {
         offsets.push(cursor.u64()?);
     }
-    let (symbols, series) = (offsets[0], offsets[1]);
+    let symbols = offsets[0];
+    let series = offsets[1];
     // What follows the series depends on the version of Prometheus.
     let end = offsets.iter().copied().filter(|offset| *offset > series).min();
     let end = end.context("it has nothing behind its series")?;
@@ -358,7 +360,8 @@ fn read_chunk(
     buffer: &mut Vec<u8>,
     out: &mut BlockSeries,
 ) -> anyhow::Result<()> {
-    let (segment, offset) = (reference >> 32, reference & 0xffff_ffff);
+    let segment = reference >> 32;
+    let offset = reference & 0xffff_ffff;
     let file = usize::try_from(segment).ok().and_then(|at| segments.get(at));
     let file = file.with_context(|| format!("there is no segment {}", segment + 1))?;
     buffer.resize(4_096, 0);

@@ -52,7 +52,8 @@ impl Import {
                 continue;
             }
             if self.state.block.as_ref() != Some(&meta.ulid) {
-                (self.state.block, self.state.done) = (Some(meta.ulid.clone()), 0);
+                self.state.block = Some(meta.ulid.clone());
+                self.state.done = 0;
             }
             let refused = self.sender.totals.refused();
             let read = self.block(path, meta).await?;
@@ -62,7 +63,8 @@ impl Import {
                 self.state.blocks.insert(meta.ulid.clone());
             }
             damaged.extend(read.err().map(|error| (path.clone(), error)));
-            (self.state.block, self.state.done) = (None, 0);
+            self.state.block = None;
+            self.state.done = 0;
             self.save()?;
         }
         if damaged.is_empty() {
@@ -86,7 +88,8 @@ impl Import {
             Err(error) => return Ok(Err(error)),
         };
         let mut series = BlockSeries::default();
-        let (mut number, refused) = (0, self.sender.totals.refused());
+        let mut number = 0;
+        let refused = self.sender.totals.refused();
         loop {
             match block.next(&mut series) {
                 Ok(true) => number += 1,
@@ -138,7 +141,8 @@ impl Import {
 
     /// Sends a series' floats and histograms interleaved in time order, as the cluster requires.
     async fn add(&mut self, series: &BlockSeries) -> anyhow::Result<()> {
-        let (mut numbers, mut histograms) = (series.samples.as_slice(), series.histograms.as_slice());
+        let mut numbers = series.samples.as_slice();
+        let mut histograms = series.histograms.as_slice();
         while !numbers.is_empty() || !histograms.is_empty() {
             let until_ms = histograms.first().map_or(i64::MAX, |first| first.timestamp);
             let (run, rest) = numbers.split_at(numbers.partition_point(|(t, _)| *t <= until_ms));

@@ -53,7 +53,8 @@ impl State {
 
     /// Adapts the state to a time range. It is reset if the previous run covered less than that range.
     pub(super) fn within(mut self, wanted_ms: &RangeInclusive<i64>) -> State {
-        let (start_ms, end_ms) = (*wanted_ms.start(), *wanted_ms.end());
+        let start_ms = *wanted_ms.start();
+        let end_ms = *wanted_ms.end();
         if self
             .times_ms
             .is_some_and(|(first_ms, last_ms)| start_ms < first_ms || end_ms > last_ms)
@@ -97,7 +98,8 @@ mod tests {
         let open = |tenant| State::new("c", tenant, &source).open(Some(&path), &source);
         let (state_file, mut state) = open("t").unwrap();
         state.blocks.insert("A".into());
-        (state.block, state.done) = (Some("B".into()), 7);
+        state.block = Some("B".into());
+        state.done = 7;
         state.text = Some(Position {
             lines: 3,
             checksum: 4,

@@ -86,7 +86,8 @@ fn first_field(text: &[u8]) -> Option<usize> {
 fn in_json<'a>(mut rest: &'a [u8], fields: &mut Fields<'a>) -> Option<()> {
     let best = &mut fields.best;
     // An object's fields are read only if all enclosing objects are read too.
-    let (mut depth, mut read_depth) = (0_usize, 0);
+    let mut depth = 0_usize;
+    let mut read_depth = 0;
     let mut is_in_level = false;
     while !best.is_final() {
         let byte;
@@ -139,7 +140,8 @@ fn scalar(json: &[u8]) -> Option<&[u8]> {
 
 /// Offers the logfmt fields to `best`, up to the first syntax error.
 fn in_logfmt(text: &str, best: &mut Best) -> Option<()> {
-    let (mut pairs, mut buffer) = (Pairs::of(text), Vec::new());
+    let mut pairs = Pairs::of(text);
+    let mut buffer = Vec::new();
     while !best.is_final() {
         let (name, value) = pairs.read(&mut buffer).ok()??;
         // An application's `priority=critical` is too common to be taken for a level.

@@ -29,7 +29,8 @@ fn is_in_word(byte: u8) -> bool {
 }
 
 pub(super) fn first(text: &[u8]) -> Option<Found> {
-    let (mut at, mut is_first) = (0, true);
+    let mut at = 0;
+    let mut is_first = true;
     while let rest @ [byte, ..] = &text[at..] {
         if !is_in_word(*byte) {
             at += separator_length(&text[..at], rest);

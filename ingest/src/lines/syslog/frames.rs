@@ -69,7 +69,8 @@ impl Framer {
         }
         self.message.clear();
         self.message.shrink_to(KEPT_BYTES);
-        (self.state, self.cut_bytes) = (State::Start, 0);
+        self.state = State::Start;
+        self.cut_bytes = 0;
     }
 
     /// Examines a byte at the start of a frame. Returns whether the byte was consumed.

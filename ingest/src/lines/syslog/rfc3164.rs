@@ -64,7 +64,8 @@ fn host(message: &mut Message<'_>) {
         // UniFi's devices name themselves twice.
         let (second, after) = word(rest);
         let is_repeated = second == name && word(after).0.ends_with(b":");
-        (message.host, message.text) = (name, if is_repeated { after } else { &start[name.len()..] });
+        message.host = name;
+        message.text = if is_repeated { after } else { &start[name.len()..] };
     }
 }
 
@@ -104,7 +105,8 @@ fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
             continue;
         }
         if let Some((time, rest)) = time(text, times) {
-            (message.time, message.text) = (time, after_separator(rest));
+            message.time = time;
+            message.text = after_separator(rest);
             return Some(message);
         }
         if mnemonic(text).is_some() {
@@ -155,7 +157,9 @@ fn tag(message: &mut Message<'_>) {
     // A number here is a counter. As an app name, it would put each message into its own stream.
     let is_name = app.len() <= MAX_NAME_BYTES && !app.iter().all(u8::is_ascii_digit);
     if is_name && procid.len() <= MAX_NAME_BYTES {
-        (message.app, message.procid, message.text) = (app, procid, after_separator(rest));
+        message.app = app;
+        message.procid = procid;
+        message.text = after_separator(rest);
     }
 }
 

@@ -26,7 +26,10 @@ pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>
             _ => Some(part),
         }
     };
-    let (host, app, procid, msgid) = (next()?, next()?, next()?, next()?);
+    let host = next()?;
+    let app = next()?;
+    let procid = next()?;
+    let msgid = next()?;
     let (structured_data, text) = match rest {
         [b'-'] => (&b""[..], &b""[..]),
         [b'-', b' ', text @ ..] => (&b""[..], text),
@@ -93,7 +96,8 @@ pub(super) fn add_fields(structured_data: &[u8], builder: &mut Builder) -> Resul
         parameters.push((id, name, value));
     });
     parameters.sort_by_key(|(id, name, _)| (*id, *name));
-    let (mut key, mut joined) = (Vec::new(), Vec::new());
+    let mut key = Vec::new();
+    let mut joined = Vec::new();
     for repeats in parameters.chunk_by(|one, next| (one.0, one.1) == (next.0, next.1)) {
         let (id, name, _) = repeats[0];
         key.clear();

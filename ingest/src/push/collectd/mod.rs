@@ -60,13 +60,15 @@ impl Identifier {
 fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), PushError> {
     const SHAPE: &str = "expected PUTVAL host/plugin/type time:value";
     let mut rest = std::str::from_utf8(line).map_err(|_| "it is not UTF-8")?;
-    let (verb, path) = (word(&mut rest), word(&mut rest));
+    let verb = word(&mut rest);
+    let path = word(&mut rest);
     let mut parts = path.splitn(3, '/').filter(|part| !part.is_empty());
     let [Some(host), Some(plugin), Some(kind)] = std::array::from_fn(|_| parts.next()) else {
         return Err(SHAPE.into());
     };
     let [plugin, kind] = [plugin, kind].map(|part| part.split_once('-').unwrap_or((part, "")));
-    let (endings, mut samples) = (sources::endings(kind.0), Vec::new());
+    let endings = sources::endings(kind.0);
+    let mut samples = Vec::new();
     while !rest.is_empty() {
         let reading = word(&mut rest);
         if reading.contains('=') {
@@ -107,7 +109,9 @@ fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), PushError> {
 
 /// Takes the next word. In quotes it may have blanks, and a backslash escapes.
 fn word(rest: &mut &str) -> String {
-    let (mut word, mut is_quoted, mut characters) = (String::new(), false, rest.chars());
+    let mut word = String::new();
+    let mut is_quoted = false;
+    let mut characters = rest.chars();
     while let Some(character) = characters.next() {
         match character {
             '"' => is_quoted = !is_quoted,
@@ -134,7 +138,9 @@ fn value_list(sink: &mut Sink<'_>, item: Json<'_>) -> Result<(), PushError> {
     ])?;
     let [host, plugin, plugin_instance, type_name, type_instance] =
         texts.map(|text| text.text().unwrap_or_default());
-    let (values, kinds, sources) = (values.column(sink)?, kinds.column(sink)?, sources.column(sink)?);
+    let values = values.column(sink)?;
+    let kinds = kinds.column(sink)?;
+    let sources = sources.column(sink)?;
     if plugin.is_empty()
         || type_name.is_empty()
         || values.len() != kinds.len()

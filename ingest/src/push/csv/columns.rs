@@ -66,7 +66,8 @@ pub(super) enum TimeFormat {
 
 impl<'a> Columns<'a> {
     pub(super) fn parse(format: &'a str) -> Result<Columns<'a>, DecodeError> {
-        let (mut columns, mut seen) = (Columns::default(), BTreeSet::new());
+        let mut columns = Columns::default();
+        let mut seen = BTreeSet::new();
         for entry in format.split(',') {
             columns.add(entry.trim(), &mut seen).map_err(|what| {
                 DecodeError::Unreadable(format!("format has {}: {what}", shown(entry.as_bytes())))

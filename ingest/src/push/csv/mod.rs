@@ -53,7 +53,9 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
     let mut table = Table::new(body, &sink.context)?;
     let default_ms = sink.context.given_time_ms()?;
     let line_end = if body.contains(&b'\n') { b'\n' } else { b'\r' };
-    let (mut rest, mut number, mut header) = (body, 1, None);
+    let mut rest = body;
+    let mut number = 1;
+    let mut header = None;
     let mut comment = None;
     while !rest.is_empty() {
         let start = rest;
@@ -217,7 +219,9 @@ impl<'a> Table<'a> {
             if let Some(other) = indexes.get(&name.to_ascii_lowercase())
                 && !self.row.cell(*index).eq_ignore_ascii_case(name)
             {
-                let (name, index, other) = (shown(name), index + 1, other + 1);
+                let name = shown(name);
+                let index = index + 1;
+                let other = other + 1;
                 let what =
                     format!("format has {name} in column {index}, but the header has it in column {other}");
                 return Err(DecodeError::Unreadable(what).into());
@@ -318,7 +322,8 @@ fn choice(context: &Context<'_>, parameter: &str, signs: &[(&str, u8)]) -> Resul
         .find(|(name, sign)| given == *name || given.as_bytes() == [*sign]);
     found.map(|(_, sign)| Some(*sign)).ok_or_else(|| {
         let names: Vec<_> = signs.iter().map(|(name, _)| *name).collect();
-        let (names, found) = (names.join(", "), shown(given.as_bytes()));
+        let names = names.join(", ");
+        let found = shown(given.as_bytes());
         DecodeError::Unreadable(format!(
             "expected {parameter} to be one of {names}; found {found}"
         ))

@@ -49,9 +49,12 @@ impl Row {
     pub(super) fn read<'a>(&mut self, mut rest: &'a [u8]) -> &'a [u8] {
         self.reader.reset();
         self.cells.clear();
-        (self.width, self.filled_width) = (0, 0);
-        (self.has_wrong_quotes, self.may_split_a_number) = (false, false);
-        let (mut end, mut before) = (0, &[][..]);
+        self.width = 0;
+        self.filled_width = 0;
+        self.has_wrong_quotes = false;
+        self.may_split_a_number = false;
+        let mut end = 0;
+        let mut before = &[][..];
         loop {
             rest = &rest[rest.iter().take_while(|byte| **byte == b' ').count()..];
             let start = end;

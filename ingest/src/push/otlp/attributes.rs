@@ -130,7 +130,9 @@ impl PointLabels {
         max: usize,
     ) -> Result<(), PushError> {
         self.labels.copy_from(&shared.all);
-        let (mut rest, mut count, mut collides) = (point, 0, false);
+        let mut rest = point;
+        let mut count = 0;
+        let mut collides = false;
         while let Some(pair) = rest.next_of(field)? {
             count += 1;
             if count > max.min(MAX_LABELS) {

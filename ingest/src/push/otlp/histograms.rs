@@ -128,7 +128,9 @@ impl Side {
     /// and empty buckets are left out.
     fn of(buckets: impl Iterator<Item = (i64, u64)>) -> Result<Side, PushError> {
         let filled: Vec<_> = buckets.filter(|(_, count)| *count > 0).collect();
-        let (mut side, mut end, mut before) = (Side::default(), 0, 0);
+        let mut side = Side::default();
+        let mut end = 0;
+        let mut before = 0;
         for same in filled.chunk_by(|one, next| one.0 == next.0) {
             let index = same[0].0;
             let count = same
@@ -143,7 +145,8 @@ impl Side {
                 }),
             }
             side.differences.push(count - before);
-            (end, before) = (index + 1, count);
+            end = index + 1;
+            before = count;
         }
         Ok(side)
     }

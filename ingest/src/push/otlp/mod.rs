@@ -60,8 +60,10 @@ pub(super) fn decode_json(body: &[u8], sink: &mut Sink<'_>) -> Result<(), Decode
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     let translation = &sink.context.naming.otlp;
-    let (mut request, mut position) = (Message::new(body), 0);
-    let (mut points, mut name) = (Points::default(), names::MetricName::default());
+    let mut request = Message::new(body);
+    let mut position = 0;
+    let mut points = Points::default();
+    let mut name = names::MetricName::default();
     while let Some(mut of_resource) = request.next_of(fields::REQUEST_RESOURCE_METRICS)? {
         position += 1;
         let [resource] = of_resource.parts()?;
@@ -89,7 +91,8 @@ fn walk_metric(
     points: &mut Points,
     sink: &mut Sink<'_>,
 ) -> Result<(), DecodeError> {
-    let (mut texts, mut data) = ([&b""[..]; 3], None);
+    let mut texts = [&b""[..]; 3];
+    let mut data = None;
     while let Some(field) = message.field()? {
         match field {
             (number @ (NAME | DESCRIPTION | UNIT), Field::Bytes(text)) => {

@@ -73,7 +73,8 @@ impl Points {
             is_stale,
             sink,
         };
-        let (count, sum) = (value_or_count.unwrap_or(0), sum.map(f64::from_bits));
+        let count = value_or_count.unwrap_or(0);
+        let sum = sum.map(f64::from_bits);
         point.check(sum)?;
         match metric.kind {
             Kind::Gauge | Kind::Counter | Kind::UpDownCounter => {
@@ -221,9 +222,8 @@ fn read_exemplars(mut point: Message<'_>, field: u32) -> Result<Vec<Exemplar>, D
         let ids = ids.filter(|(_, id)| id.len() <= 16 && id.iter().any(|byte| *byte != 0));
         let hex = |id: &[u8]| id.iter().map(|byte| format!("{byte:02x}")).collect();
         let mut labels: Vec<(String, String)> = ids.map(|(name, id)| (name.into(), hex(id))).collect();
-        let (ids, text) = (labels.len(), |bytes: &[u8]| {
-            String::from_utf8_lossy(bytes).into_owned()
-        });
+        let ids = labels.len();
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         labels.extend(
             sorted(message, fields::EXEMPLAR_FILTERED_ATTRIBUTES)?
                 .iter()

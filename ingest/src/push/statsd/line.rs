@@ -48,7 +48,8 @@ impl<'a> Line<'a> {
             return Err(MALFORMED);
         }
         let has_tags_in_name = name.len() < head.len();
-        let (mut parts, mut time_ms) = (SmallVec::<ValueGroup<'a>, 1>::new(), None);
+        let mut parts = SmallVec::<ValueGroup<'a>, 1>::new();
+        let mut time_ms = None;
         // The values whose type has not been read yet. A colon after a type or a rate begins the next values.
         let mut waiting = Some(values);
         for section in sections {

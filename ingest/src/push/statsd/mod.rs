@@ -98,7 +98,8 @@ impl Gathered {
 
     /// Adds the values of one kind from a line.
     fn gather(&mut self, line: &Line<'_>, kind: Kind, context: &Context<'_>) -> Result<(), &'static str> {
-        let (name, labels) = (&*line.name, &line.labels);
+        let name = &*line.name;
+        let labels = &line.labels;
         let mut key = Vec::with_capacity(16 + name.len() + labels.bytes().len());
         key.push(kind as u8);
         key.extend(line.time_ms.unwrap_or(0).to_le_bytes());
@@ -197,7 +198,8 @@ impl Series {
     }
 
     fn put(&self, sink: &mut Sink<'_>) -> Result<(), PushError> {
-        let ((name, labels), now_ms) = (&*self.identity, sink.context.now_ms);
+        let (name, labels) = &*self.identity;
+        let now_ms = sink.context.now_ms;
         let time_ms = match (self.time_ms, &self.state) {
             (None, _) => now_ms,
             // Equal deltas at one time count as a resend. So the millisecond differs by node and by flush.
@@ -248,7 +250,8 @@ impl State {
 impl Timer {
     fn put(&self, timestamp_ms: i64, sink: &mut Sink<'_>) -> Result<(), PushError> {
         let [negative, positive] = self.sides.each_ref().map(|side| {
-            let (mut spans, mut end) = (Vec::<BucketSpan>::new(), 0);
+            let mut spans = Vec::<BucketSpan>::new();
+            let mut end = 0;
             for index in side.keys() {
                 match spans.last_mut() {
                     Some(span) if *index == end => span.length += 1,

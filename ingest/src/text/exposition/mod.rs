@@ -144,9 +144,12 @@ fn read_text(
         wrong(lines.count(), "the line is not UTF-8")
     })?;
     super::check_line_ends(body).map_err(|what| wrong(1, what))?;
-    let (mut number, mut has_ended, mut bound_label) = (0, false, None);
+    let mut number = 0;
+    let mut has_ended = false;
+    let mut bound_label = None;
     let needs_descriptions = reader.needs_descriptions();
-    let (text, mut start) = (text.trim_start_matches('\u{feff}'), 0);
+    let text = text.trim_start_matches('\u{feff}');
+    let mut start = 0;
     for end in memchr::memchr_iter(b'\n', text.as_bytes()).chain([text.len()]) {
         number += 1;
         let mut line = Line::new(&text[start..end], number);

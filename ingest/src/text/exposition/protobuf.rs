@@ -41,7 +41,8 @@ pub(super) fn read(
     classic_too: bool,
     reader: &mut dyn ExpositionReader,
 ) -> Result<(), ExpositionError> {
-    let (mut pos, mut series) = (0, String::new());
+    let mut pos = 0;
+    let mut series = String::new();
     while pos < body.len() {
         let family = Checked::delimited(body, &mut pos)?;
         let name = family.text(1)?;
@@ -138,7 +139,8 @@ impl Metric<'_> {
 
     /// Reads the native part of a histogram. Returns `false` if it has none.
     fn native(&mut self, histogram: Checked<'_>, is_gauge: bool) -> Result<bool, ExpositionError> {
-        let (negative_spans, positive_spans) = (spans(histogram, 9)?, spans(histogram, 12)?);
+        let negative_spans = spans(histogram, 9)?;
+        let positive_spans = spans(histogram, 12)?;
         let has_zero_bucket =
             histogram.double(6) > 0.0 || histogram.integer(7) > 0 || histogram.double(8) > 0.0;
         if negative_spans.is_empty() && positive_spans.is_empty() && !has_zero_bucket {

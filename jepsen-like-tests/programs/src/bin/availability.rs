@@ -110,7 +110,8 @@ fn run(args: &Args) -> Result<bool> {
         options.binary.display(),
         options.seed
     );
-    let (mut is_good, seconds) = (true, Duration::from_secs);
+    let mut is_good = true;
+    let seconds = Duration::from_secs;
     let mut print = |report: Report| {
         println!("{report}\n");
         is_good &= report.is_good();
@@ -145,7 +146,8 @@ fn run(args: &Args) -> Result<bool> {
 
 /// The cuts, sorted by the size of their cluster.
 fn chosen_cuts(args: &Args, seed: u64) -> Result<Vec<Cut>> {
-    let (mut cuts, mut rng) = (args.cut.clone(), StdRng::seed_from_u64(seed));
+    let mut cuts = args.cut.clone();
+    let mut rng = StdRng::seed_from_u64(seed);
     if cuts.is_empty() {
         cuts.extend(Cut::all_of_three(&mut rng).into_iter().take(args.three.into()));
         cuts.extend((0..args.five).map(|_| Cut::of_five(&mut rng)));

@@ -98,7 +98,8 @@ fn arguments() -> Result<Option<Arguments>> {
         match word.as_str() {
             "--only" => {
                 let name = value()?;
-                let (played, simulated) = (mutants::find(&name), mutants::find_simulated(&name));
+                let played = mutants::find(&name);
+                let simulated = mutants::find_simulated(&name);
                 let tested: Vec<&Tested> = TESTED.iter().filter(|(mutant, ..)| *mutant == name).collect();
                 let operated = OPERATED.iter().find(|(mutant, ..)| *mutant == name);
                 ensure!(

@@ -105,7 +105,8 @@ impl Prober for Agent {
     fn with_link<T>(&self, node: u64, change: impl FnOnce(&mut Connectivity) -> T) -> T {
         let mut table = self.table.lock();
         let changed = change(&mut table);
-        let (pair, round_trip) = ((self.node, node), table.round_trip(node, R::now()));
+        let pair = (self.node, node);
+        let round_trip = table.round_trip(node, R::now());
         self.world.hub.impair(|links| {
             links.round_trips.insert(pair, round_trip.unwrap_or_default());
             links.shared.remove(&pair);
@@ -124,7 +125,8 @@ impl Agent {
     async fn probe(self: Arc<Self>, peer: Arc<Agent>) {
         let hub = &self.world.hub;
         loop {
-            let (began, path) = (R::now(), hub.impair(|links| links.path(self.node, peer.node)));
+            let began = R::now();
+            let path = hub.impair(|links| links.path(self.node, peer.node));
             let report = self.table.lock().report(1, began);
             let is_padded = self.table.lock().take_need_for_padding(peer.node, began);
             let bytes = if is_padded { PADDED_BYTES } else { 0 };

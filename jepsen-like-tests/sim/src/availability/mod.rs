@@ -72,7 +72,8 @@ pub(crate) async fn play(world: &Arc<World>, case: &Case) {
 }
 
 async fn inflict(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration) {
-    let (hub, trouble) = (&world.hub, &case.trouble);
+    let hub = &world.hub;
+    let trouble = &case.trouble;
     let all = links_of(case.nodes);
     let of = |node| {
         all.clone()
@@ -170,7 +171,8 @@ async fn inflict(world: &Arc<World>, agents: &Agents, case: &Case, until: Durati
 /// Proposes an entry at a node, and gets a read index if that is committed.
 fn write_at(world: &Arc<World>, node: Address, order: Order) -> impl Future<Output = WriteResponse> + use<> {
     let task = world.running(node).map(|running| {
-        let (world, group) = (world.clone(), running.group.clone());
+        let world = world.clone();
+        let group = running.group.clone();
         running.life.spawn(async move {
             let response = node::write(world, node, group.clone(), order, ATTEMPT_TIMEOUT).await;
             let is_unreadable = matches!(response, WriteResponse::Done(..))
@@ -193,7 +195,8 @@ fn write_at(world: &Arc<World>, node: Address, order: Order) -> impl Future<Outp
 /// Whether a request at `node` succeeds in time. The node asks its own replica first, if it has one, and then follows
 /// the hints about the leader.
 async fn serves(world: &Arc<World>, node: Address, agent: &Arc<Agent>) -> bool {
-    let (deadline, nodes) = (R::now() + REQUEST_TIMEOUT, world.nodes());
+    let deadline = R::now() + REQUEST_TIMEOUT;
+    let nodes = world.nodes();
     let is_usable = |other: Address| agent.table.lock().is_usable(other);
     let first = if nodes.contains(&node) { node } else { FIRST_LEADER };
     let mut guesses = nodes.iter().copied().cycle();
@@ -238,14 +241,18 @@ fn stale_leader(world: &World, case: &Case) -> Option<Address> {
         })
     };
     let calls_all = |node| links.iter().all(|(from, _)| *from != node);
-    (world.nodes().into_iter()).find(|node| *node != leader && calls_all(*node) && leads(*node))
+    world
+        .nodes()
+        .into_iter()
+        .find(|node| *node != leader && calls_all(*node) && leads(*node))
 }
 
 /// The checker of a broken rule, and the details.
 type Broken = (&'static str, String);
 
 async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration) -> Result<(), Broken> {
-    let (began, connected) = (R::now(), case.serving_nodes());
+    let began = R::now();
+    let connected = case.serving_nodes();
     let term = || {
         world
             .leader()
@@ -255,14 +262,17 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
     let mut settled_term = term().filter(|_| fate == Some(Fate::Stays));
     let mut was_preferred = None;
     while !connected.is_empty() && R::now() + REQUEST_TIMEOUT < until {
-        let (at, leader) = (R::now() - began, world.leader());
+        let at = R::now() - began;
+        let leader = world.leader();
         let mut requests = Vec::new();
         for (node, agent) in agents {
             // A request at a node that needn't serve could run until its timeout. It gets a short limit, so that the
             // checks don't become less frequent.
             let is_expected = case.remedies < Remedies::Relays || connected.contains(node);
             let limit = if is_expected { 2 * REQUEST_TIMEOUT } else { PAUSE };
-            let (world, node, agent) = (world.clone(), *node, agent.clone());
+            let world = world.clone();
+            let node = *node;
+            let agent = agent.clone();
             requests.push(R::spawn(async move {
                 let served = R::timeout(limit, Box::pin(serves(&world, node, &agent))).await;
                 matches!(served, Ok(true)).then_some(node)

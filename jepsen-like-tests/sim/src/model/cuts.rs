@@ -79,7 +79,8 @@ impl Model {
     /// deleted.
     pub(super) fn change_cuts(&mut self, index: u64, own_ms: &[Option<u64>]) {
         let before: Vec<i64> = (0..own_ms.len()).map(|tenant| self.gone_ms(tenant)).collect();
-        let (now_ms, is_level_6) = (self.now_ms, self.limits.active_series);
+        let now_ms = self.now_ms;
+        let is_level_6 = self.limits.active_series;
         self.cut
             .change(Some(self.limits.retention_ms), now_ms, is_level_6);
         for (tenant, own_ms) in self.tenants.iter_mut().zip(own_ms) {

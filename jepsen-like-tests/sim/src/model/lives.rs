@@ -48,7 +48,8 @@ impl Model {
     /// Registers a series that comes with its labels, unless it is known, and returns its id. Returns `UNREGISTERED` if
     /// a limit refuses it.
     pub(super) fn register(&mut self, part: &Part, ordinal: usize) -> u64 {
-        let (series, tenant) = (part.series[ordinal], part.tenant);
+        let series = part.series[ordinal];
+        let tenant = part.tenant;
         let cut_ms = self.tenants[tenant].cut_ms;
         let span = span_of(newest_time(part, ordinal).max(cut_ms));
         let known = self.series.get(&series).and_then(|history| history.live.as_ref());
@@ -118,7 +119,8 @@ impl Model {
         if !self.limits.active_series || (span == self.since.span && !is_full) {
             return;
         }
-        let (ids, written) = (self.ids.len(), BTreeSet::new());
+        let ids = self.ids.len();
+        let written = BTreeSet::new();
         let written = std::mem::replace(&mut self.since, SinceEnding { span, ids, written }).written;
         let goes_on = |(_, newest_ms): (i64, i64)| {
             let span = span_of(newest_ms);

@@ -98,8 +98,9 @@ impl Files {
         let mut left = Listing::new();
         // A directory sorts before what it holds.
         for path in BTreeSet::from_iter(written.keys().chain(self.durable.keys())) {
-            let has_parent =
-                (path.parent()).is_some_and(|parent| parent == Path::new("") || left.contains_key(parent));
+            let has_parent = path
+                .parent()
+                .is_some_and(|parent| parent == Path::new("") || left.contains_key(parent));
             let Some(mut entry) = random
                 .pick(&[written, &self.durable])
                 .get(path)
@@ -147,8 +148,10 @@ mod tests {
     /// the file is gone.
     fn outcomes(syncs: &[&str], is_power_cut: bool) -> Vec<Option<String>> {
         let crash = |seed| {
-            let (dir, mut files) = (tempfile::tempdir().unwrap(), Files::default());
-            let (old, new) = (dir.path().join("old"), dir.path().join("new"));
+            let dir = tempfile::tempdir().unwrap();
+            let mut files = Files::default();
+            let old = dir.path().join("old");
+            let new = dir.path().join("new");
             fs::create_dir(&old).unwrap();
             fs::write(old.join("file"), "x").unwrap();
             syncs
@@ -164,7 +167,8 @@ mod tests {
 
     #[test]
     fn a_file_survives_a_power_cut_only_if_it_and_its_directory_were_synced() {
-        let (whole, empty) = (|| Some("x".to_owned()), Some(String::new()));
+        let whole = || Some("x".to_owned());
+        let empty = Some(String::new());
         assert_eq!(outcomes(&[], false), [whole()]);
         assert_eq!(outcomes(&["file", ""], true), [whole()]);
         assert_eq!(outcomes(&["file"], true), [None, whole()]);

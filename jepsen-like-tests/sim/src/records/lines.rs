@@ -59,7 +59,8 @@ fn pages(
         limit,
         max_bytes: usize::MAX,
     };
-    let (lines, mut all) = (Lines::new(store.reader(tenant, Arc::new(|| false))), Vec::new());
+    let lines = Lines::new(store.reader(tenant, Arc::new(|| false)));
+    let mut all = Vec::new();
     loop {
         let page = lines.page(filter, &request, &mut unchanged)?;
         request.after = request.next(&page);
@@ -103,7 +104,8 @@ impl SimulatedSignal for SimulatedLines {
                 .into_iter()
                 .filter(|(place, _)| place.index > after && place.index <= through);
             all.extend(arrived.map(|(place, found)| {
-                let (number, sent) = (number_of(&found), line(number_of(&found)));
+                let number = number_of(&found);
+                let sent = line(number_of(&found));
                 let sent = Entry {
                     time_ns: sent.time_ns,
                     text: sent.text,

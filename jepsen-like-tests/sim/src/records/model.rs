@@ -53,7 +53,10 @@ impl RecordModel {
         } else {
             now_ms.max(self.now_ms)
         };
-        while (self.remembered.front()).is_some_and(|(_, at_ms)| at_ms.abs_diff(self.now_ms) > REMEMBERED_MS)
+        while self
+            .remembered
+            .front()
+            .is_some_and(|(_, at_ms)| at_ms.abs_diff(self.now_ms) > REMEMBERED_MS)
         {
             self.remembered.pop_front();
         }

@@ -11,7 +11,8 @@ use crate::random::Random;
 impl Plan {
     /// The plan of a seed for a group of spans or of lines. It has the faults of [`Plan::new`], and more that hit the store's files.
     pub fn of_records(seed: u64) -> Self {
-        let (mut plan, r) = (Plan::new(seed), &mut Random::new(seed).fork("records", 0));
+        let mut plan = Plan::new(seed);
+        let r = &mut Random::new(seed).fork("records", 0);
         let last_ms = plan.lasts.as_millis() as u64;
         // This node comes back behind the purged log, and its first snapshot is interrupted.
         let behind = Fault::CrashInSnapshot {

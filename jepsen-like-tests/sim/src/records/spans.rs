@@ -52,7 +52,8 @@ impl SimulatedSignal for SimulatedSpans {
     }
 
     fn arrivals(&self, store: &Store, (after, through): (u64, u64)) -> Result<Vec<Shown>> {
-        let (mut all, no_lookback_ms) = (BTreeMap::new(), i64::MIN);
+        let mut all = BTreeMap::new();
+        let no_lookback_ms = i64::MIN;
         Spans::of(store).visit_arrivals(
             &Arrivals::new(after, through, no_lookback_ms),
             &|_| Wanted::Everything,
@@ -78,10 +79,8 @@ impl SimulatedSignal for SimulatedSpans {
     }
 
     fn search(&self, store: &Store, choice: &Choice) -> Result<Vec<u64>> {
-        let (reader, filter) = (
-            Reader::new(store.reader(choice.tenant, Arc::new(|| false))),
-            filter(choice),
-        );
+        let reader = Reader::new(store.reader(choice.tenant, Arc::new(|| false)));
+        let filter = filter(choice);
         let found = reader.candidates(&filter, choice.window());
         let found: Result<BTreeSet<_>> = found.map(|found| found.map(|(_, id)| id.0 as u64)).collect();
         Ok(Vec::from_iter(found?))

@@ -171,7 +171,9 @@ impl StateMachine for Watched {
     }
 
     fn apply(&self, at: LogPosition, payload: Payload<'_>, want_reply: bool) -> io::Result<Bytes> {
-        let (world, node, store) = (self.world()?, self.node, &*self.store);
+        let world = self.world()?;
+        let node = self.node;
+        let store = &*self.store;
         world.applied(node, at, &payload, &ApplyOutcome::default())?;
         let before = store.stats().records;
         let reply = self.machine.apply(at, payload, want_reply)?;
@@ -230,7 +232,9 @@ impl SnapshotWriter for Incoming {
     fn write(&mut self, chunk: Bytes) -> io::Result<()> {
         let watched = &self.installing.0;
         self.received_bytes += chunk.len() as u64;
-        (watched.world()?).working(watched.node, Work::Receipt, || self.writer.write(chunk))
+        watched
+            .world()?
+            .working(watched.node, Work::Receipt, || self.writer.write(chunk))
     }
 
     fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {

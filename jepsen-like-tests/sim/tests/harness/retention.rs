@@ -181,7 +181,8 @@ fn level_6(retention_ms: u64) -> Order {
 
 #[test]
 fn a_shorter_retention_can_be_undone_only_for_a_while() {
-    let (long_ms, both) = (100 * RETENTION_GRACE_MS as u64, [(1, A), (20, A)]);
+    let long_ms = 100 * RETENTION_GRACE_MS as u64;
+    let both = [(1, A), (20, A)];
     for (raised, is_back) in [
         (30 + RETENTION_GRACE_MS - 1, true),
         (30 + RETENTION_GRACE_MS, false),

@@ -44,8 +44,10 @@ fn simulate(test: impl Future<Output = ()> + Send + 'static) {
 #[test]
 fn a_killed_process_takes_its_tasks_and_no_others() {
     simulate(async {
-        let ((one, deaths), (other, _)) = (life(), life());
-        let (killed, spared) = (count(&one), count(&other));
+        let (one, deaths) = life();
+        let (other, _) = life();
+        let killed = count(&one);
+        let spared = count(&other);
         R::sleep(MS * 10).await;
         one.kill(Death::Killed);
         let at = killed.load(SeqCst);
@@ -124,7 +126,8 @@ fn a_process_that_aborts_does_nothing_more() {
 #[test]
 fn a_panic_ends_its_process_and_no_other() {
     simulate(async {
-        let ((one, deaths), (other, _)) = (life(), life());
+        let (one, deaths) = life();
+        let (other, _) = life();
         let counter = count(&other);
         let task = one.spawn(async { panic!("on purpose") });
         let _: Result<(), _> = task.await;
@@ -141,7 +144,8 @@ fn order_of_waiters(seed: u64) -> Vec<u64> {
     let test = async move {
         let (sender, receiver) = tokio::sync::watch::channel(0);
         for waiter in 0..8 {
-            let (mut receiver, noted) = (receiver.clone(), noted.clone());
+            let mut receiver = receiver.clone();
+            let noted = noted.clone();
             drop(R::spawn(async move {
                 receiver.changed().await.unwrap();
                 noted.lock().push(waiter);

@@ -87,7 +87,8 @@ struct Period {
 fn periods(history: &[Operation]) -> Vec<Period> {
     let mut periods = Vec::new();
     let mut faults: BTreeMap<u64, Option<&[Impairment]>> = BTreeMap::new();
-    let (mut is_probed, mut since_us) = (false, 0);
+    let mut is_probed = false;
+    let mut since_us = 0;
     for operation in history {
         let before = (is_probed, faults.clone());
         match &operation.action {
@@ -150,7 +151,8 @@ impl<'a> Observed<'a> {
             };
             match observation {
                 Observation::Began { at_ms, voters, tasks } => {
-                    (observed.start_ms, observed.voters) = (at_ms - (time_us / 1_000) as i64, voters);
+                    observed.start_ms = at_ms - (time_us / 1_000) as i64;
+                    observed.voters = voters;
                     for task in tasks {
                         observed.progress.entry(*task).or_default();
                     }
@@ -166,7 +168,8 @@ impl<'a> Observed<'a> {
                     began_us,
                     error,
                 } => {
-                    let (span_us, error) = (*began_us..time_us, error.as_deref());
+                    let span_us = *began_us..time_us;
+                    let error = error.as_deref();
                     let requests = observed.requests.entry((*node, *service)).or_default();
                     requests.push(Request { span_us, error });
                 }
@@ -227,7 +230,8 @@ impl Check<'_> {
     }
 
     fn all(&self, majority: Option<&BTreeSet<u64>>) -> Vec<Violation> {
-        let (nodes, mut violations) = (self.observed.nodes(), Vec::new());
+        let nodes = self.observed.nodes();
+        let mut violations = Vec::new();
         for &node in nodes.iter().filter(|node| self.links.is_observable(**node)) {
             if self.observed.polls_in(node, &self.checked_us).is_empty() {
                 violations.push(Violation::Idle("a node's readiness was not polled"));
@@ -265,7 +269,8 @@ impl Check<'_> {
     }
 
     fn serves_if_ready(&self, node: u64, service: Service) -> Option<Violation> {
-        let (observed, max_us) = (self.observed, self.max_delay_us(Some(node)));
+        let observed = self.observed;
+        let max_us = self.max_delay_us(Some(node));
         let has_warned = |request: &Request<'_>| {
             let polls = observed.polls_in(node, &(request.span_us.start..request.span_us.end + POLL_SKEW_US));
             self.links.is_unsteady(node) && polls.iter().any(|poll| poll.error.is_some())

@@ -99,7 +99,8 @@ impl Run {
     }
 
     fn observations_of(&self, second: u64) -> Vec<(u64, Observation)> {
-        let (now_us, mut all) = (second * SECOND_US + 10, Vec::new());
+        let now_us = second * SECOND_US + 10;
+        let mut all = Vec::new();
         for node in 1..=self.nodes {
             let is_unready = self.unready.0.contains(&node) && self.unready.1.contains(&second);
             let error = is_unready.then(|| "no leader".to_owned());
@@ -388,7 +389,8 @@ fn majorities_talk_both_ways_within_the_supported_round_trip() {
     let majority = |impairments: &[Impairment], nodes: &[u64]| {
         Vec::from_iter(Links(impairments).connected_majority(nodes))
     };
-    let (three, five) = ([1, 2, 3], [1, 2, 3, 4, 5]);
+    let three = [1, 2, 3];
+    let five = [1, 2, 3, 4, 5];
     assert_eq!(majority(&[Refused(link(2, 1)), Lost(link(1, 3))], &three), [2, 3]);
     assert_eq!(majority(&Impairment::distant(1, &three, 200), &three), three);
     assert_eq!(majority(&Impairment::distant(1, &three, 202), &three), [2, 3]);
@@ -430,6 +432,7 @@ fn a_violation_names_the_cut_the_node_and_the_time_also_from_a_file() {
     let verdict = check_history(&read_lines(text.as_slice()).unwrap());
     let detail = "[1-2 lost; 3-1 lost] at 1970-01-01T00:00:12Z, 12.0 s after the change: node 2 was ready, but 2 of 20 \
                   requests of the kind Query failed or hung; this one ended after 0.0 s: 503";
-    let (rule, detail) = ("ready_but_failing", detail.to_owned());
+    let rule = "ready_but_failing";
+    let detail = detail.to_owned();
     assert_eq!(verdict.shown, [Violation::Unavailable { rule, detail }]);
 }

@@ -94,7 +94,8 @@ pub fn check_records(history: &[Operation], signal: Signal) -> (Vec<Violation>, 
     let changes = Changes::of(history, signal);
     let mut violations = Vec::new();
     // The first settled read, and the newest of each node.
-    let (mut first, mut newest) = (None, BTreeMap::new());
+    let mut first = None;
+    let mut newest = BTreeMap::new();
     for (operation, request) in of_signal(history, signal) {
         let reading = |moment: &Moment| Reading {
             changes: &changes,
@@ -240,7 +241,8 @@ impl Reading<'_> {
     }
 
     fn blame(&self, rule: Rule, what: &str) -> Violation {
-        let (level, began_us) = (self.moment.level, self.request.began_us);
+        let level = self.moment.level;
+        let began_us = self.request.began_us;
         blame(
             rule,
             self.request,
@@ -269,7 +271,8 @@ impl Reading<'_> {
             }
             let dues = Vec::from_iter(equal.clone().map(|index| self.due(found.trace, part_of(index))));
             let count = |due| dues.iter().filter(|other| **other == due).count();
-            let (least, most) = (count(Due::Present), count(Due::Present) + count(Due::Either));
+            let least = count(Due::Present);
+            let most = count(Due::Present) + count(Due::Either);
             let times = found.records.iter().filter(|other| equal.contains(other)).count();
             let rule = match times {
                 _ if times < least => missing,

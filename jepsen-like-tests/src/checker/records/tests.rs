@@ -130,7 +130,8 @@ fn nothing_is_returned_that_was_not_sent() {
     unknown.clone().read(SETTLED, TRACE, &[]).breaks(&[]);
     unknown.clone().read(SETTLED, TRACE, &[0, 1]).breaks(&[]);
     unknown.read(LOCAL, TRACE, &[2]).breaks(&["span_invented"]);
-    let (mut altered, mut strange) = (found(TRACE, WHOLE), found(TRACE, WHOLE));
+    let mut altered = found(TRACE, WHOLE);
+    let mut strange = found(TRACE, WHOLE);
     altered.altered.push("{}".into());
     strange.strangers.push("{}".into());
     for (found, rule) in [(altered, "span_altered"), (strange, "span_invented")] {

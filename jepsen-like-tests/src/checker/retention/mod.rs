@@ -77,7 +77,8 @@ impl Reading<'_> {
 
     /// Series that are listed twice or have a timestamp twice.
     fn repeated(&self) -> impl Iterator<Item = Violation> {
-        let (mut listed, mut read) = (HashSet::new(), HashSet::new());
+        let mut listed = HashSet::new();
+        let mut read = HashSet::new();
         let mut twice: BTreeSet<u32> = BTreeSet::new();
         twice.extend(self.kept.listed.iter().filter(|series| !listed.insert(**series)));
         let samples = self.kept.samples.iter();
@@ -120,7 +121,8 @@ impl Reading<'_> {
 
     /// Whether the read asked for a sample, and no retention can have hidden it.
     fn covers(&self, sample: Sample) -> bool {
-        let (extent, tenant) = (&self.kept.extent, tenant_of(sample.series));
+        let extent = &self.kept.extent;
+        let tenant = tenant_of(sample.series);
         let is_selected = match extent {
             Extent::All => true,
             Extent::Series(series) => series.contains(&sample.series),

@@ -93,7 +93,8 @@ impl<'a> Orders<'a> {
 /// it can take effect later.
 fn timed(history: &[Operation]) -> impl Iterator<Item = (&Order, Time)> {
     let mut orders: BTreeMap<u64, (&Order, Time)> = BTreeMap::new();
-    let (mut faults, mut last_fault_us) = (0_u64, None);
+    let mut faults = 0_u64;
+    let mut last_fault_us = None;
     for operation in history {
         let now_us = operation.time_us;
         match &operation.action {

@@ -35,7 +35,8 @@ fn deletion(end_ms: i64) -> Order {
 }
 
 fn note(script: &mut Script, id: u64, order: &Order, stage: Stage, refused: u64) {
-    let (order, error) = (order.clone(), None);
+    let order = order.clone();
+    let error = None;
     script.add(
         stage,
         Action::Keep {
@@ -87,7 +88,8 @@ fn samples(pages: &[&Page]) -> Vec<Sample> {
 
 #[test]
 fn what_was_deleted_has_to_be_gone_and_nothing_else() {
-    let (first, second) = (page(1, 1), page(2, 2));
+    let first = page(1, 1);
+    let second = page(2, 2);
     let mut script = Script::default();
     request(&mut script, Order::Write(first.clone()), Stage::Ok);
     request(&mut script, Order::Write(second.clone()), Stage::Ok);
@@ -138,7 +140,8 @@ fn a_deletion_of_unknown_outcome_may_have_happened_or_not() {
 
 #[test]
 fn what_is_written_after_a_deletion_stays() {
-    let (before, after) = (page(1, 1), page(2, 1));
+    let before = page(1, 1);
+    let after = page(2, 1);
     let mut script = Script::default();
     request(&mut script, Order::Write(before.clone()), Stage::Ok);
     request(&mut script, deletion(5), Stage::Ok);
@@ -169,10 +172,8 @@ fn other_bits_are_seen() {
 
 #[test]
 fn only_what_is_older_than_the_shortest_retention_may_go() {
-    let (old, young) = (
-        page(1, -MIN_RETENTION_MS),
-        page(2, CLOCKS_MS + 60_000 - MIN_RETENTION_MS),
-    );
+    let old = page(1, -MIN_RETENTION_MS);
+    let young = page(2, CLOCKS_MS + 60_000 - MIN_RETENTION_MS);
     let mut script = Script::default();
     for page in [&old, &young] {
         request(&mut script, Order::Write(page.clone()), Stage::Ok);
@@ -219,7 +220,8 @@ fn a_deleted_sample_that_is_sent_again_has_to_be_there() {
 
 #[test]
 fn another_value_neither_replaces_a_sample_nor_stands_beside_it() {
-    let (first, second) = (page(1, 1), page(2, 1));
+    let first = page(1, 1);
+    let second = page(2, 1);
     let mut script = Script::default();
     request(&mut script, Order::Write(first.clone()), Stage::Ok);
     let order = Order::Write(second.clone());
@@ -276,7 +278,8 @@ fn what_has_expired_does_not_return() {
 
 #[test]
 fn a_read_is_held_only_to_what_was_acknowledged_before_it() {
-    let (first, second) = (page(1, 1), page(2, 9));
+    let first = page(1, 1);
+    let second = page(2, 9);
     let mut script = Script::default();
     request(&mut script, Order::Write(first.clone()), Stage::Ok);
     let early = kept(&script, Extent::Series(first.series.clone()), samples(&[&first]));
@@ -294,10 +297,8 @@ fn a_read_is_held_only_to_what_was_acknowledged_before_it() {
 #[test]
 fn the_highest_limit_that_was_asked_for_counts_active_series() {
     let inactive = pod_page(1, LIMITED_PODS, 50, INACTIVE_MS);
-    let (active, more) = (
-        pod_page(2, LIMITED_PODS, 5, 0),
-        pod_page(3, LIMITED_PODS + 1, 1, 0),
-    );
+    let active = pod_page(2, LIMITED_PODS, 5, 0);
+    let more = pod_page(3, LIMITED_PODS + 1, 1, 0);
     let mut script = Script::default();
     for page in [&inactive, &active, &more] {
         request(&mut script, Order::Write(page.clone()), Stage::Info);
@@ -313,10 +314,8 @@ fn the_highest_limit_that_was_asked_for_counts_active_series() {
 
 #[test]
 fn a_series_that_is_deleted_during_a_read_may_have_passed_its_quota_on() {
-    let (old, new) = (
-        pod_page(1, LIMITED_PODS, 5, 0),
-        pod_page(2, LIMITED_PODS + 1, 5, 0),
-    );
+    let old = pod_page(1, LIMITED_PODS, 5, 0);
+    let new = pod_page(2, LIMITED_PODS + 1, 5, 0);
     let mut script = Script::default();
     request(&mut script, Order::MaxSeries(5), Stage::Ok);
     request(&mut script, Order::Write(old.clone()), Stage::Ok);
@@ -343,7 +342,8 @@ fn only_in_archived_time_may_an_import_yield_to_an_earlier_sample() {
     let check = |has_archive: bool, age_ms, kept_page: usize| {
         let mut script = Script::default();
         if has_archive {
-            let (limit, ms) = ("local_retention".to_owned(), DAY_MS as u64);
+            let limit = "local_retention".to_owned();
+            let ms = DAY_MS as u64;
             request(&mut script, Order::LocalRetention { limit, ms }, Stage::Ok);
         }
         let pages = [1, 2].map(|number| pod_page(number, ARCHIVE_PODS.start, 1, age_ms));

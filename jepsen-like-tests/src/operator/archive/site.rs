@@ -141,7 +141,8 @@ impl Site {
     /// Like `restart_all`, but doesn't wait until the nodes are ready.
     pub(super) fn start_all(&mut self, once: &[String]) -> Result<()> {
         self.starts += 1;
-        let (starts, nodes) = (self.starts, self.members());
+        let starts = self.starts;
+        let nodes = self.members();
         self.note(format_args!("start {starts} of {nodes} nodes {once:?}"));
         self.running.clear();
         for server in self.servers.clone() {

@@ -89,7 +89,8 @@ fn pages(
         ("limit", paging.limit.to_string()),
         ("direction", direction.to_owned()),
     ];
-    let (mut lines, mut cursor) = (Vec::new(), None);
+    let mut lines = Vec::new();
+    let mut cursor = None;
     // The number of pages is limited to far more than the lines can fill, in case a cursor doesn't advance. The checker
     // then reports the repeated lines.
     let max_pages = 4 * (rounds.len() * usize::from(TRACES * SPANS)).div_ceil(paging.limit);

@@ -68,7 +68,8 @@ impl Records {
         seed: u64,
         recorder: &Recorder,
     ) -> Result<Records> {
-        let (shared, mut rng) = (Arc::<Shared>::default(), StdRng::seed_from_u64(seed));
+        let shared = Arc::<Shared>::default();
+        let mut rng = StdRng::seed_from_u64(seed);
         let follower = match signal {
             Signal::Spans => stop_metrics_of(nodes, DELETED).await.map(|()| None)?,
             Signal::Lines => {
@@ -83,7 +84,8 @@ impl Records {
         };
         let mut threads = Vec::new();
         for writer in (0..).take(WRITERS.len()) {
-            let (own, rng) = (shared.clone(), StdRng::seed_from_u64(rng.random()));
+            let own = shared.clone();
+            let rng = StdRng::seed_from_u64(rng.random());
             let mut writer = Writer::new(signal, writer, nodes, recorder, rng);
             threads.push(std::thread::spawn(move || {
                 let is_stopped = || own.is_stopped();
@@ -96,7 +98,8 @@ impl Records {
             }));
         }
         for node in nodes {
-            let (own, mut rng) = (shared.clone(), StdRng::seed_from_u64(rng.random()));
+            let own = shared.clone();
+            let mut rng = StdRng::seed_from_u64(rng.random());
             let reader = Reader::new(signal, node, READ_TIMEOUT, recorder);
             threads.push(std::thread::spawn(move || {
                 while !own.is_stopped() {
@@ -119,7 +122,8 @@ impl Records {
     /// Stops, once every change that was begun is acknowledged. The cluster must be healed.
     pub async fn stop(mut self) -> Result<()> {
         let threads = std::mem::take(&mut self.threads);
-        let (follower, recorder) = (self.follower.take(), self.recorder.clone());
+        let follower = self.follower.take();
+        let recorder = self.recorder.clone();
         drop(self);
         let join = |thread: JoinHandle<_>| {
             thread

@@ -150,7 +150,8 @@ pub async fn read_back(signal: Signal, nodes: &[Node], recorder: &Recorder, limi
     let traces = sent_traces(signal, recorder);
     let reader = |node| Reader::new(signal, node, SETTLED_TIMEOUT, recorder);
     let read = |node| {
-        let (reader, traces) = (reader(node), Vec::from_iter(traces.iter().copied()));
+        let reader = reader(node);
+        let traces = Vec::from_iter(traces.iter().copied());
         tokio::task::spawn_blocking(move || read_all(&reader, &traces, limit))
     };
     let deadline = tokio::time::Instant::now() + limit;

@@ -43,7 +43,8 @@ pub(super) fn search(
     let began_us = reader.recorder.now_us();
     let response = reader.get(tenant, moment.level, "/tempo/api/search", &parameters)?;
     let traces = response["traces"].as_array().context("a search has no traces")?;
-    let (mut found, mut strangers) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut strangers = Vec::new();
     for trace in traces {
         match trace["traceID"].as_str().and_then(TraceKey::from_id) {
             Some(key) => found.push(key),
@@ -73,7 +74,9 @@ fn with_sorted_attributes(object: &Value) -> Value {
 
 /// Compares OTLP's JSON with what was sent of a trace.
 fn compare(trace: TraceKey, response: &Value) -> FoundTrace {
-    let (mut spans, mut altered, mut strangers) = (Vec::new(), Vec::new(), Vec::new());
+    let mut spans = Vec::new();
+    let mut altered = Vec::new();
+    let mut strangers = Vec::new();
     for of_resource in items(&response["resourceSpans"]) {
         let resource = with_sorted_attributes(&of_resource["resource"]);
         let scopes = items(&of_resource["scopeSpans"]).iter();
@@ -99,7 +102,8 @@ fn compare(trace: TraceKey, response: &Value) -> FoundTrace {
 
 /// Records the span metrics of a node, once they count the `stored` spans.
 pub(super) async fn read_counts(reader: &Reader, node: &Node, stored: u64, limit: Duration) -> Result<()> {
-    let (began_us, mut newest) = (reader.recorder.now_us(), None);
+    let began_us = reader.recorder.now_us();
+    let mut newest = None;
     let counted = wait::until_async("span metrics", limit, async || {
         let total: u64 = newest.insert(calls(node).await?).iter().sum();
         ensure!(total >= stored, "they count {total} of {stored} spans");
@@ -130,8 +134,10 @@ async fn calls(node: &Node) -> Result<Vec<u64>> {
 /// Reads how much of the shards the span metrics take.
 pub async fn metrics_size(node: &Node, recorder: &Recorder) -> Result<Action> {
     let client = client_of(node)?.with_timeout(SETTLED_TIMEOUT);
-    let (client, began_us) = (client.with_tenant(COUNTED)?, recorder.now_us());
-    let (mut series, mut samples) = (0, 0);
+    let client = client.with_tenant(COUNTED)?;
+    let began_us = recorder.now_us();
+    let mut series = 0;
+    let mut samples = 0;
     for selector in ["{__name__!=''}", "{__delta__='raw'}"] {
         let response = client
             .read(selector, 0, i64::MAX / 2, ReadLevel::Linearizable)

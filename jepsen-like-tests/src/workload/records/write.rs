@@ -80,7 +80,8 @@ impl Writer {
         self.write(RequestKey { part, ..self.next }, is_stopped)?;
         self.next.part += 1;
         if self.next.part == PARTS {
-            (self.next.round, self.next.part) = (round + 1, 0);
+            self.next.round = round + 1;
+            self.next.part = 0;
             self.is_deletion_due = tenant_of(writer) == DELETED && self.next.round >= RESENT_ROUNDS;
         }
         Ok(trace(round))
@@ -134,7 +135,8 @@ impl Writer {
         is_stopped: &dyn Fn() -> bool,
         send: impl Fn(&Http) -> Result<Response>,
     ) -> Result<()> {
-        let (mut is_first, mut stopped_at) = (true, None);
+        let mut is_first = true;
+        let mut stopped_at = None;
         loop {
             self.attempts += 1;
             let at = self.attempts.checked_rem(self.nodes.len());

@@ -139,10 +139,8 @@ impl Executor {
             Order::Delete(deletion) => {
                 let start_ms = Some(deletion.start_ms).filter(|ms| *ms > i64::MIN);
                 let end_ms = Some(deletion.end_ms).filter(|ms| *ms < i64::MAX);
-                let (client, matches) = (
-                    self.client_for(&deletion.series)?,
-                    [selector_of(&deletion.series)],
-                );
+                let client = self.client_for(&deletion.series)?;
+                let matches = [selector_of(&deletion.series)];
                 client.delete_series(&matches, start_ms, end_ms).await?;
             }
             Order::Expire(expiring) => {
@@ -172,7 +170,8 @@ impl Executor {
 
     /// Reads from one of the nodes, and records the response.
     pub(super) async fn read(&self, extent: Extent) -> Result<Kept> {
-        let (node, level) = (self.some_node(), Level::Linearizable);
+        let node = self.some_node();
+        let level = Level::Linearizable;
         let kept = read_kept(node, level, extent, ATTEMPT_TIMEOUT, &self.recorder).await?;
         self.recorder
             .record(Stage::Ok, Action::Kept(Box::new(kept.clone())));
@@ -186,7 +185,8 @@ impl Executor {
 
     /// A time that the removal time of each node has reached, while their clocks are right.
     pub(super) async fn removal_ms(&self) -> Result<i64> {
-        let (asked_ms, mut delay_s) = (now_ms(), 0.0_f64);
+        let asked_ms = now_ms();
+        let mut delay_s = 0.0_f64;
         for node in &self.nodes {
             let http = node.http_client(CALL_TIMEOUT);
             let ask = move || http.figure("quorate_removal_delay_seconds");

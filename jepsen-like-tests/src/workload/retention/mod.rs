@@ -120,7 +120,8 @@ impl RetentionWorkload {
         let mut tasks = JoinSet::new();
         let mut rng = StdRng::seed_from_u64(seed);
         for &(interval_ms, next) in duties {
-            let (executor, mut rng) = (executor.clone(), StdRng::seed_from_u64(rng.random()));
+            let executor = executor.clone();
+            let mut rng = StdRng::seed_from_u64(rng.random());
             let mut pace = Pace::new(Duration::from_millis(interval_ms), stopped.clone());
             tasks.spawn(async move {
                 while let Some(permit) = pace.next().await {

@@ -186,7 +186,8 @@ pub(super) fn next_retention(executor: &Executor, rng: &mut StdRng) -> Option<Or
     }
     // Even a short run has a raise and a shortening.
     if let Some(ms) = memory.first_retentions_ms.pop() {
-        let (tenant, ms) = (None, Some(ms.unsigned_abs()));
+        let tenant = None;
+        let ms = Some(ms.unsigned_abs());
         return Some(Order::Retention { tenant, ms });
     }
     let tenant = *[None, None, Some(ARCHIVE), Some(CLEANED)].choose(rng)?;

@@ -21,7 +21,8 @@ pub async fn read_kept(
     limit: Duration,
     recorder: &Recorder,
 ) -> Result<Kept> {
-    let (began_us, at_ms) = (recorder.now_us(), now_ms());
+    let began_us = recorder.now_us();
+    let at_ms = now_ms();
     let (tenants, selector, start_ms) = match &extent {
         Extent::All => (TENANTS.to_vec(), EVERYTHING.to_owned(), 0),
         Extent::Active => (vec![LIMITED], EVERYTHING.to_owned(), at_ms - ACTIVE_MS),
@@ -37,7 +38,8 @@ pub async fn read_kept(
         read: read_level(level),
         ..LabelOptions::default()
     };
-    let (mut samples, mut listed) = (Vec::new(), Vec::new());
+    let mut samples = Vec::new();
+    let mut listed = Vec::new();
     for tenant in tenants {
         let place = || format!("tenant {tenant} at node {}", node.id);
         let client = client_of(node)?.with_timeout(limit).with_tenant(tenant)?;

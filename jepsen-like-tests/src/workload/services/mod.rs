@@ -68,7 +68,8 @@ pub struct Services {
 impl Services {
     /// Starts everything on a healthy cluster, and returns once all of it works.
     pub async fn start(testbed: &Testbed, brokers: Option<Brokers>, recorder: &Recorder) -> Result<Services> {
-        let (nodes, host) = (testbed.nodes(), testbed.clients_address());
+        let nodes = testbed.nodes();
+        let host = testbed.clients_address();
         let client = client_of_all(&nodes).tenant(TENANT);
         let client = client.attempt_timeout(ATTEMPT_TIMEOUT).connect()?;
         // Span metrics would go on changing the shards while their replicas are compared.
@@ -80,7 +81,8 @@ impl Services {
         );
         client.set_rules("probe.yml", &rules).await?;
 
-        let ((stop, stopped), mut probes) = (watch::channel(false), JoinSet::new());
+        let (stop, stopped) = watch::channel(false);
+        let mut probes = JoinSet::new();
         let mut tasks = Vec::from_iter((0..TARGETS).map(Task::Target).chain([Task::Rule]));
         if let Some(mut brokers) = brokers {
             tasks.extend((0..kafka::PARTITIONS).map(Task::Partition));
@@ -158,7 +160,8 @@ impl Services {
 
 /// Serves the targets and their discovery, and has the cluster scrape them.
 async fn start_scraping(client: &Client, host: &str) -> Result<JoinSet<()>> {
-    let (targets, mut servers) = (TcpListener::bind((host, 0)).await?, JoinSet::new());
+    let targets = TcpListener::bind((host, 0)).await?;
+    let mut servers = JoinSet::new();
     let address = targets.local_addr()?.to_string();
     let group = |unit: u32| {
         let unit = unit.to_string();
@@ -193,7 +196,8 @@ pub async fn stored(node: &Node, timeout: Duration) -> Result<Observation> {
     let mut stream = client
         .read_stream("{__name__!=''}", 0, i64::MAX / 2, ReadLevel::Linearizable)
         .await?;
-    let (mut series, mut samples) = (BTreeSet::new(), 0);
+    let mut series = BTreeSet::new();
+    let mut samples = 0;
     while let Some(piece) = stream.next().await? {
         series.insert(piece.labels.to_string());
         samples += piece.sample_count() as u64;

@@ -82,7 +82,8 @@ impl Prober {
         period: Duration,
         stopped: watch::Receiver<bool>,
     ) -> Result<()> {
-        let (mut ticks, mut in_flight) = (interval(period), JoinSet::new());
+        let mut ticks = interval(period);
+        let mut in_flight = JoinSet::new();
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         for number in 1.. {
             ticks.tick().await;
@@ -190,7 +191,8 @@ impl Prober {
             round,
             part: 0,
         })?;
-        let (http, tenant) = (self.http.clone(), ("x-scope-orgid", TENANT));
+        let http = self.http.clone();
+        let tenant = ("x-scope-orgid", TENANT);
         let [start, end] = [round, round + 1].map(lines::time_before_s);
         let search =
             format!("/loki/api/v1/query_range?query=%7Bwriter%3D%22{writer}%22%7D&start={start}&end={end}");

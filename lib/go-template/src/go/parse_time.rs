@@ -206,7 +206,8 @@ impl<'t> Reader<'t> {
             None => TimeZone::fixed(Offset::from_seconds(offset_s).ok()?),
             // Go keeps the name of a zone and doesn't look up its offset. In POSIX, offsets to the west are positive.
             Some(name) => {
-                let (sign, all) = (if offset_s < 0 { '+' } else { '-' }, offset_s.abs());
+                let sign = if offset_s < 0 { '+' } else { '-' };
+                let all = offset_s.abs();
                 TimeZone::posix(&format!(
                     "{name}{sign}{}:{:02}:{:02}",
                     all / 3_600,

@@ -70,7 +70,8 @@ impl Context {
     /// tag.
     pub(super) fn follow<'t>(&mut self, text: &'t str) -> Cow<'t, str> {
         let mut changed = String::new();
-        let (mut at, mut copied) = (0, 0);
+        let mut at = 0;
+        let mut copied = 0;
         while at < text.len() {
             let before = self.place;
             let rest = &text.as_bytes()[at..];
@@ -208,7 +209,8 @@ impl Content {
         let mut rest = value.as_bytes();
         while !rest.is_empty() {
             let (content, length) = self.next(rest);
-            (self, rest) = (content, &rest[length..]);
+            self = content;
+            rest = &rest[length..];
         }
         self
     }

@@ -119,7 +119,8 @@ async fn a_location_may_have_blanks_and_a_port_without_tls_is_named() {
         uri => answer(200, uri),
     })
     .await;
-    let (client, url) = (client(Path::new(""), CONFIG), server.url("/"));
+    let client = client(Path::new(""), CONFIG);
+    let url = server.url("/");
     assert_eq!(
         send(&client, &url).await.unwrap().body,
         "/my%20page/%41%C3%BC?a=%3Cb%3E"

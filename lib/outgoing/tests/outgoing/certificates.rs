@@ -88,7 +88,8 @@ fn write(folder: &Path, name: &str, text: &str) {
 #[tokio::test]
 async fn a_server_is_known_by_its_authority() {
     let dir = tempfile::tempdir().unwrap();
-    let (authority, other) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let other = Authority::new();
     let (server, url) = server(&authority.issue("localhost"), None).await;
     write(dir.path(), "ca.crt", &authority.pem);
     write(dir.path(), "other.crt", &other.pem);
@@ -160,7 +161,8 @@ async fn a_certificate_may_be_for_another_name_or_stand_for_itself() {
 #[tokio::test]
 async fn a_server_knows_us_by_our_certificate_even_if_it_is_renewed() {
     let dir = tempfile::tempdir().unwrap();
-    let (authority, next) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let next = Authority::new();
     let (_server, url) = server(&authority.issue("localhost"), Some(&authority)).await;
     write(dir.path(), "ca.crt", &authority.pem);
     let said = send(&client(dir.path(), "tls_config: {ca_file: ca.crt}"), &url)

@@ -71,11 +71,14 @@ impl Server {
             address: listener.local_addr().unwrap(),
             asked: Arc::default(),
         };
-        let (asked, answer) = (server.asked.clone(), Arc::new(answer));
+        let asked = server.asked.clone();
+        let answer = Arc::new(answer);
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let (tls, asked, answer) = (tls.clone(), asked.clone(), answer.clone());
+                let tls = tls.clone();
+                let asked = asked.clone();
+                let answer = answer.clone();
                 tokio::spawn(async move {
                     match tls {
                         None => serve(stream, asked, answer).await,
@@ -108,7 +111,8 @@ async fn serve(
     answer: Arc<impl Fn(&Asked) -> Answer + Send + Sync + 'static>,
 ) {
     let service = service_fn(move |request: http::Request<Incoming>| {
-        let (asked, answer) = (asked.clone(), answer.clone());
+        let asked = asked.clone();
+        let answer = answer.clone();
         async move {
             let (head, body) = request.into_parts();
             let body = body.collect().await?.to_bytes();
@@ -148,7 +152,8 @@ pub(crate) fn request(url: &str) -> Request {
 
 /// Sends a request from a task of its own, as real programs do.
 pub(crate) async fn send(client: &Client, url: &str) -> Result<Response, Error> {
-    let (client, request) = (client.clone(), request(url));
+    let client = client.clone();
+    let request = request(url);
     tokio::spawn(async move { client.send(request).await })
         .await
         .unwrap()

@@ -76,7 +76,8 @@ async fn a_token_is_kept_until_it_ends_or_is_refused() {
         answer(if is_good { 200 } else { 401 }, "")
     })
     .await;
-    let (client, url) = (client(dir.path(), &config(&tokens)), server.url("/"));
+    let client = client(dir.path(), &config(&tokens));
+    let url = server.url("/");
     let status = async || send(&client, &url).await.unwrap().status.as_u16();
     let given = || provider.given.load(Ordering::Relaxed);
     assert_eq!((status().await, status().await, given()), (200, 200, 1));
@@ -103,7 +104,8 @@ async fn a_token_is_kept_until_it_ends_or_is_refused() {
     );
     fs::write(dir.path().join("secret"), "one").unwrap();
     assert_eq!(status().await, 200);
-    let (before, deadline) = (given(), Instant::now() + Duration::from_secs(60));
+    let before = given();
+    let deadline = Instant::now() + Duration::from_secs(60);
     while given() == before {
         assert!(Instant::now() < deadline, "the token should have ended");
         assert_eq!(status().await, 200);

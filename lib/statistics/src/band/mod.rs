@@ -52,7 +52,8 @@ impl Band {
     fn scaled(values: &[f64], swing: Option<f64>, scale: Scale) -> Band {
         let pattern = Pattern::of(values, swing.is_some());
         let shift = Shift::of(values, &pattern, scale);
-        let (mut residuals, mut deviations) = (values.to_vec(), values.to_vec());
+        let mut residuals = values.to_vec();
+        let mut deviations = values.to_vec();
         for (part, usual) in residuals.chunks_mut(WIDTH).zip(&pattern.past) {
             part.iter_mut().for_each(|value| *value -= usual);
         }
@@ -74,7 +75,8 @@ impl Band {
             // A part before the end of the history would predict itself, and so make an incident usual.
             let near = part.saturating_sub(NEAR)..=part + NEAR;
             let (low, high) = shift.widen(span(near.map(|part| pattern.ahead(part).1)));
-            let (low, high) = (low * (1.0 - rounding), high * (1.0 + rounding));
+            let low = low * (1.0 - rounding);
+            let high = high * (1.0 + rounding);
             Quarter {
                 expected: scale.restore(shift.apply(pattern.ahead(part).0)[1]),
                 core: (scale.restore(low), scale.restore(high)),

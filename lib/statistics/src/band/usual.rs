@@ -20,7 +20,8 @@ pub(super) struct Pattern {
 
 impl Pattern {
     pub(super) fn of(values: &[f64], is_weekly: bool) -> Pattern {
-        let (level, quarters) = (history::level(values), pattern::parts::<WIDTH>(values));
+        let level = history::level(values);
+        let quarters = pattern::parts::<WIDTH>(values);
         let mut past = if is_weekly {
             pattern::from_other_days(&quarters)
         } else {

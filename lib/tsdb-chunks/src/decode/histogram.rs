@@ -198,7 +198,8 @@ fn integers(
             histogram.zero_count = Some(ZeroCount::ZeroCountInt(zeros.value as u64));
             let values: Vec<i64> = deltas.iter().map(|delta| delta.value).collect();
             let (one, other) = values.split_at(positive);
-            (histogram.positive_deltas, histogram.negative_deltas) = (one.to_vec(), other.to_vec());
+            histogram.positive_deltas = one.to_vec();
+            histogram.negative_deltas = other.to_vec();
         }
         out.push(histogram);
     }
@@ -238,7 +239,8 @@ fn floats(
             histogram.zero_count = Some(ZeroCount::ZeroCountFloat(f64::from_bits(heads[1].bits)));
             let cells: Vec<f64> = cells.iter().map(|value| f64::from_bits(value.bits)).collect();
             let (one, other) = cells.split_at(positive);
-            (histogram.positive_counts, histogram.negative_counts) = (one.to_vec(), other.to_vec());
+            histogram.positive_counts = one.to_vec();
+            histogram.negative_counts = other.to_vec();
         }
         out.push(histogram);
     }

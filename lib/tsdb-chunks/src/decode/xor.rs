@@ -71,7 +71,8 @@ impl Value {
             if leading + significant > 64 {
                 return Err(ChunkError::OutOfRange("a value has too many bits"));
             }
-            (self.leading, self.trailing) = (leading, 64 - leading - significant);
+            self.leading = leading;
+            self.trailing = 64 - leading - significant;
         }
         let changed = bits.read(64 - self.leading - self.trailing)?;
         self.bits ^= changed << self.trailing;

@@ -84,7 +84,8 @@ impl ValueWriter {
             return out.write(0, 1);
         }
         // Five bits hold the leading zeros.
-        let (leading, trailing) = (change.leading_zeros().min(31), change.trailing_zeros());
+        let leading = change.leading_zeros().min(31);
+        let trailing = change.trailing_zeros();
         if let Some((open_leading, open_trailing)) = self.window
             && leading >= open_leading
             && trailing >= open_trailing

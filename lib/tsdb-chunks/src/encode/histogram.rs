@@ -17,13 +17,15 @@ pub fn chunk_length<'a>(mut histograms: impl Iterator<Item = &'a Arc<Histogram>>
     let Some(mut last) = histograms.next() else {
         return 0;
     };
-    let (mut count, mut bytes) = (1, last.memory_bytes());
+    let mut count = 1;
+    let mut bytes = last.memory_bytes();
     for histogram in histograms {
         bytes += histogram.memory_bytes();
         if count == SAMPLES_PER_CHUNK || bytes > CHUNK_BYTES || !continues(last, histogram) {
             break;
         }
-        (last, count) = (histogram, count + 1);
+        last = histogram;
+        count = count + 1;
     }
     count
 }
@@ -71,11 +73,13 @@ pub fn encode(samples: &[(i64, &Arc<Histogram>)]) -> Vec<u8> {
         writer.first(&mut bits, value.to_bits());
         values.push(writer);
     }
-    let (mut last_ms, mut last_delta) = (*first_ms, 0);
+    let mut last_ms = *first_ms;
+    let mut last_delta = 0;
     for (time_ms, histogram) in samples.iter().take(usize::from(count)).skip(1) {
         let delta = time_ms.wrapping_sub(last_ms);
         bits.varbit_int(delta.wrapping_sub(last_delta));
-        (last_ms, last_delta) = (*time_ms, delta);
+        last_ms = *time_ms;
+        last_delta = delta;
         for (writer, value) in values.iter_mut().zip(numbers(histogram)) {
             writer.write(&mut bits, value.to_bits());
         }

@@ -11,7 +11,8 @@ pub fn encode(timestamps_ms: &[i64], values: &[f64]) -> Vec<u8> {
     let count = u16::try_from(timestamps_ms.len().min(values.len())).unwrap_or(u16::MAX);
     bits.write(u64::from(count), 16);
     let mut last_value = ValueWriter::default();
-    let (mut last_ms, mut last_delta) = (0i64, 0i64);
+    let mut last_ms = 0i64;
+    let mut last_delta = 0i64;
     for (position, (time_ms, value)) in timestamps_ms
         .iter()
         .zip(values)

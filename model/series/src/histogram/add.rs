@@ -139,7 +139,8 @@ impl<T: Number> Sum<T> {
     /// Widens the zero bucket to a threshold that suits both histograms. Returns the count that `other` has in the
     /// widened bucket.
     fn reconcile_zero_bucket(&mut self, other: &Histogram) -> f64 {
-        let (mut their_count, mut their_threshold) = (other.zero_count, other.zero_threshold);
+        let mut their_count = other.zero_count;
+        let mut their_threshold = other.zero_threshold;
         // The loop ends because a threshold only grows, and only to the bounds of buckets.
         while their_threshold != self.zero_threshold {
             if self.zero_threshold > their_threshold {
@@ -154,7 +155,8 @@ impl<T: Number> Sum<T> {
                     negative: (&self.negative.spans, &self.negative.buckets),
                 }
                 .widened(their_threshold);
-                let (schema, threshold) = (self.schema, self.zero_threshold);
+                let schema = self.schema;
+                let threshold = self.zero_threshold;
                 let outside = |index: i64, _| exponential_bound(index - 1, schema) >= threshold;
                 self.positive.retain(outside);
                 self.negative.retain(outside);
@@ -285,7 +287,8 @@ impl Histogram {
             if !is_compact {
                 let mut side = Side::of(std::mem::take(spans), std::mem::take(buckets));
                 side.retain(|_, count| count != 0.0);
-                (*spans, *buckets) = (side.spans, side.buckets);
+                *spans = side.spans;
+                *buckets = side.buckets;
             }
         }
     }

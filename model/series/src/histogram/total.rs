@@ -92,7 +92,8 @@ impl Sum<Compensated> {
 
     fn map(&mut self, f: impl Fn(f64) -> f64) {
         for number in self.numbers_mut() {
-            (number.sum, number.lost) = (f(number.sum), f(number.lost));
+            number.sum = f(number.sum);
+            number.lost = f(number.lost);
         }
     }
 

@@ -50,7 +50,8 @@ impl Histogram {
             .map(|bucket| rest(bucket, value, keep, spread))
             .collect();
         let mut changed = zero.is_some_and(|zero| zero.count != self.zero_count);
-        let (mut count, mut sum) = (0.0, 0.0);
+        let mut count = 0.0;
+        let mut sum = 0.0;
         for (buckets, rests) in [
             (&mut self.positive_buckets, positive),
             (&mut self.negative_buckets, negative),
@@ -71,7 +72,8 @@ impl Histogram {
             count += zero.count;
         }
         if changed {
-            (self.count, self.sum) = (count, sum);
+            self.count = count;
+            self.sum = sum;
             self.compact();
         }
     }
@@ -80,10 +82,8 @@ impl Histogram {
     /// bucket is assumed to lie on that side too.
     fn rest_of_zero_bucket(&self, value: f64, keep: Keep) -> Rest {
         let has_counts = |buckets: &[f64]| buckets.iter().any(|count| *count != 0.0);
-        let (has_positive, has_negative) = (
-            has_counts(&self.positive_buckets),
-            has_counts(&self.negative_buckets),
-        );
+        let has_positive = has_counts(&self.positive_buckets);
+        let has_negative = has_counts(&self.negative_buckets);
         let bucket = Bucket {
             lower: if has_positive && !has_negative {
                 0.0

@@ -233,7 +233,8 @@ impl Histogram {
 }
 
 fn check_spans(spans: &[Span], found: usize, side: &'static str) -> Result<(), HistogramError> {
-    let (mut needed, mut end) = (0_u64, 0_i64);
+    let mut needed = 0_u64;
+    let mut end = 0_i64;
     for (index, span) in spans.iter().enumerate() {
         if index > 0 && span.offset < 0 {
             return Err(HistogramError::SpanOffset {

@@ -145,7 +145,8 @@ impl Alternatives {
 
     /// Whether the only sequence that is left matches to the end.
     fn is_rest(&self, text: &str, place: Candidates) -> bool {
-        let (mut sequence, mut at) = (&self.sequence(place.first)[place.depth..], place.at);
+        let mut sequence = &self.sequence(place.first)[place.depth..];
+        let mut at = place.at;
         loop {
             let literal = sequence
                 .iter()
@@ -231,10 +232,8 @@ impl Alternatives {
         if self.list.anywhere || self.len() == 0 {
             return "";
         }
-        let (first, last) = (
-            start_of(self.sequence(0)),
-            start_of(self.sequence(self.len() - 1)),
-        );
+        let first = start_of(self.sequence(0));
+        let last = start_of(self.sequence(self.len() - 1));
         let mut same = shared(first.as_bytes(), last.as_bytes());
         while !first.is_char_boundary(same) {
             same -= 1;
@@ -329,7 +328,8 @@ impl Steps {
                 same -= 1;
             }
             // The steps from `bottom` on.
-            let (mut bottom, mut steps) = (sequence.len(), Self::of_tail(*item));
+            let mut bottom = sequence.len();
+            let mut steps = Self::of_tail(*item);
             while let Some(fork) = forks.pop_if(|fork| fork.depth > same) {
                 (bottom, steps) = (fork.depth, self.add(fork, sequence, bottom, steps).steps());
             }
@@ -375,6 +375,8 @@ impl Steps {
 
 impl Fork {
     fn steps(&self) -> usize {
-        (self.character.saturating_add(self.narrow)).saturating_add(self.wide)
+        self.character
+            .saturating_add(self.narrow)
+            .saturating_add(self.wide)
     }
 }

@@ -140,11 +140,13 @@ impl List {
 
     /// Appends `next` to each sequence. Returns `None` if the result can't be represented as a list.
     fn then(mut self, mut next: List) -> Option<List> {
-        let (first, last) = (self.is_empty_text(), next.is_empty_text());
+        let first = self.is_empty_text();
+        let last = next.is_empty_text();
         if (next.at_start && !first) || (self.at_end && !last) {
             return None;
         }
-        let (at_start, at_end) = (self.at_start || next.at_start, self.at_end || next.at_end);
+        let at_start = self.at_start || next.at_start;
+        let at_end = self.at_end || next.at_end;
         let mut list = if first {
             next
         } else if last {
@@ -170,13 +172,15 @@ impl List {
                 _ => self.times(&next)?,
             }
         };
-        (list.at_start, list.at_end) = (at_start, at_end);
+        list.at_start = at_start;
+        list.at_end = at_end;
         Some(list)
     }
 
     /// Concatenates each sequence with each sequence of `next`. Returns `None` if the result would be too large.
     fn times(&self, next: &List) -> Option<List> {
-        let (ours, theirs) = (self.items.len(), next.items.len());
+        let ours = self.items.len();
+        let theirs = next.items.len();
         let bytes = self.bytes.len().saturating_mul(theirs) + next.bytes.len().saturating_mul(ours);
         let many = ours.min(theirs) > FEW && ours.saturating_mul(theirs) > PRODUCT_MAX;
         if many || bytes > LIST_BYTES_MAX {
@@ -272,7 +276,8 @@ impl Lister {
 
     fn join(pieces: Vec<Piece>) -> Option<List> {
         // Consecutive single sequences are joined first, so that a list is copied only once for all of them.
-        let (mut all, mut run) = (List::empty(), List::empty());
+        let mut all = List::empty();
+        let mut run = List::empty();
         for piece in pieces {
             if let (Piece::Class(class), [item @ Item { tail: NONE, .. }]) = (&piece, &mut *run.items)
                 && !run.at_end

@@ -47,7 +47,8 @@ impl Texts {
 
     /// Whether the list contains `text`.
     pub fn contains(&self, text: &str) -> bool {
-        let (mut low, mut high) = (0, self.len());
+        let mut low = 0;
+        let mut high = self.len();
         while low < high {
             let middle = low.midpoint(high);
             match self.get(middle).cmp(text) {

@@ -64,7 +64,9 @@ impl Queue {
     }
 
     pub(crate) fn take_batch(&mut self, now_ms: i64) -> Batch {
-        let (mut alerts, mut expired, mut bytes) = (Vec::new(), 0, 0);
+        let mut alerts = Vec::new();
+        let mut expired = 0;
+        let mut bytes = 0;
         while alerts.len() < MAX_BATCH_ALERTS
             && bytes < BATCH_BYTES
             && let Some(alert) = self.pop()

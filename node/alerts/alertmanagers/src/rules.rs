@@ -147,7 +147,8 @@ impl Rule {
         for (labels, mut tracked) in before {
             if tracked.resolved_ms.is_none() {
                 // Alertmanager refuses an end before the start.
-                (tracked.resolved_ms, tracked.sent_ms) = (Some(tick_ms.max(tracked.fired_ms)), None);
+                tracked.resolved_ms = Some(tick_ms.max(tracked.fired_ms));
+                tracked.sent_ms = None;
             }
             self.alerts.insert(labels, tracked);
         }
@@ -159,7 +160,8 @@ impl Rule {
         let mut due = Vec::new();
         self.resolved_bytes = 0;
         self.alerts.retain(|labels, tracked| {
-            let (mut stays, mut is_held) = (true, false);
+            let mut stays = true;
+            let mut is_held = false;
             if let Some(resolved_ms) = tracked.resolved_ms {
                 let grace_ms = i64::from(mutant!("resolved_sent_too_long"));
                 let is_old = tick_ms.saturating_sub(resolved_ms) >= RESOLVED_RETENTION_MS + grace_ms;
@@ -169,7 +171,8 @@ impl Rule {
                 let bytes = self.resolved_bytes + text_bytes(labels, &tracked.annotations);
                 stays = bytes <= room_bytes;
                 if stays {
-                    (self.resolved_bytes, is_held) = (bytes, holds_resolved);
+                    self.resolved_bytes = bytes;
+                    is_held = holds_resolved;
                 }
             }
             let is_due = tracked

@@ -99,7 +99,8 @@ impl Sender {
     }
 
     pub(crate) fn problems(&self, now_ms: i64) -> Vec<String> {
-        let (state, url) = (self.state.lock(), &self.url);
+        let state = self.state.lock();
+        let url = &self.url;
         let error = state
             .error
             .iter()
@@ -109,7 +110,8 @@ impl Sender {
             .iter()
             .filter(|(time_ms, _)| now_ms - time_ms < DROP_SHOWN_MS);
         let drops = recent.map(|(time_ms, why)| {
-            let (count, time) = (state.counts.dropped, show_time_ms(*time_ms));
+            let count = state.counts.dropped;
+            let time = show_time_ms(*time_ms);
             format!("{url}: alerts were dropped, {count} so far and the last at {time}: {why}")
         });
         error.chain(drops).collect()
@@ -175,8 +177,10 @@ impl Sender {
     }
 
     fn note(&self, batch: Batch, outcome: Result<(), PostError>) {
-        let (mut state, count) = (self.state.lock(), batch.alerts.len() as u64);
-        let (tenant, alertmanager) = (&*self.tenant, &self.url);
+        let mut state = self.state.lock();
+        let count = batch.alerts.len() as u64;
+        let tenant = &*self.tenant;
+        let alertmanager = &self.url;
         let Err(PostError { why, is_retryable }) = outcome else {
             state.counts.sent += count;
             if state.error.take().is_some() {
@@ -209,7 +213,8 @@ impl Sender {
         let now_ms = self.clock.now_ms();
         let before = state.last_drop.replace((now_ms, why.to_owned()));
         if before.is_none_or(|(time_ms, _)| now_ms - time_ms >= DROP_SHOWN_MS) {
-            let (tenant, alertmanager) = (&*self.tenant, &self.url);
+            let tenant = &*self.tenant;
+            let alertmanager = &self.url;
             tracing::warn!(
                 tenant,
                 alertmanager,

@@ -52,7 +52,8 @@ struct Shown {
 impl Tenant {
     pub(crate) fn start(name: &str, config: &AlertingConfig, shared: Arc<Shared>) -> Tenant {
         let first = Arc::new(Settings::new(config));
-        let ((settings, changes), exchange) = (watch::channel(first.clone()), Arc::<Exchange>::default());
+        let (settings, changes) = watch::channel(first.clone());
+        let exchange = Arc::<Exchange>::default();
         let max_waiting = shared.max_waiting;
         let task = Task {
             name: name.into(),
@@ -150,7 +151,8 @@ impl Task {
     }
 
     fn configure(&mut self, settings: Arc<Settings>) {
-        let (mut old, shared) = (std::mem::take(&mut self.sets), &self.shared);
+        let mut old = std::mem::take(&mut self.sets);
+        let shared = &self.shared;
         for config in &settings.config.sets {
             self.sets
                 .push(match old.iter().position(|set| set.config == *config) {
@@ -242,7 +244,8 @@ impl RunningSet {
     }
 
     fn send<'s>(&self, alerts: &[Arc<Alert>], senders: impl IntoIterator<Item = &'s Arc<Sender>>) {
-        let (relabelling, none) = (&self.config.alert_relabelling, Labels::empty());
+        let relabelling = &self.config.alert_relabelling;
+        let none = Labels::empty();
         let relabelled = alerts.iter().filter_map(|alert| {
             let labels = relabel(&alert.labels, &none, relabelling)?;
             if labels == alert.labels {

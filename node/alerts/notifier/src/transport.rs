@@ -67,7 +67,8 @@ impl<'a> NodeTransport<'a> {
             return Ok(client.clone());
         }
         // Certificates are read from disk, where an operator can repair them.
-        let (own, folder) = (config.clone(), self.notifier.folder.clone());
+        let own = config.clone();
+        let folder = self.notifier.folder.clone();
         let client =
             spawn_blocking(move || Client::new(&own, &folder).map_err(LoadError::HttpConfig)).await?;
         let mut clients = self.notifier.clients.lock();

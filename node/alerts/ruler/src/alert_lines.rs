@@ -154,7 +154,8 @@ mod tests {
 
     #[test]
     fn lines_outlast_a_failed_read_but_not_their_deletion() {
-        let (mut recent, series) = (RecentLines::default(), Labels::empty());
+        let mut recent = RecentLines::default();
+        let series = Labels::empty();
         recent.put(
             &series,
             Some(vec![AlertLine::new(1, "secret", [("a", "b")].into_iter())]),

@@ -82,7 +82,8 @@ impl RulerApi for Ruler {
             }
             // Senders post their alerts all the time, and don't look at the counts.
             let changes_counts = !is_read(&request) && !matches!(request, RulerRequest::PutAlerts(_));
-            let (name, tenant) = (tenant.clone(), tenant.to_string());
+            let name = tenant.clone();
+            let tenant = tenant.to_string();
             let response = match request {
                 RulerRequest::Counts => {
                     return self
@@ -284,7 +285,8 @@ impl Ruler {
         }
         for (applied, (namespace, groups)) in namespaces.into_iter().enumerate() {
             let failed = format!("namespace {namespace:?} is not applied, but {applied} before it are");
-            let (tenant, request) = (tenant.clone(), RulerRequest::ReplaceRules { namespace, groups });
+            let tenant = tenant.clone();
+            let request = RulerRequest::ReplaceRules { namespace, groups };
             let response = self.call(Message::Request { tenant, request }).await;
             response.map_err(|error| ApiError::new(error.code, format!("{failed}: {}", error.message)))?;
         }

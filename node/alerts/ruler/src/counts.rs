@@ -191,7 +191,8 @@ mod tests {
             muted_by: Vec::new(),
         });
         for routed in &mut alerts[2..4] {
-            let (by, comment) = ("ana".into(), String::new());
+            let by = "ana".into();
+            let comment = String::new();
             routed.acknowledgement = Some(Arc::new(Acknowledgement {
                 by,
                 at_ms: 1,
@@ -240,7 +241,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn slow_counts_are_shared_for_a_while_or_until_a_change() {
-        let (cache, tenant) = (CountsCache::default(), Arc::from("t"));
+        let cache = CountsCache::default();
+        let tenant = Arc::from("t");
         let get = async |firing| {
             let fresh = async {
                 sleep(Duration::from_secs(1)).await;

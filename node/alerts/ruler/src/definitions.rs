@@ -19,7 +19,8 @@ pub fn read_definitions(rows: Vec<(Bytes, Bytes)>) -> Result<Definitions, ApiErr
         let what = format!("the stored rules and silences can't be read by this version ({error})");
         ApiError::new(ErrorCode::Internal, what)
     })?;
-    let (groups, silences) = (tenant.rules.iter(), tenant.notifications.silences.rows().iter());
+    let groups = tenant.rules.iter();
+    let silences = tenant.notifications.silences.rows().iter();
     Ok(Definitions {
         groups: groups
             .map(|(name, group)| (name.namespace.clone(), group.clone()))

@@ -101,7 +101,8 @@ impl Diagnoses {
     /// Returns the recent diagnosis of an alert, or starts a new one. Returns `None` if that would exceed the limits.
     fn text_of(&self, tenant: &Arc<str>, alert: &Labels) -> Option<Text> {
         let diagnoser = self.diagnoser.lock().as_ref()?.upgrade()?;
-        let (mut by_tenant, now) = (self.by_tenant.lock(), Instant::now());
+        let mut by_tenant = self.by_tenant.lock();
+        let now = Instant::now();
         by_tenant.retain(|_, recent| {
             recent.retain(|recent| now < recent.began + KEPT_FOR);
             !recent.is_empty()
@@ -193,7 +194,8 @@ mod tests {
 
     impl Fixture {
         fn new() -> Fixture {
-            let (diagnoses, diagnoser) = (Diagnoses::default(), Arc::<Counting>::default());
+            let diagnoses = Diagnoses::default();
+            let diagnoser = Arc::<Counting>::default();
             diagnoses.set_diagnoser(Arc::<Counting>::downgrade(&diagnoser));
             Fixture { diagnoses, diagnoser }
         }
@@ -258,7 +260,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_notification_goes_without_a_diagnosis_that_fails_or_hangs() {
-        let (fixture, began) = (Fixture::new(), Instant::now());
+        let fixture = Fixture::new();
+        let began = Instant::now();
         assert_eq!(fixture.send("a", &[alert("Fails", 1, AUTO)]).await, [None]);
         for _retry in 0..2 {
             assert_eq!(fixture.send("a", &[alert("Hangs", 1, AUTO)]).await, [None]);

@@ -90,7 +90,8 @@ impl Evaluator {
         tenant: &Arc<str>,
         stage: &[RuleStep<'_>],
     ) -> Result<Vec<RuleQueryResult>, ApiError> {
-        let (mut queries, mut responses) = (Vec::new(), Vec::new());
+        let mut queries = Vec::new();
+        let mut responses = Vec::new();
         for step in stage {
             let version = step.version;
             for time_ms in step.times_ms() {
@@ -101,7 +102,8 @@ impl Evaluator {
                         return Err(ApiError::new(ErrorCode::Canceled, "the group was changed"));
                     }
                     Expression::LogQl(_) => {
-                        let (expr, within) = (&version.group.rules[step.at].expr, version.timeout());
+                        let expr = &version.group.rules[step.at].expr;
+                        let within = version.timeout();
                         responses.push(logql::evaluate(&*self.lines, tenant, expr, time_ms, within).await?);
                     }
                 }
@@ -115,7 +117,8 @@ impl Evaluator {
 
     /// Reads the lines that annotations show. An alert whose lines can't be read is evaluated without them.
     async fn read_lines(&self, tenant: &Arc<str>, stage: &[RuleStep<'_>], responses: &[RuleQueryResult]) {
-        let (deadline, mut end) = (tokio::time::Instant::now() + LINES_WITHIN, 0);
+        let deadline = tokio::time::Instant::now() + LINES_WITHIN;
+        let mut end = 0;
         for step in stage {
             end += 1 + usize::from(step.replay_ms.is_some());
             let (Planned { compiled, lines, .. }, version) = (step.planned, step.version);

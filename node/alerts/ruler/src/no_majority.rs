@@ -74,7 +74,8 @@ async fn attempt(ruler: &Ruler, notice: Notice) -> Option<Notice> {
 
 fn notices(ruler: &Ruler, name: &str, tenant: &Tenant) -> Vec<Notice> {
     let url = ruler.url_of(name);
-    let (now_ms, node) = (ruler.clock.now_ms(), ruler.client.network().own());
+    let now_ms = ruler.clock.now_ms();
+    let node = ruler.client.network().own();
     let firing = tenant
         .notifications
         .alerts

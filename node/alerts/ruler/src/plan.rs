@@ -56,7 +56,8 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
     // By metric: the first stage that may read it, and the first that may write it.
     let mut readable: HashMap<&str, usize> = HashMap::new();
     let mut writable: HashMap<String, usize> = HashMap::new();
-    let (mut all_readable, mut any_writable) = (0, 0);
+    let mut all_readable = 0;
+    let mut any_writable = 0;
     let mut planned = Vec::with_capacity(group.rules.len());
     for rule in &group.rules {
         let query = Expression::parse(&rule.expr, group.language, features);

@@ -81,7 +81,10 @@ impl StepContext<'_> {
         replayed: Option<RuleQueryResult>,
         response: RuleQueryResult,
     ) {
-        let (started, version, tick_ms, done) = (Instant::now(), step.version, step.tick_ms, &mut *step.done);
+        let started = Instant::now();
+        let version = step.version;
+        let tick_ms = step.tick_ms;
+        let done = &mut *step.done;
         let query = |expr: &str| {
             let timeout = version.time_left(started)?;
             self.template_query(&scope.tenant, version, expr, tick_ms, timeout)
@@ -100,7 +103,8 @@ impl StepContext<'_> {
         let mut reservation = scope.budget.reservation();
         let mut admit = |size: AlertsSize| {
             if size.alerts > self.max_alerts {
-                let (limit, found) = (self.max_alerts, size.alerts);
+                let limit = self.max_alerts;
+                let found = size.alerts;
                 return Err(RuleError::TooManyAlerts { limit, found });
             }
             version.time_left(started)?;
@@ -199,7 +203,8 @@ impl StepContext<'_> {
 /// The samples of a tick, preceded by stale markers for the series that were `written` at the previous tick and are
 /// absent now.
 fn with_stale_markers(samples: Vec<RuleResult>, written: &mut Written, time_ms: i64) -> Vec<Sample> {
-    let (mut all, series) = (Vec::new(), || samples.iter().map(|sample| &sample.labels));
+    let mut all = Vec::new();
+    let series = || samples.iter().map(|sample| &sample.labels);
     if !series().eq(written.iter()) {
         let still: HashSet<&Labels> = series().collect();
         let ended = written.iter().filter(|labels| !still.contains(labels));

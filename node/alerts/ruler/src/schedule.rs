@@ -62,7 +62,8 @@ impl Scheduled {
 
     /// Skips the ticks up to a time, and returns how many were skipped.
     fn skip_to(&mut self, time_ms: i64) -> u64 {
-        let (before_ms, interval_ms) = (self.next_tick_ms, self.version.interval_ms);
+        let before_ms = self.next_tick_ms;
+        let interval_ms = self.version.interval_ms;
         self.next_tick_ms = before_ms.max(next_tick(time_ms, interval_ms, self.phase_ms));
         ((self.next_tick_ms - before_ms) / interval_ms).unsigned_abs()
     }
@@ -200,7 +201,9 @@ impl Schedule {
         queries: &dyn RuleQueries,
     ) -> Vec<Vec<Job>> {
         let now_ms = ruler.clock.now_ms();
-        let (mut bundles, mut open, mut open_us) = (Vec::new(), Vec::new(), 0);
+        let mut bundles = Vec::new();
+        let mut open = Vec::new();
+        let mut open_us = 0;
         for (name, group) in &mut self.0 {
             if group.due_ms().is_none_or(|due_ms| due_ms > now_ms) {
                 continue;
@@ -210,7 +213,8 @@ impl Schedule {
             let behind_ms = if has_jumped { 0 } else { MAX_BEHIND_MS };
             let oldest_ms = now_ms - behind_ms.max(group.version.interval_ms);
             ruler.metrics.missed_ticks.inc_by(group.skip_to(oldest_ms));
-            (group.is_busy, group.began_ms) = (true, now_ms);
+            group.is_busy = true;
+            group.began_ms = now_ms;
             let job = group.job(tenant, queries);
             let last = tenant
                 .progress
@@ -249,9 +253,12 @@ impl Schedule {
         let interval_ms = job.version.interval_ms;
         group.written = job.rules.iter().map(|rule| rule.written.clone()).collect();
         group.next_tick_ms = next_tick(job.tick_ms, interval_ms, group.phase_ms);
-        (group.retry_at_ms, group.postponed_since_ms, group.has_counted) = (None, None, true);
+        group.retry_at_ms = None;
+        group.postponed_since_ms = None;
+        group.has_counted = true;
         let took: Duration = job.rules.iter().map(|rule| rule.took).sum();
-        let (now_ms, max_lost_ms) = (ruler.clock.now_ms(), MAX_LOST_INTERVALS * interval_ms);
+        let now_ms = ruler.clock.now_ms();
+        let max_lost_ms = MAX_LOST_INTERVALS * interval_ms;
         let lost_ms = (now_ms - group.began_ms - interval_ms).min(interval_ms);
         group.lost_ms = (group.lost_ms + lost_ms).clamp(0, max_lost_ms);
         let falls_behind = group.lost_ms == max_lost_ms && !mutant!("slow_ticks_never_skipped");
@@ -266,7 +273,8 @@ impl Schedule {
     /// Schedules a retry of a tick for which the cluster couldn't respond. Returns for how many milliseconds the tick
     /// has been postponed, or `None` if the group was changed meanwhile.
     pub(crate) fn postpone(&mut self, ruler: &Ruler, job: &Job) -> Option<i64> {
-        let (group, now_ms) = (self.release(job)?, ruler.clock.now_ms());
+        let group = self.release(job)?;
+        let now_ms = ruler.clock.now_ms();
         group.retry_at_ms = Some(now_ms + RETRY_MS);
         Some(now_ms - *group.postponed_since_ms.get_or_insert(now_ms))
     }

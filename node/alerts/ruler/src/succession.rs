@@ -53,7 +53,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_lease_runs_from_the_next_election_and_anybody_may_have_led_in_an_unseen_term() {
-        let (began, mut succession) = (Instant::now(), Succession::new());
+        let began = Instant::now();
+        let mut succession = Succession::new();
         let mut ends_s = async |term, node| {
             tokio::time::advance(Duration::from_secs(1)).await;
             succession.saw(Election { term, node });

@@ -72,7 +72,8 @@ impl Default for Tenant {
 impl Tenant {
     /// The revision of the notification configuration, if there is one.
     pub(crate) fn config_revision(&self) -> Option<u64> {
-        let (source, nonce) = (self.source.get(&())?, self.source_nonce.get(&()).copied());
+        let source = self.source.get(&())?;
+        let nonce = self.source_nonce.get(&()).copied();
         Some(config_revision(&source.text, &source.templates, nonce))
     }
 
@@ -179,15 +180,13 @@ mod tests {
             fired_at_ms,
             keep_firing_since_ms: 0,
         };
-        let (mut tenant, rule) = (
-            Tenant::default(),
-            (
-                GroupName {
-                    namespace: "n".into(),
-                    group: "g".into(),
-                },
-                0,
-            ),
+        let mut tenant = Tenant::default();
+        let rule = (
+            GroupName {
+                namespace: "n".into(),
+                group: "g".into(),
+            },
+            0,
         );
         let alerts = [
             alert(AlertState::Firing, 9_000, 9_300),

@@ -43,7 +43,8 @@ impl DeleteParams {
     /// Describes the deletion for the audit log.
     pub fn in_words(&self, tenant: &str) -> String {
         let series = self.matches.join(" and ");
-        let (start, end) = (self.start_ms, self.end_ms);
+        let start = self.start_ms;
+        let end = self.end_ms;
         let range = match (start <= -UNBOUNDED_MS, end >= UNBOUNDED_MS) {
             (true, true) => String::new(),
             (true, false) => format!(" up to {end} ms"),

@@ -146,7 +146,8 @@ mod tests {
     fn concurrent_requests_share_less_than_one_may_take() {
         let budget = BytesInFlight::shared_up_to(10 << 20, 2 << 20);
         drop(budget.charge(10 << 20).unwrap());
-        let (_first, mut second) = (budget.charge(1 << 20).unwrap(), budget.charge(1 << 20).unwrap());
+        let _first = budget.charge(1 << 20).unwrap();
+        let mut second = budget.charge(1 << 20).unwrap();
         let refused = second.grow(1).unwrap_err();
         assert!(
             refused.message.starts_with("2097152 of 2097152 bytes"),
@@ -157,7 +158,8 @@ mod tests {
     #[test]
     fn a_request_that_holds_more_than_the_budget_gets_its_turn() {
         let budget = BytesInFlight::new(100);
-        let (mut large, other) = (budget.charge(10).unwrap(), budget.charge(26).unwrap());
+        let mut large = budget.charge(10).unwrap();
+        let other = budget.charge(26).unwrap();
         assert!(large.grow_by_held(500).unwrap_err().code.retryable());
         drop(other);
         large.grow_by_held(500).unwrap();

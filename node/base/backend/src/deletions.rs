@@ -53,7 +53,8 @@ fn query_in_words(records: &str, tenant: &str, query: &str, window: Window) -> R
     if window.start_ns > window.end_ns {
         return refuse("the start is after the end".to_owned());
     }
-    let (start, end) = (window.start_ns / 1_000_000, window.end_ns / 1_000_000);
+    let start = window.start_ns / 1_000_000;
+    let end = window.end_ns / 1_000_000;
     let range = match (window.start_ns, window.end_ns) {
         (0, u64::MAX) => String::new(),
         (0, _) => format!(" up to {end} ms"),

@@ -83,7 +83,8 @@ impl Apis {
         no_backup: bool,
     ) -> Result<(), ApiError> {
         self.admin.check()?;
-        let (tenant, window) = (caller.tenant.clone(), selection.window);
+        let tenant = caller.tenant.clone();
+        let window = selection.window;
         let in_words = move |query: &str| deletions::lines_in_words(query, window, &tenant);
         let what = parse_query(&caller.tenant, &selection.query, in_words).await?;
         if !no_backup {

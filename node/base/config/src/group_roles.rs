@@ -23,7 +23,8 @@ impl Setting for GroupRoles {
     fn set(&mut self, text: &str) -> Result<(), String> {
         // An LDAP group name contains commas itself, so only a comma after a role is a separator.
         let is_role = |value: &str| value.contains('@') || Role::ALL.iter().any(|role| role.name() == value);
-        let (mut all, mut item) = (Vec::new(), String::new());
+        let mut all = Vec::new();
+        let mut item = String::new();
         for piece in text.split_inclusive(',') {
             item.push_str(piece);
             let whole = item.trim_end_matches(',');

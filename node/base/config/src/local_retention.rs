@@ -89,7 +89,8 @@ impl LocalRetention {
 
     /// Returns the warnings about this local retention. `value_ms` gives the cluster's value of a limit.
     pub fn warnings(&self, value_ms: impl Fn(&Limit) -> u64) -> Vec<String> {
-        let (local_ms, retention_ms) = (value_ms(self.limit), value_ms(self.retention));
+        let local_ms = value_ms(self.limit);
+        let retention_ms = value_ms(self.retention);
         let local = format_ms(local_ms);
         if local_ms == 0 {
             return Vec::new();

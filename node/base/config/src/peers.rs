@@ -193,7 +193,11 @@ fn peer(item: &Node, problems: &mut Vec<Problem>) -> Option<Peer> {
         ));
         return None;
     };
-    let (mut id, mut grpc, mut http, mut zone, mut share) = (None, None, None, None, None);
+    let mut id = None;
+    let mut grpc = None;
+    let mut http = None;
+    let mut zone = None;
+    let mut share = None;
     let before = problems.len();
     let mut seen: Vec<&str> = Vec::new();
     for (key, value) in entries {

@@ -518,7 +518,8 @@ fn even_factors_are_only_warned_about() {
 
 #[test]
 fn names_are_unique_and_every_key_is_explained() {
-    let (mut flags, mut variables) = (Vec::new(), Vec::new());
+    let mut flags = Vec::new();
+    let mut variables = Vec::new();
     Config::default().visit("", &[], &mut |Item { path, doc, setting }| {
         assert!(path.is_empty() || !doc.is_empty(), "{path}");
         if setting.is_some() {

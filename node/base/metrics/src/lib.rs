@@ -277,7 +277,8 @@ struct Fixed {
 
 impl Fixed {
     fn new(config: &Config, metrics: &Metrics) -> Fixed {
-        let (write, read) = (&config.write, &config.read);
+        let write = &config.write;
+        let read = &config.read;
         let limits = vec![
             ("write_bytes_in_flight", write.max_bytes_in_flight.0 as f64),
             ("write_request_bytes", write.max_request_bytes.0 as f64),

@@ -66,7 +66,8 @@ mod tests {
     fn the_rate_holds_over_time_and_tenants_do_not_share_it() {
         let limits = RateLimits::default();
         let start = Instant::now();
-        let (mut taken, mut refused) = (0, 0);
+        let mut taken = 0;
+        let mut refused = 0;
         for ms in 0..100_000u64 {
             let now = start + Duration::from_millis(ms);
             match limits.take("t", 10, 1_000, now) {
@@ -93,7 +94,8 @@ mod tests {
 
     #[test]
     fn a_sender_learns_soon_that_its_limit_was_raised() {
-        let (limits, now) = (RateLimits::default(), Instant::now());
+        let limits = RateLimits::default();
+        let now = Instant::now();
         assert_eq!(limits.take("t", 3_600, 1, now), Ok(()));
         assert_eq!(limits.take("t", 1, 1, now), Err(10_000));
         assert_eq!(limits.take("t", 1, 1_000, now + Duration::from_secs(10)), Ok(()));

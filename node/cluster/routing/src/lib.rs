@@ -156,7 +156,9 @@ impl Router {
         F: Future<Output = Result<T, ApiError>>,
         C: Future<Output = bool>,
     {
-        let (began, mut first_failure, mut retries) = (Instant::now(), None, RETRY.retries());
+        let began = Instant::now();
+        let mut first_failure = None;
+        let mut retries = RETRY.retries();
         loop {
             let asked = holders()?;
             let mut failures = Failures::default();
@@ -169,7 +171,8 @@ impl Router {
             if holders()? != asked || (failures.lagging && may_catch_up().await) {
                 continue;
             }
-            let (now, pause) = (Instant::now(), retries.next_pause());
+            let now = Instant::now();
+            let pause = retries.next_pause();
             let until = failures.retry_until(read.kind, began, *first_failure.get_or_insert(now));
             if until.is_none_or(|until| now + pause >= until.min(read.deadline)) {
                 let none = || {

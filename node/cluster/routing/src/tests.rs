@@ -211,7 +211,8 @@ async fn p99(router: &Router, latency_ms: impl Fn(u64, u64) -> u64) -> Duration 
     let requests = Cell::new(0);
     let mut latencies = Vec::new();
     for reads in 1..=READS {
-        let (started, responses) = (Instant::now(), &Cell::new(0));
+        let started = Instant::now();
+        let responses = &Cell::new(0);
         let read_at = |target: Target| {
             let latency = ms(latency_ms(target.node, requests.replace(requests.get() + 1)));
             async move {

@@ -97,7 +97,8 @@ impl Cluster {
     }
 
     fn probe(&mut self, from: u64, to: u64) {
-        let (now, link) = (self.now, self.links.get(&(from, to)).copied());
+        let now = self.now;
+        let link = self.links.get(&(from, to)).copied();
         let Some(round_trip) = link.unwrap_or(Some(ms(1))) else {
             return self.table(from).checked(to, Reach::Nothing, now, now);
         };

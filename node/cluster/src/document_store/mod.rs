@@ -224,7 +224,8 @@ impl DocumentSubscription {
     /// Waits until a document of the kind differs from what the last call returned, and returns all documents. The first call
     /// waits only for the cluster to form. Cancelling the call loses no change.
     pub async fn changed(&mut self) -> Arc<Documents> {
-        let (seen, kind) = (self.seen.as_ref(), self.kind);
+        let seen = self.seen.as_ref();
+        let kind = self.kind;
         let view = self
             .view
             .until(|view| seen.is_none_or(|seen| !seen.shares_kind_with(&view.documents, kind)))

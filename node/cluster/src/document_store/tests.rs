@@ -21,7 +21,8 @@ struct Node {
 impl Node {
     /// Bootstraps a cluster at `level`, and returns a node that has no view of it yet.
     async fn found(level: u32) -> Node {
-        let (dir, mut options) = (tempfile::tempdir().unwrap(), rocksdb::Options::default());
+        let dir = tempfile::tempdir().unwrap();
+        let mut options = rocksdb::Options::default();
         options.create_if_missing(true);
         options.create_missing_column_families(true);
         let db = Db::open_cf_descriptors(&options, dir.path(), [column_family()]).unwrap();
@@ -151,7 +152,8 @@ async fn only_a_change_that_is_stored_is_audited() {
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_enters_the_log_before_its_format_level() {
     let node = Node::start(level::SCRAPES - 1).await;
-    let (store, index) = (&node.store, node.store.meta.machine.applied_index());
+    let store = &node.store;
+    let index = node.store.meta.machine.applied_index();
     let set = store.compare_and_set(change(PushGroup, 0, "a"), Some(record("document")));
     assert_eq!(set.await.unwrap_err().code, ErrorCode::Starting);
     let set = store.set_scrape_config("t", ScrapeText("a".into()), record("scraping"));
@@ -167,7 +169,8 @@ async fn nothing_enters_the_log_before_its_format_level() {
 #[tokio::test(flavor = "multi_thread")]
 async fn scrape_configurations_are_audited_and_watched_apart_from_documents() {
     let node = Node::start(level::HIGHEST).await;
-    let (store, seen) = (&node.store, node.store.scrape_configs().unwrap());
+    let store = &node.store;
+    let seen = node.store.scrape_configs().unwrap();
     node.set(PushGroup, 0, "a").await;
     node.update_view();
     assert!(store.scrape_configs_changed(&seen).now_or_never().is_none());

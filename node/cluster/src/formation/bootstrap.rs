@@ -93,7 +93,9 @@ async fn bind_peer(peers: &Peers, identity: &Identity, node: u64) -> Result<(), 
 /// Creates the identity for a new cluster. The ids of the meta replicas follow from the positions of the nodes, so that
 /// every attempt to bootstrap picks the same ones, on any node.
 pub(super) fn new_identity(binding: &Binding, peers: &Peers) -> Identity {
-    let (own, cluster_id, nonce) = (peers.own(), peers.new_cluster_id(), rand::random());
+    let own = peers.own();
+    let cluster_id = peers.new_cluster_id();
+    let nonce = rand::random();
     let (first, instance): (ReplicaId, _) = if binding.expects_restore() {
         (
             FIRST_RESTORED_REPLICA,

@@ -193,7 +193,12 @@ impl Situation {
         let mismatch = mismatch.filter(|_| !mutant!("restore_mismatch_ignored"));
         objection
             .or(mismatch.map(|(&(with, _), &(without, _))| Wait::Restore { with, without }))
-            .or_else(|| (self.responses.keys().any(|node| *node < self.own)).then_some(Wait::Bootstrapper))
+            .or_else(|| {
+                self.responses
+                    .keys()
+                    .any(|node| *node < self.own)
+                    .then_some(Wait::Bootstrapper)
+            })
     }
 }
 
@@ -226,7 +231,8 @@ mod tests {
 
     fn with_member(situation: Situation, node: u64, instance: &ClusterInstance) -> Situation {
         with_peer(situation, node, |peer| {
-            (peer.cluster_id, peer.origin) = (instance.cluster_id.clone(), instance.origin.clone());
+            peer.cluster_id = instance.cluster_id.clone();
+            peer.origin = instance.origin.clone();
         })
     }
 
@@ -297,14 +303,16 @@ mod tests {
 
     #[test]
     fn an_empty_node_joins_the_cluster_that_a_new_one_yields_to() {
-        let (old, new) = (bootstrapped(0), bootstrapped(NOW_MS));
+        let old = bootstrapped(0);
+        let new = bootstrapped(NOW_MS);
         let situation = with_member(with_member(three_empty_nodes(), 2, &new), 3, &old);
         assert_eq!(situation.decide(), Decision::Join(old));
     }
 
     #[test]
     fn a_replaced_directory_joins_only_its_own_cluster_and_never_bootstraps() {
-        let (own, other) = (bootstrapped(0), bootstrapped(1));
+        let own = bootstrapped(0);
+        let other = bootstrapped(1);
         let replaced = Situation {
             former: Some(own.clone()),
             ..three_empty_nodes()

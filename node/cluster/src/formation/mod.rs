@@ -65,7 +65,8 @@ pub async fn form(
         let has_listened = Instant::now() >= listens_until;
         let situation = look(binding, peers).await;
         if peers.is_removed(own.id) {
-            let (dir, node) = (binding.dir().path().to_path_buf(), own.id);
+            let dir = binding.dir().path().to_path_buf();
+            let node = own.id;
             return Err(IdentityError::Removed { dir, node }.into());
         }
         match situation.decide() {

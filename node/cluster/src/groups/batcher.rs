@@ -193,7 +193,8 @@ struct Task<P: Proposer> {
 impl<P: Proposer> Task<P> {
     async fn run(mut self) {
         let mut in_flight: JoinSet<()> = JoinSet::new();
-        let (replica, pace) = (self.replica.clone(), Arc::new(Mutex::new(Pace::default())));
+        let replica = self.replica.clone();
+        let pace = Arc::new(Mutex::new(Pace::default()));
         loop {
             if self.gathered.is_empty() {
                 tokio::select! {
@@ -216,11 +217,13 @@ impl<P: Proposer> Task<P> {
             let batch = self.take();
             let bytes: usize = batch.iter().map(|submitted| submitted.part.len()).sum();
             pace.lock().bytes_in_flight += bytes;
-            let (began, pace) = (Instant::now(), pace.clone());
+            let began = Instant::now();
+            let pace = pace.clone();
             let proposed = propose(self.replica.clone(), batch, self.proposer.clone());
             in_flight.spawn(proposed.map(move |()| {
                 let mut pace = pace.lock();
-                (pace.last_commit, pace.bytes_in_flight) = (began.elapsed(), pace.bytes_in_flight - bytes);
+                pace.last_commit = began.elapsed();
+                pace.bytes_in_flight = pace.bytes_in_flight - bytes;
             }));
         }
         while in_flight.join_next().await.is_some() {}

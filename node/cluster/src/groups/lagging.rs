@@ -94,7 +94,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_distant_node_waits_for_its_replica_as_long_as_another_one_would_take() {
-        let (lagging, round_trip) = (LaggingReplicas::default(), Duration::from_millis(400));
+        let lagging = LaggingReplicas::default();
+        let round_trip = Duration::from_millis(400);
         lagging.timed_out(TIMEOUT);
         assert_eq!(lagging.timeout(false, || round_trip), round_trip + SHORT_TIMEOUT);
         assert_eq!(lagging.timeout(true, || round_trip), SHORT_TIMEOUT);

@@ -94,7 +94,8 @@ impl Leaders {
             lost_tries,
             guess: Mutex::default(),
         };
-        let (search, try_at) = (&search, &try_at);
+        let search = &search;
+        let try_at = &try_at;
         call_leader(search, deadline.into(), |node| async move {
             if node == self.peers.own() {
                 return try_at(Leader::Here(self.require_leader(group)?)).await;
@@ -277,7 +278,8 @@ impl Leaders {
         if let Some(error) = self.stall(group) {
             return Some(error);
         }
-        let (lost, view) = (self.lost(group)?, self.view.get());
+        let lost = self.lost(group)?;
+        let view = self.view.get();
         let info = view.as_ref().and_then(|view| view.groups.get(&group));
         let voters = Vec::from_iter(info.iter().flat_map(|info| &info.replicas).map(|held| held.node));
         let error = self.peers.no_quorum(&voters, lost)?;
@@ -477,7 +479,8 @@ mod tests {
 
     #[test]
     fn a_leaving_replica_is_asked_and_one_that_has_left_is_not() {
-        let (leaders, mut cluster) = (leaders(Policy::RoundRobin), test_cluster());
+        let leaders = leaders(Policy::RoundRobin);
+        let mut cluster = test_cluster();
         let info = cluster.groups.get_mut(&1).unwrap();
         let leaving = info.replicas.split_off(1)[..1].to_vec();
         info.moving = Some(Move {

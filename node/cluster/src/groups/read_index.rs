@@ -88,7 +88,8 @@ impl ReadIndexes {
     /// Returns the read index of every group in `wanted`. Retries through changes of leadership, until the deadline or
     /// until a group turns out to have no majority.
     pub async fn get(&self, wanted: &[u32], deadline: Instant) -> Result<BTreeMap<u32, u64>, ApiError> {
-        let (started, found) = (Instant::now(), &Mutex::new(BTreeMap::new()));
+        let started = Instant::now();
+        let found = &Mutex::new(BTreeMap::new());
         let missing = || {
             let found = found.lock();
             wanted
@@ -372,7 +373,8 @@ impl ReadIndexes {
         });
         let others: Vec<LastVote> = others.collect();
         if let Some(index) = replica.group().read_index_with(&others) {
-            (reply.index, reply.leader_node) = (index, Some(self.peers.own()));
+            reply.index = index;
+            reply.leader_node = Some(self.peers.own());
             return reply;
         }
         match replica.group().read_index(timeout).await {

@@ -151,7 +151,8 @@ impl Replica {
 
     /// Waits until this replica learns of a new leader other than `than`. Never returns if the group is closed first.
     pub(super) async fn led_by_another(&self, than: ReplicaId) {
-        let (mut status, known) = (self.status.clone(), self.leader());
+        let mut status = self.status.clone();
+        let known = self.leader();
         // The known leader is ignored, because the caller may have learned of `than` from a redirect before this
         // replica did.
         let moved = |s: &GroupStatus| s.leader != known && s.leader.is_some_and(|leader| leader != than);

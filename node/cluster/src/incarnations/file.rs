@@ -277,7 +277,8 @@ mod tests {
     use proptest::prelude::*;
 
     fn sample() -> Stored {
-        let (mut own, mut peer) = (History::of(2), History::of(1_009));
+        let mut own = History::of(2);
+        let mut peer = History::of(1_009);
         own.start(7, 10);
         own.tick();
         peer.start(8, 20);

@@ -181,7 +181,8 @@ mod tests {
 
     #[test]
     fn a_new_directory_replaces_the_old_one_for_good() {
-        let (old, new) = (after(History::of(2), &[true, false], 0), History::of(1_009));
+        let old = after(History::of(2), &[true, false], 0);
+        let new = History::of(1_009);
         assert_eq!(new.standing(&old), Standing::Current);
         assert_eq!(old.standing(&new), Standing::Behind);
     }

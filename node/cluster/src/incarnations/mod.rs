@@ -188,7 +188,8 @@ impl Incarnations {
         {
             self.has_yielded.store(false, Ordering::Relaxed);
         }
-        let (has_yielded, now_ms) = (self.has_yielded(), SystemClock.now_ms());
+        let has_yielded = self.has_yielded();
+        let now_ms = SystemClock.now_ms();
         let yields = |theirs: &ClusterInstance| own.yields_to(theirs, has_yielded, now_ms);
         for (node, response) in responses
             .iter()
@@ -238,7 +239,8 @@ impl Incarnations {
     /// admit this node, because they grow with the cluster.
     pub(crate) fn report(&self, request: &HelloRequest) -> Bytes {
         let state = self.state.lock();
-        let (own, known) = (state.stored.own.clone(), &state.stored.peers);
+        let own = state.stored.own.clone();
+        let known = &state.stored.peers;
         let mut peers = Known::default();
         if request.all_starts {
             peers.clone_from(known);
@@ -264,7 +266,8 @@ impl Incarnations {
             let node = identity.node_id;
             return Err(self.refuse(peers, Conflict::Removed { node }).await);
         }
-        let (own, now_ms) = (identity.member_of(), SystemClock.now_ms());
+        let own = identity.member_of();
+        let now_ms = SystemClock.now_ms();
         self.yield_to_earlier(&own, peers, responses).await;
         if let Some(nodes) = other_majority(&own, responses, peers.nodes().len(), now_ms) {
             let dir = self.dir.path().to_path_buf();
@@ -298,7 +301,8 @@ impl Incarnations {
             state.has_conflict = true;
             peers.admit_none();
         }
-        let (incarnations, found) = (self.clone(), conflict.clone());
+        let incarnations = self.clone();
+        let found = conflict.clone();
         let stored =
             tokio::task::spawn_blocking(move || incarnations.store(|next| next.conflict = Some(found)));
         if let Ok(Err(error)) = stored.await {
@@ -314,7 +318,8 @@ impl Incarnations {
         let mut has_failed = false;
         loop {
             self.changed.notified().await;
-            let (incarnations, peers) = (self.clone(), peers.clone());
+            let incarnations = self.clone();
+            let peers = peers.clone();
             let Ok(stored) = tokio::task::spawn_blocking(move || incarnations.advance(&peers)).await else {
                 return;
             };
@@ -438,7 +443,8 @@ impl State {
         else {
             return Ok(Outcome::Agrees);
         };
-        let (own, known) = (&self.stored.own, peers.current.get(&identity.node_id));
+        let own = &self.stored.own;
+        let known = peers.current.get(&identity.node_id);
         if self.is_counted && known.is_some_and(|known| own.is_same_start(known)) {
             self.confirmed.insert(node);
         }

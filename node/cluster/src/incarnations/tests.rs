@@ -117,7 +117,9 @@ fn conflict<T>(result: Result<T, StartError>) -> Conflict {
 /// node 3 stopped.
 async fn restored_while_only_one_knows() -> Disks {
     let disks = Disks::new();
-    let (one, two, three) = (disks.start(1), disks.start(2), disks.start(3));
+    let one = disks.start(1);
+    let two = disks.start(2);
+    let three = disks.start(3);
     run(&[&one, &two, &three]).await;
     let image = disks.image(2);
     run(&[&one, &two]).await;
@@ -134,7 +136,8 @@ async fn restored_while_only_one_knows() -> Disks {
 async fn a_peer_is_admitted_when_it_is_compared_and_after_any_restart() {
     let disks = Disks::new();
     for _ in 0..3 {
-        let (one, two) = (disks.start(1), disks.start(2));
+        let one = disks.start(1);
+        let two = disks.start(2);
         assert!(!one.admits(2));
         run(&[&one, &two]).await;
         assert!(one.admits(2) && two.admits(1) && !one.admits(3));
@@ -144,9 +147,11 @@ async fn a_peer_is_admitted_when_it_is_compared_and_after_any_restart() {
 #[tokio::test]
 async fn peers_hear_nothing_of_a_write_that_failed() {
     let disks = Disks::new();
-    let (one, two) = (disks.start(1), disks.start(2));
+    let one = disks.start(1);
+    let two = disks.start(2);
     run(&[&one, &two]).await;
-    let (image, aside) = (disks.image(2), disks.file(2).with_extension("new"));
+    let image = disks.image(2);
+    let aside = disks.file(2).with_extension("new");
     std::fs::create_dir(&aside).unwrap();
     two.probe(&[&one]).await.unwrap_err();
     one.probe(&[&two]).await.unwrap();
@@ -159,7 +164,9 @@ async fn peers_hear_nothing_of_a_write_that_failed() {
 #[tokio::test]
 async fn a_restored_node_stops_for_good_if_one_peer_knows_better() {
     let disks = restored_while_only_one_knows().await;
-    let (one, two, three) = (disks.start(1), disks.start(2), disks.start(3));
+    let one = disks.start(1);
+    let two = disks.start(2);
+    let three = disks.start(3);
     one.probe(&[&two, &three]).await.unwrap();
     assert!(one.admits(3) && !one.admits(2));
     let behind = Conflict::Behind { seen_by: 1 };
@@ -185,7 +192,8 @@ async fn a_restored_node_that_ran_alone_is_still_the_one_to_stop() {
 #[tokio::test]
 async fn the_node_with_the_lost_history_stops_if_the_others_went_on() {
     let disks = restored_while_only_one_knows().await;
-    let (two, three) = (disks.start(2), disks.start(3));
+    let two = disks.start(2);
+    let three = disks.start(3);
     run(&[&two, &three]).await;
     let one = disks.start(1);
     two.probe(&[&one, &three]).await.unwrap();
@@ -201,7 +209,8 @@ async fn the_node_with_the_lost_history_stops_if_the_others_went_on() {
 async fn the_lost_history_is_noticed_while_the_restored_node_is_down() {
     let disks = restored_while_only_one_knows().await;
     run(&[&disks.start(2), &disks.start(3)]).await;
-    let (one, three) = (disks.start(1), disks.start(3));
+    let one = disks.start(1);
+    let three = disks.start(3);
     three.probe(&[&one]).await.unwrap();
     assert!(!three.admits(1));
     assert_eq!(
@@ -216,7 +225,8 @@ async fn the_lost_history_is_noticed_after_many_restarts() {
     for _ in 0..40 {
         run(&[&disks.start(2), &disks.start(3)]).await;
     }
-    let (one, two) = (disks.start(1), disks.start(2));
+    let one = disks.start(1);
+    let two = disks.start(2);
     assert_eq!(
         conflict(one.probe(&[&two]).await),
         Conflict::PeerForked { node: 2 }
@@ -254,7 +264,8 @@ async fn a_rollback_is_accepted_once_and_only_after_a_refusal() {
     let disks = restored_while_only_one_knows().await;
     let accept = || accept_rollback(&DataDir::open(&disks.path(2)).unwrap());
     assert!(matches!(accept(), Err(StartError::NothingToAccept { .. })));
-    let (one, three) = (disks.start(1), disks.start(3));
+    let one = disks.start(1);
+    let three = disks.start(3);
     conflict(disks.start(2).probe(&[&one]).await);
     accept().unwrap();
     let two = disks.start(2);
@@ -272,7 +283,9 @@ async fn a_rollback_is_accepted_once_and_only_after_a_refusal() {
 #[tokio::test]
 async fn a_node_of_another_instance_is_refused_and_stops_before_a_majority() {
     let disks = Disks::new();
-    let (one, two, mut old) = (disks.start(1), disks.start(2), disks.start(3));
+    let one = disks.start(1);
+    let two = disks.start(2);
+    let mut old = disks.start(3);
     old.identity.origin = "earlier".into();
     one.probe(&[&two, &old]).await.unwrap();
     assert!(one.admits(2) && !one.admits(3));
@@ -286,7 +299,9 @@ async fn a_node_of_another_instance_is_refused_and_stops_before_a_majority() {
 #[tokio::test]
 async fn a_node_with_data_outlasts_a_second_cluster_which_notices_it() {
     let disks = Disks::new();
-    let (mut one, mut two, old) = (disks.start(1), disks.start(2), disks.start(3));
+    let mut one = disks.start(1);
+    let mut two = disks.start(2);
+    let old = disks.start(3);
     one.identity.origin = ClusterInstance::empty("c".into(), 7, SystemClock.now_ms()).origin;
     two.identity.origin.clone_from(&one.identity.origin);
     old.probe(&[&one, &two]).await.unwrap();
@@ -325,7 +340,8 @@ async fn replace_for_a_while(disks: &Disks, others: &[&Node]) {
 #[tokio::test]
 async fn a_replaced_directory_restarts_to_rejoin() {
     let disks = Disks::new();
-    let (one, three) = (disks.start(1), disks.start(3));
+    let one = disks.start(1);
+    let three = disks.start(3);
     run(&[&one, &disks.start(2), &three]).await;
     replace_for_a_while(&disks, &[&one, &three]).await;
     let refused = disks.start(2).probe(&[&one]).await.unwrap_err();
@@ -342,7 +358,9 @@ async fn a_replaced_directory_restarts_to_rejoin() {
 #[tokio::test]
 async fn a_replaced_directory_with_a_lost_history_does_not_rejoin() {
     let disks = Disks::new();
-    let (one, two, three) = (disks.start(1), disks.start(2), disks.start(3));
+    let one = disks.start(1);
+    let two = disks.start(2);
+    let three = disks.start(3);
     run(&[&one, &two, &three]).await;
     let early = disks.image(2);
     drop(two);
@@ -359,7 +377,8 @@ async fn a_replaced_directory_with_a_lost_history_does_not_rejoin() {
 #[tokio::test]
 async fn new_replica_ids_that_were_never_used_replace_a_directory_too() {
     let disks = Disks::new();
-    let (one, two) = (disks.start(1), disks.start(2));
+    let one = disks.start(1);
+    let two = disks.start(2);
     two.peers.adopt(crate::MemberList {
         index: 1,
         nodes: two

@@ -158,7 +158,9 @@ impl Documents {
 
     /// Applies a change.
     pub fn change(&mut self, change: DocumentChange) -> DocumentOutcome {
-        let (kind, tenant, name) = (change.kind, change.tenant.as_str(), change.name.as_str());
+        let kind = change.kind;
+        let tenant = change.tenant.as_str();
+        let name = change.name.as_str();
         let old = self.get(kind, tenant, name);
         if old.map(|old| &old.body) == change.body.as_ref() {
             return DocumentOutcome::Stored(old.map_or(self.revision, |old| old.revision));
@@ -170,10 +172,8 @@ impl Documents {
             return DocumentOutcome::Conflict(old.cloned());
         }
         let size = |body: &DocumentBody| OVERHEAD_BYTES + tenant.len() + name.len() + body.0.len();
-        let (freed, taken) = (
-            old.map_or(0, |old| size(&old.body)),
-            change.body.as_ref().map_or(0, size),
-        );
+        let freed = old.map_or(0, |old| size(&old.body));
+        let taken = change.body.as_ref().map_or(0, size);
         if let Err(why) = self.check_room(kind, tenant, freed, taken) {
             return DocumentOutcome::Full(why);
         }

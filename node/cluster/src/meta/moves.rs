@@ -269,7 +269,8 @@ fn revert(info: &mut GroupInfo, voters: &[ReplicaId], new_id: u64) -> Result<(),
         info.preferred_leader = first;
     }
     if let Some(moving) = &mut info.moving {
-        (moving.id, moving.step) = (new_id, MoveStep::Switching { leaving });
+        moving.id = new_id;
+        moving.step = MoveStep::Switching { leaving };
     }
     Ok(())
 }
@@ -474,7 +475,8 @@ mod tests {
             group in META_GROUP..=SHARD,
             choices in prop::collection::vec((0..10_u8, nodes(), nodes()), 1..30),
         ) {
-            let (mut cluster, mut earlier) = (five_nodes(), Vec::new());
+            let mut cluster = five_nodes();
+            let mut earlier = Vec::new();
             for (choice, add, remove) in choices {
                 let before = cluster.clone();
                 let command = command_of(&cluster.groups[&group], choice, &add, &remove);

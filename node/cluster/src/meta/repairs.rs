@@ -134,7 +134,8 @@ fn repair(
     now_ms: i64,
 ) -> Result<(), RepairError> {
     let node = node_of(cluster, (group, replica))?;
-    let (mut info, scrubs) = (cluster.groups[&group].clone(), &cluster.members.scrubs);
+    let mut info = cluster.groups[&group].clone();
+    let scrubs = &cluster.members.scrubs;
     if !scrubs.is_damaged(group, replica) {
         return Err(RepairError::Intact(replica));
     }
@@ -209,7 +210,8 @@ mod tests {
 
     /// Returns the repair state of the initial voter `replica`, whose node has the same id.
     fn state(cluster: &Cluster, replica: ReplicaId, is_up: bool) -> RepairState {
-        let (node, scrubs) = (replica, &cluster.members.scrubs);
+        let node = replica;
+        let scrubs = &cluster.members.scrubs;
         scrubs.repair_state(
             (SHARD, &cluster.groups[&SHARD]),
             ReplicaInfo { replica, node },

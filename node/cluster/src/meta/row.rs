@@ -248,7 +248,8 @@ mod tests {
             let replica = 1_000 + node;
             vec![ReplicaInfo { replica, node }]
         };
-        let (joining, replaced) = (on(5), vec![3]);
+        let joining = on(5);
+        let replaced = vec![3];
         let moves = [
             (7, MoveReason::Drain, MoveStep::CatchingUp { joining, replaced }),
             (8, MoveReason::Balance, MoveStep::Switching { leaving: on(6) }),
@@ -339,13 +340,11 @@ mod tests {
 
     #[test]
     fn a_later_setting_has_its_default_until_it_is_stored() {
-        let (later, mut row) = (
-            Setting {
-                id: 9,
-                ..SCRUB_INTERVAL
-            },
-            row(6),
-        );
+        let later = Setting {
+            id: 9,
+            ..SCRUB_INTERVAL
+        };
+        let mut row = row(6);
         let members = &mut row.state.cluster.as_mut().unwrap().members;
         assert_eq!(members.settings.get(&later), later.default);
         Arc::make_mut(members).settings.set(&later, 5);

@@ -41,7 +41,8 @@ impl SettingChange {
             .get(self.id as usize)
             .filter(|setting| setting.level <= level);
         let setting = known.ok_or(SettingError::Unknown)?;
-        let (name, value) = (setting.name, self.value);
+        let name = setting.name;
+        let value = self.value;
         match setting.kind {
             SettingKind::Count(max) if !(1..=max.into()).contains(&value) => {
                 Err(SettingError::Count(name, value, max))

@@ -39,7 +39,8 @@ impl Directory for MetaDirectory<'_> {
         {
             return Ok(vec![peers.own()]);
         }
-        let (voters, leader) = (peers.meta_voters(), peers.meta_leader());
+        let voters = peers.meta_voters();
+        let leader = peers.meta_leader();
         let mut nodes = peers.others();
         nodes.order_by_cached_key(|&node| {
             (

@@ -139,13 +139,15 @@ impl Ownership {
     }
 
     async fn follow_leadership(&self, log: &RaftLog) {
-        let (mut open, mut stalled) = (log.watch_groups(), log.stalled());
+        let mut open = log.watch_groups();
+        let mut stalled = log.stalled();
         loop {
             open.mark_unchanged();
             // A node whose disk hangs can't even store that it has lost an election.
             let is_stalled = *stalled.borrow_and_update();
             let groups = if is_stalled { Vec::new() } else { log.groups() };
-            let (mut terms, mut changes) = (BTreeMap::new(), FuturesUnordered::new());
+            let mut terms = BTreeMap::new();
+            let mut changes = FuturesUnordered::new();
             for group in groups {
                 let state = LeaderState::of(&group);
                 if let LeaderState::WithQuorum(term) = state {

@@ -26,11 +26,10 @@ struct Node {
 impl Node {
     /// Starts a node that has no view yet.
     fn start(network: &Arc<TestNetwork>, id: u64) -> Node {
-        let (disk, view) = (MemDisk::new(), Arc::<CurrentView>::default());
-        let (log, ownership) = (
-            network.open_log(id, &disk),
-            Arc::new(Ownership::new(view.clone())),
-        );
+        let disk = MemDisk::new();
+        let view = Arc::<CurrentView>::default();
+        let log = network.open_log(id, &disk);
+        let ownership = Arc::new(Ownership::new(view.clone()));
         Node {
             _task: AbortOnDropHandle::new(tokio::spawn(ownership.clone().run(log.clone()))),
             log,
@@ -104,7 +103,8 @@ async fn a_leader_whose_majority_comes_back_owns_its_keys_again() {
     let network = Arc::<TestNetwork>::default();
     let nodes = form(&network, 2).await;
     let (id, term) = owner(&nodes, 1..=2).await;
-    let (leader, follower) = (&nodes[id as usize - 1], 3 - id);
+    let leader = &nodes[id as usize - 1];
+    let follower = 3 - id;
     let group = leader.log.group(SHARD, id).unwrap();
     group.read_index(TIMEOUT).await.unwrap();
     network.cut_off([follower]);
@@ -118,7 +118,8 @@ async fn a_leader_whose_majority_comes_back_owns_its_keys_again() {
 async fn a_node_owns_nothing_while_its_disk_hangs() {
     // A single replica is its own majority, so only the disk can be the reason.
     let nodes = form(&Arc::default(), 1).await;
-    let (node, before) = (&nodes[0], owner(&nodes, [1]).await);
+    let node = &nodes[0];
+    let before = owner(&nodes, [1]).await;
     let group = node.log.group(SHARD, 1).unwrap();
     node.disk.hold_syncs();
     let proposal = tokio::spawn(async move { group.propose_within("x".into(), TIMEOUT).await });
@@ -183,7 +184,8 @@ fn keys_belong_to_the_groups_that_earlier_releases_compute() {
 
     let mut shards = BTreeSet::new();
     for tenant in (0..32).map(|number| format!("tenant-{number}")) {
-        let (tenant, name) = (tenant.as_str(), "aggregation");
+        let tenant = tenant.as_str();
+        let name = "aggregation";
         let named = WorkKey::Named { tenant, name }.group(&view);
         assert_eq!(named, Some(view.ring.shard_of_family(tenant, name)));
         let labels = &Labels::from_pairs([("__name__", "up"), ("instance", "i"), ("job", "j")]).unwrap();

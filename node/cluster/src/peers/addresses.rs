@@ -64,7 +64,10 @@ impl Peers {
     /// Notes an address that another member passes on, unless a newer one is known.
     pub(crate) fn note_relayed_address(&self, address: &NodeAddress) {
         if let Some(peer) = self.table.write().get_mut(&address.node_id)
-            && (peer.addresses.advertised.as_ref())
+            && peer
+                .addresses
+                .advertised
+                .as_ref()
                 .is_none_or(|advertised| advertised.start_count <= address.start_count)
         {
             peer.addresses.advertised = Some(address.clone());
@@ -158,7 +161,8 @@ impl Peers {
         let Some(peer) = table.get(&node) else {
             return Vec::new();
         };
-        let (known, in_use) = (&peer.addresses, &peer.info.grpc);
+        let known = &peer.addresses;
+        let in_use = &peer.info.grpc;
         let configured = known.configured.iter();
         if peer.is_found {
             return configured.filter(|address| *address != in_use).cloned().collect();

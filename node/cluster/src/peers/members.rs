@@ -106,7 +106,10 @@ impl Peers {
     /// Whether `node`, which may be this one, was removed from the cluster.
     pub fn is_removed(&self, node: u64) -> bool {
         (node == self.own && self.is_reported_removed.load(Ordering::Relaxed))
-            || (self.member_list.borrow().as_ref())
+            || self
+                .member_list
+                .borrow()
+                .as_ref()
                 .is_some_and(|member_list| member_list.removed.contains(&node))
     }
 

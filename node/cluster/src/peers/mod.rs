@@ -128,7 +128,8 @@ impl Peer {
         if !self.is_configured() || self.info.http.is_empty() || self.info.http == listed_http {
             self.info.http = info.http;
         }
-        (self.info.zone, self.info.weight) = (info.zone, info.weight);
+        self.info.zone = info.zone;
+        self.info.weight = info.weight;
     }
 
     /// Ends all connections, also those that are in use. The next request dials again.
@@ -141,7 +142,8 @@ impl Peer {
         if self.info.grpc != grpc {
             self.info.grpc = grpc;
             self.channels.clear();
-            (self.answered, self.is_found) = (None, false);
+            self.answered = None;
+            self.is_found = false;
         }
     }
 }

@@ -75,7 +75,8 @@ impl RemovalClock {
         self.steady_ms = self.steady_ms.saturating_add(elapsed_ms).max(removal_ms);
         self.behind_for_ms = self.behind_for_ms.saturating_add(elapsed_ms);
         if wall_ms >= self.steady_ms || self.behind_for_ms >= REMOVAL_HOLD_MS {
-            (self.steady_ms, self.behind_for_ms) = (self.steady_ms.min(wall_ms), 0);
+            self.steady_ms = self.steady_ms.min(wall_ms);
+            self.behind_for_ms = 0;
         }
     }
 

@@ -133,7 +133,9 @@ mod tests {
     #[test]
     fn elapsed_time_counts_from_when_a_revision_was_first_seen() {
         let clock = RemovalClock::new(START_MS);
-        let (first, same, next) = (stored(&clock), stored(&clock), stored(&RemovalClock::new(5)));
+        let first = stored(&clock);
+        let same = stored(&clock);
+        let next = stored(&RemovalClock::new(5));
         first.follow(None);
         same.follow(Some(&first));
         assert_eq!(same.seen_at, first.seen_at);

@@ -227,7 +227,8 @@ impl Room {
         let Some(info) = view.as_ref().and_then(|view| view.groups.get(&group)) else {
             return false;
         };
-        let (peers, own) = (&context.peers, context.peers.own());
+        let peers = &context.peers;
+        let own = context.peers.own();
         // A leader of an earlier release would keep proposing data.
         let may_get_data = info.serving().any(|voter| peers.ignores_shortages(voter.node));
         let votes = info.serving().any(|voter| voter.node == own);

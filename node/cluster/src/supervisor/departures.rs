@@ -242,7 +242,9 @@ impl Departures {
         flush_meta(&self.meta).await;
         // The last reference to its state must be dropped before its rows are deleted.
         *stage = Stage::Closed(None);
-        let (host, replica, stop) = (self.host.clone(), *replica, stop.clone());
+        let host = self.host.clone();
+        let replica = *replica;
+        let stop = stop.clone();
         *stage = Stage::Erasing(tokio::spawn(async move { host.erase(replica, stop).await }));
     }
 }

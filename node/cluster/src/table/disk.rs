@@ -77,7 +77,8 @@ impl Disk {
 
     /// Loads the replica's head and rows. Returns `None` if it has never stored any.
     pub(super) fn load(&self) -> io::Result<Option<(Head, Rows)>> {
-        let (mut head, mut rows) = (None, Rows::new());
+        let mut head = None;
+        let mut rows = Rows::new();
         self.scan(|key, value| {
             match key {
                 [HEAD] => {
@@ -122,7 +123,8 @@ impl Disk {
 
     /// Deletes the head and all rows in one batch.
     pub(super) fn erase(&self) -> io::Result<()> {
-        let (family, mut batch) = (meta_family(&self.db)?, WriteBatch::default());
+        let family = meta_family(&self.db)?;
+        let mut batch = WriteBatch::default();
         self.scan(|key, _| {
             batch.delete_cf(&family, [&self.prefix[..], key].concat());
             Ok(())

@@ -46,7 +46,8 @@ impl SnapshotReader for Pieces {
         let Some((next, mut sent)) = self.next.take() else {
             return Ok(None);
         };
-        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut bytes = 0;
         for (key, value) in self.rows.range(next..) {
             if bytes >= PIECE_BYTES {
                 self.next = Some((key.clone(), 0));

@@ -58,7 +58,8 @@ fn only_changes_of_the_newest_state_count() {
 
 #[test]
 fn rows_survive_a_restart_and_a_snapshot() {
-    let (tmp, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let tmp = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     let db = database(tmp.path());
     let table = Table::open(db.clone(), &SPEC, 7).unwrap();
     let long = "x".repeat(PIECE_BYTES);
@@ -109,7 +110,8 @@ fn subscribers_hear_of_changes_and_snapshots_but_not_of_refusals() {
     let tmp = tempfile::tempdir().unwrap();
     let db = database(tmp.path());
     let [table, copy] = [7, 8].map(|replica| Table::open(db.clone(), &SPEC, replica).unwrap());
-    let (mut changes, mut installs) = (table.subscribe(), copy.subscribe());
+    let mut changes = table.subscribe();
+    let mut installs = copy.subscribe();
     apply(&table, 1, 0, "a", Some("1")).unwrap();
     assert!(changes.has_changed().unwrap());
     assert_eq!(*changes.borrow_and_update(), 1);
@@ -117,7 +119,8 @@ fn subscribers_hear_of_changes_and_snapshots_but_not_of_refusals() {
     assert!(!changes.has_changed().unwrap());
 
     table.flush().unwrap();
-    let (mut snapshot, mut install) = (table.snapshot().unwrap(), copy.begin_install().unwrap());
+    let mut snapshot = table.snapshot().unwrap();
+    let mut install = copy.begin_install().unwrap();
     while let Some(chunk) = snapshot.chunks.next_chunk().unwrap() {
         install.write(chunk).unwrap();
     }
@@ -131,9 +134,12 @@ fn a_change_has_the_same_bytes_for_ever() {
     let rows = vec![Row::new("k", Some("v".into())), Row::new("l", None)];
     let plain = [0xac, 0x02, 2, 1, b'k', 1, 1, b'v', 1, b'l', 0];
     for (version, unpack, more) in [(1, vec![], &[][..]), (2, vec![7], &[1, 7])] {
-        let (from, rows) = (300, rows.clone());
-        let (change, body) = (Change { from, rows, unpack }, [&plain, more].concat());
-        let (bytes, crc) = (change.encode().unwrap(), crc32c::crc32c(&body).to_le_bytes());
+        let from = 300;
+        let rows = rows.clone();
+        let change = Change { from, rows, unpack };
+        let body = [&plain, more].concat();
+        let bytes = change.encode().unwrap();
+        let crc = crc32c::crc32c(&body).to_le_bytes();
         assert_eq!(bytes, [b"QWCH".as_slice(), &[version], &crc, &body].concat());
         assert_eq!(Change::decode(&bytes), Ok(change));
     }
@@ -172,7 +178,8 @@ fn a_staged_change_counts_with_its_last_part_also_after_a_restart() {
         .map(|at| Row::new(format!("k{at}"), Some(format!("{at}").into())))
         .collect();
     let mut parts = stage(3, rows, 40).unwrap();
-    let (last, count) = (parts.pop().unwrap(), parts.len() as u64);
+    let last = parts.pop().unwrap();
+    let count = parts.len() as u64;
     for (from, part) in (0..).zip(parts) {
         apply_change(&table, from + 1, from, vec![part], Vec::new()).unwrap();
         table.flush().unwrap();
@@ -199,7 +206,8 @@ proptest! {
             let mut state = Rows::from([("a".into(), "old".into())]);
             Change { from: 0, rows, unpack }.apply_to(&mut state).map(|()| state)
         };
-        let (expected, mut parts) = (applied(rows.clone(), vec![]), stage(1, rows, part_bytes).unwrap());
+        let expected = applied(rows.clone(), vec![]);
+        let mut parts = stage(1, rows, part_bytes).unwrap();
         prop_assert_eq!(&applied(parts.clone(), vec![1]), &expected);
         let part = damaged.get_mut(&mut parts).value.as_mut().unwrap();
         let mut bytes = part.0.to_vec();

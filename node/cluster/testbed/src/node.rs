@@ -54,7 +54,8 @@ impl Node {
     pub(crate) async fn start(peers: Arc<Peers>, machine: &Machine, kind: NewKind, layout: Layout) -> Node {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(2).enable_all().build().unwrap();
-        let (db, listener) = (machine.db.clone(), machine.listener.try_clone().unwrap());
+        let db = machine.db.clone();
+        let listener = machine.listener.try_clone().unwrap();
         let started = runtime.spawn(Node::run(peers, db, listener, kind, layout));
         let mut node = started.await.unwrap();
         node.runtime = Some(runtime);
@@ -127,7 +128,8 @@ impl Node {
         tasks.spawn(bootstrap_groups(host.clone(), meta.clone(), peers.clone()));
         tasks.spawn(run_flushes(host.clone(), layout.flush_interval));
         if !layout.is_stepped {
-            let (view, replicas) = (host.view.clone(), host.replicas.clone());
+            let view = host.view.clone();
+            let replicas = host.replicas.clone();
             let reconciler = Reconciler::new(view, peers.clone(), gate, replicas, meta.clone());
             // Only `keep_groups` runs. Nothing compares clocks here, so the full reconciler would give every leadership
             // away.

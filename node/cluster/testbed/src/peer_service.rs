@@ -55,7 +55,8 @@ impl Service<http::Request<Body>> for PeerService {
             async move { Ok::<_, Status>(Response::new(indexes.answer(request.into_inner()).await)) }
         });
         let command = service_fn(move |request: Request<MetaRequest>| {
-            let (group, request) = (meta.group.clone(), request.into_inner());
+            let group = meta.group.clone();
+            let request = request.into_inner();
             async move {
                 let timeout = Duration::from_millis(request.timeout_ms.into());
                 let proposed = group.propose_within(request.command, timeout).await;

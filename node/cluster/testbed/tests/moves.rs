@@ -59,7 +59,8 @@ struct Frontend {
 
 impl Frontend {
     async fn put(&self, key: Bytes) -> Result<(), ApiError> {
-        let (request, deadline) = (Put(key.clone()), Instant::now() + WRITE_TIMEOUT);
+        let request = Put(key.clone());
+        let deadline = Instant::now() + WRITE_TIMEOUT;
         self.client
             .call(&request, deadline, || self.put_here(key.clone()))
             .await
@@ -101,7 +102,8 @@ struct Load {
 
 impl Load {
     fn add(&self, node: &Node) {
-        let (host, peers) = (&node.host, node.peers.clone());
+        let host = &node.host;
+        let peers = node.peers.clone();
         let frontend = Arc::new(Frontend {
             leaders: node.leaders.clone(),
             client: GroupClient::new(GROUP, &host.replicas, peers, host.view.clone()),
@@ -143,7 +145,8 @@ impl Cluster {
         };
         let bed = Testbed::start_with(layout, |db| Arc::new(TableKind::new(db, &TABLE))).await;
         bed.leader(GROUP).await;
-        let (load, mut writer) = (Arc::<Load>::default(), JoinSet::new());
+        let load = Arc::<Load>::default();
+        let mut writer = JoinSet::new();
         bed.nodes.iter().for_each(|node| load.add(node));
         writer.spawn(load.clone().run());
         Cluster { bed, load, writer }
@@ -184,7 +187,8 @@ impl Cluster {
         let acknowledged = self.load.acknowledged.lock().clone();
         for node in running() {
             let held = node.placement(GROUP).unwrap().held_by(node.id());
-            let (wanted, deadline) = (Vec::from_iter(held.map(|held| held.0)), Instant::now() + LIMIT);
+            let wanted = Vec::from_iter(held.map(|held| held.0));
+            let deadline = Instant::now() + LIMIT;
             while !node
                 .stored(GROUP)
                 .await
@@ -396,9 +400,11 @@ async fn the_time_that_a_voter_was_behind_before_a_move_does_not_count() {
     )]));
     assert_eq!(cluster.bed.command(&set).await, Reply::Done);
     let leader = cluster.bed.leader(GROUP).await;
-    let (id, replica) = (leader.id(), leader.host.replicas.get(GROUP).unwrap());
+    let id = leader.id();
+    let replica = leader.host.replicas.get(GROUP).unwrap();
     let mut reconciler = MembershipReconciler::new(replica, leader.meta.clone(), leader.peers.clone());
-    let (staying, leaving) = (id % 3 + 1, (id + 1) % 3 + 1);
+    let staying = id % 3 + 1;
+    let leaving = (id + 1) % 3 + 1;
     cluster.kill(staying).await;
     let began = Instant::now();
     while reconciler.step().await.is_err() {
@@ -423,12 +429,14 @@ async fn the_time_that_a_voter_was_behind_before_a_move_does_not_count() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_with_an_old_view_does_not_undo_a_removal() {
     let cluster = Cluster::start(4, 3, true).await;
-    let (bed, [leader, _, target]) = (&cluster.bed, cluster.roles().await);
+    let bed = &cluster.bed;
+    let [leader, _, target] = cluster.roles().await;
     let meta_leader = bed.leader(META_GROUP).await.id();
     let mut followers = bed.node(leader).placement(GROUP).unwrap().replicas;
     followers.retain(|held| held.node != leader);
     followers.sort_by_key(|held| held.node == meta_leader);
-    let (stale, removed) = (bed.node(followers[0].node), followers[1]);
+    let stale = bed.node(followers[0].node);
+    let removed = followers[1];
     stale.host.log.close_group(META_GROUP, stale.meta.replica).await;
     bed.begin_move(GROUP, &[target], &[removed.node]).await;
     bed.settle(GROUP).await;
@@ -443,7 +451,8 @@ async fn a_leader_with_an_old_view_does_not_undo_a_removal() {
     replica.catch_up(LIMIT).await.unwrap();
     let before = replica.group().membership();
     assert!(stale.placement(GROUP).unwrap().replicas.contains(&removed));
-    let (meta, peers) = (stale.meta.clone(), stale.peers.clone());
+    let meta = stale.meta.clone();
+    let peers = stale.peers.clone();
     let stepped = MembershipReconciler::new(replica.clone(), meta, peers)
         .step()
         .await;
@@ -463,7 +472,9 @@ async fn a_demoted_meta_leader_works_as_a_learner_and_can_vote_again() {
     cluster.restart(demoted).await;
 
     let node = cluster.bed.node(demoted);
-    let (view, peers, meta) = (node.host.view.clone(), node.peers.clone(), node.meta.clone());
+    let view = node.host.view.clone();
+    let peers = node.peers.clone();
+    let meta = node.meta.clone();
     let ready = await_replicas(node.host.clone(), meta.clone(), demoted, Arc::default());
     timeout(LIMIT, ready).await.unwrap();
     assert!(meta.group.membership().learners.contains(&meta.replica));
@@ -518,10 +529,8 @@ async fn leadership_is_not_offered_to_a_replica_that_is_losing_its_vote() {
     let [leader, follower, _] = cluster.bed.roles(GROUP).await;
     let group = leader.host.replicas.get(GROUP).unwrap().group().clone();
     let other = leader.placement(GROUP).unwrap().on(follower.id()).unwrap();
-    let (noted, alone) = (
-        group.membership(),
-        MembershipChange::SetVoters([group.replica()].into()),
-    );
+    let noted = group.membership();
+    let alone = MembershipChange::SetVoters([group.replica()].into());
     let (changed, transferred) = tokio::join!(
         biased;
         group.change_membership_if(&noted, alone, LIMIT),

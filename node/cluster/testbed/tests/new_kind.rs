@@ -70,7 +70,8 @@ impl GroupKind for CounterKind {
         let rows = self.0.iterator(rocksdb::IteratorMode::Start);
         rows.map(|row| {
             let mut key = Bytes::from(row.map_err(io::Error::other)?.0);
-            let (group, replica) = (key.get_u32(), key.get_u64());
+            let group = key.get_u32();
+            let replica = key.get_u64();
             Ok(LogKey { group, replica })
         })
         .collect()

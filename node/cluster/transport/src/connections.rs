@@ -35,7 +35,8 @@ pub(super) fn incoming(port: GrpcPort) -> impl Stream<Item = io::Result<Io>> {
                 () = ready.closed() => return,
                 accepted = port.accept() => accepted,
             };
-            let (tls, ready) = (port.tls().clone(), ready.clone());
+            let tls = port.tls().clone();
+            let ready = ready.clone();
             // Each connection has its own task, so that none waits for another's handshake.
             tokio::spawn(async move {
                 let closing = info.closing().clone();

@@ -29,7 +29,8 @@ async fn open(tls: Arc<Tls>, dial: Dial) -> io::Result<TokioIo<Routed>> {
     let opening = async {
         match &dial.relay {
             Some(route) => {
-                (tls.dial_through(dial.node, &dial.address, || open_tunnel(route, dial.node))).await
+                tls.dial_through(dial.node, &dial.address, || open_tunnel(route, dial.node))
+                    .await
             }
             None => tls.dial(dial.node, &dial.address).await,
         }
@@ -111,7 +112,8 @@ pub async fn connect_to_join(dialer: JoinDialer, address: &str) -> Result<Channe
     let endpoint = Endpoint::from_shared(format!("http://{address}"))?;
     let address = Arc::<str>::from(address);
     let connector = service_fn(move |_: Uri| {
-        let (dialer, address) = (dialer.clone(), address.clone());
+        let dialer = dialer.clone();
+        let address = address.clone();
         async move { dialer.dial(&address).await.map(TokioIo::new) }
     });
     endpoint.connect_with_connector(connector).await

@@ -83,7 +83,8 @@ impl Relay for RelayService {
         &self,
         request: Request<Streaming<TunnelFrame>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
-        let (own, caller) = (self.peers.own(), self.peers.caller(request.metadata())?);
+        let own = self.peers.own();
+        let caller = self.peers.caller(request.metadata())?;
         let refused = |what: String| status(ErrorCode::BadData, what);
         let tunnels = self.tunnels.clone();
         let tunnels = tunnels.ok_or_else(|| refused(format!("node {own} has peer_relay turned off")))?;

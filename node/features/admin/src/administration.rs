@@ -144,7 +144,8 @@ impl Administration {
     /// Returns the error for a damaged replica, which has no checksum. Clients don't retry on this error code, because
     /// a retry wouldn't help.
     fn damaged(&self, group: u32, damage: &str) -> ApiError {
-        let (name, own) = (self.replicas.describe(group), self.peers.own());
+        let name = self.replicas.describe(group);
+        let own = self.peers.own();
         ApiError::new(
             ErrorCode::NotFound,
             format!("the replica of {name} on node {own} is damaged: {damage}"),
@@ -159,7 +160,8 @@ impl Administration {
         open.retain(|replica| is_wanted(replica.id()));
         // Clients detect a missing replica from the cluster's status, but the status doesn't list all groups. For the
         // other groups, a missing replica is an error here.
-        let (view, own) = (self.view.get(), self.peers.own());
+        let view = self.view.get();
+        let own = self.peers.own();
         for (&group, info) in view.iter().flat_map(|view| &view.groups) {
             if is_scrubbed(group)
                 && is_wanted(group)
@@ -181,7 +183,8 @@ impl Administration {
         let waiting = Arc::new(());
         let mut groups = Vec::new();
         for replica in open {
-            let (group, waiting) = (replica.id(), Arc::downgrade(&waiting));
+            let group = replica.id();
+            let waiting = Arc::downgrade(&waiting);
             // Known damage is reported at once. A client would retry after the error of a failed read, and each attempt
             // can take long.
             if let Some(damage) = self

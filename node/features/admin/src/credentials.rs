@@ -123,7 +123,8 @@ impl AccessApi for Credentials {
     ) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
         async move {
             self.check(&new, &*self.view.known()?)?;
-            let (secret, created_ms) = (NewSecret::random(), SystemClock.now_ms());
+            let secret = NewSecret::random();
+            let created_ms = SystemClock.now_ms();
             let token = Token {
                 id: secret.id,
                 name: new.name,
@@ -220,10 +221,8 @@ impl AccessApi for Credentials {
     }
 
     fn sessions(&self) -> Result<Vec<Session>, ApiError> {
-        let (known, now_ms) = (
-            sessions::known(&self.view.known()?.documents),
-            SystemClock.now_ms(),
-        );
+        let known = sessions::known(&self.view.known()?.documents);
+        let now_ms = SystemClock.now_ms();
         let mut all: Vec<Session> = known.into_values().map(|(session, _)| session).collect();
         all.retain(|session| session.expires_ms > now_ms);
         all.order_by(|a, b| (&a.name, a.created_ms).cmp(&(&b.name, b.created_ms)));
@@ -275,7 +274,8 @@ pub async fn follow_tokens(
     access: Arc<AccessControl>,
     meta: MetaReplica,
 ) {
-    let (mut last, mut last_people) = (None, None);
+    let mut last = None;
+    let mut last_people = None;
     loop {
         let state = states.borrow_and_update().clone();
         let current = state.cluster.as_ref().map(|cluster| cluster.access.clone());

@@ -229,10 +229,12 @@ impl Invitations {
         };
         if needs_certificate {
             let trusted = self.tls.trust_files().unwrap_or_default();
-            let (key, lifetime) = (request.public_key, Authority::JOINED_LIFETIME);
+            let key = request.public_key;
+            let lifetime = Authority::JOINED_LIFETIME;
             let signed = self.sign(move |authority| authority.sign_node(node_id, &hosts, &key, lifetime));
             response.certificate = signed.await?.into();
-            (response.authorities, response.revoked) = (trusted.authorities.into(), trusted.revoked.into());
+            response.authorities = trusted.authorities.into();
+            response.revoked = trusted.revoked.into();
         }
         Ok(response)
     }
@@ -317,7 +319,8 @@ impl Invitations {
 
     /// Fails if the members couldn't work with such a node. Returns its hosts.
     fn check_node(&self, node: &NodeInfo) -> Result<Vec<String>, ApiError> {
-        let (hosts, grpc) = (hosts(node)?, &node.grpc);
+        let hosts = hosts(node)?;
+        let grpc = &node.grpc;
         if !(node.weight.is_finite() && node.weight > 0.0) || node.zone.len() > MAX_ZONE_BYTES {
             return Err(refused(format!(
                 "expected a weight above 0, and a zone of at most {MAX_ZONE_BYTES} bytes"
@@ -373,7 +376,8 @@ impl Invitations {
 
     fn authority_dir(&self) -> Result<&Arc<Mutex<PathBuf>>, ApiError> {
         self.authority_dir.as_ref().ok_or_else(|| {
-            let (own, others) = (self.identity.node_id, self.addresses());
+            let own = self.identity.node_id;
+            let others = self.addresses();
             let advice = others.map_or_else(
                 |error| error.message,
                 |others| format!("join at {}", others.join(",")),

@@ -140,14 +140,13 @@ pub async fn warn_of_unused_limits(
     let view = view.until(|_| true).await;
     for limit in LIMITS {
         let name = limit.name;
-        let (given, in_force) = (
-            configured.get(limit),
-            view.tenants.limit(limit, None, &view.limits),
-        );
+        let given = configured.get(limit);
+        let in_force = view.tenants.limit(limit, None, &view.limits);
         if let Some(origin) = origins.get(&format!("limits.{name}"))
             && given != in_force
         {
-            let (given, in_force) = (show_limit(limit, given), show_limit(limit, in_force));
+            let given = show_limit(limit, given);
+            let in_force = show_limit(limit, in_force);
             tracing::warn!(
                 "{origin}: limits.{name} is {given}, but the cluster has {in_force}: the configuration gives limits only to \
                  a new cluster. Remove the key, or change the limit: quorate cluster limits set {name}={given}"

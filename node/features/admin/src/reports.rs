@@ -87,7 +87,8 @@ impl Reports {
     }
 
     fn replica(&self, group: &Group) -> ReplicaReport {
-        let (id, status) = (group.group(), group.status());
+        let id = group.group();
+        let status = group.status();
         let node_of = |replica| self.view.get()?.node_of(id, replica);
         let mut report = ReplicaReport {
             group: id,

@@ -121,7 +121,8 @@ async fn the_first_credential_cannot_lock_the_administrator_out() {
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_credentials_are_refused_and_leave_no_record() {
     let testbed = start().await;
-    let (access, valid) = (credentials(testbed.node(1), true), || token("a", "admin@*"));
+    let access = credentials(testbed.node(1), true);
+    let valid = || token("a", "admin@*");
     for (new, reason) in [
         (token("", "admin@*"), "a name"),
         (token("a\nb", "admin@*"), "a name"),
@@ -322,7 +323,8 @@ fn session(subject: &str, number: i64) -> Session {
 /// Checks ACC-8.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_sign_in_or_sign_out_is_lost_at_once_or_with_a_leader() {
-    let (mut testbed, mut kept) = (start().await, Vec::new());
+    let mut testbed = start().await;
+    let mut kept = Vec::new();
     for round in 0..2 {
         let [ended, other] = [2 * round, 2 * round + 1].map(|number| session("a", number));
         let [first, second] = [1, 2].map(|id| credentials(testbed.node(id), false));

@@ -34,7 +34,8 @@ pub(crate) fn has_items(node: &Node) -> Result<bool, ApiError> {
 
 /// The status of a cluster that uses the archive.
 pub(crate) fn status(node: &Node, usage: Vec<SignalUsage>, lost: &[Lost]) -> ArchiveStatus {
-    let (config, interval_ms) = (&node.context.config, node.interval_ms().unsigned_abs());
+    let config = &node.context.config;
+    let interval_ms = node.interval_ms().unsigned_abs();
     let behind_ms = MIN_BEHIND_MS.max(interval_ms.saturating_mul(INTERVALS_UNTIL_BEHIND));
     let signal = |one: SignalUsage| ArchivedSignal {
         signal: one.signal.to_owned(),

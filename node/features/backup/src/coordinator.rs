@@ -64,7 +64,8 @@ struct Coordinator<'a> {
 }
 
 pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Result<Finished, BackupError> {
-    let (context, started_ms) = (&node.context, node.now_ms());
+    let context = &node.context;
+    let started_ms = node.now_ms();
     context.documents.require_level(level::BACKUPS, "a backup")?;
     if let Some(why) = node.services.gate.second_cluster() {
         return Err(BackupError::SecondCluster(why));
@@ -158,7 +159,9 @@ impl Coordinator<'_> {
         opened: &Opened,
         archiving: &mut Archiving<'_>,
     ) -> Result<(Vec<GroupEntry>, Outcome), BackupError> {
-        let (documents, order, store) = (&self.node.context.documents, self.order, self.store);
+        let documents = &self.node.context.documents;
+        let order = self.order;
+        let store = self.store;
         let state = opened.archive.as_ref();
         let archives = opened.is_own
             && !order.is_urgent()
@@ -221,7 +224,8 @@ impl Coordinator<'_> {
     /// Returns the nodes to try, the best first. Replicas flush at different times, so only the one that was read last
     /// time has the blocks that the store already has.
     fn candidates(&self, group: GroupId) -> Result<Vec<u64>, ApiError> {
-        let (view, peers) = (self.node.services.view.known()?, &self.node.context.peers);
+        let view = self.node.services.view.known()?;
+        let peers = &self.node.context.peers;
         let mut nodes = self.node.voters(group)?;
         let first = (group as usize).checked_rem(nodes.len()).unwrap_or_default();
         nodes.rotate_left(first);
@@ -240,7 +244,8 @@ impl Coordinator<'_> {
     }
 
     async fn upload(&self, group: GroupId) -> Result<Uploaded, BackupError> {
-        let (mut failures, mut deadline) = (BTreeMap::new(), None);
+        let mut failures = BTreeMap::new();
+        let mut deadline = None;
         loop {
             let mut nodes = self.candidates(group)?;
             nodes.retain(|node| !failures.get(node).is_some_and(UploadError::is_lasting));
@@ -311,7 +316,8 @@ impl Coordinator<'_> {
             return Err(Fault::Node(why));
         }
         let probe = || {
-            let (store, max_outage) = (self.store.clone(), self.order.max_outage());
+            let store = self.store.clone();
+            let max_outage = self.order.max_outage();
             background::run(async move {
                 outage::retry(max_outage, outage::is_unavailable, || store.probe(group)).await
             })

@@ -304,7 +304,8 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn check<T: Document + PartialEq + std::fmt::Debug>(value: T) {
-        let (mut documents, change) = (Documents::default(), T::change(Some(&value)));
+        let mut documents = Documents::default();
+        let change = T::change(Some(&value));
         check_golden(&format!("{}_v1", T::NAME), &change.body.as_ref().unwrap().0);
         documents.change(change);
         assert_eq!(T::read(&documents), Ok(Some(value)));
@@ -360,7 +361,8 @@ pub(crate) mod tests {
             finished.finish(&numbers, &longest, true);
             queue.outcomes = finished.outcomes;
         }
-        (queue.newest, queue.failed) = (Some(longest.clone()), Some(longest));
+        queue.newest = Some(longest.clone());
+        queue.failed = Some(longest);
         assert_eq!(Queue::change(Some(&queue)).check_size(), Ok(()));
     }
 }

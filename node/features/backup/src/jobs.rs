@@ -68,7 +68,9 @@ impl<S: Status> Jobs<S> {
             status: watch::Sender::new(S::BEGUN),
             polled: Notify::new(),
         });
-        let (jobs, begun, work) = (self.clone(), job.clone(), work(job.status.clone()));
+        let jobs = self.clone();
+        let begun = job.clone();
+        let work = work(job.status.clone());
         tokio::spawn(async move {
             let work = async {
                 job.status.send_replace(work.await);

@@ -50,7 +50,8 @@ impl Node {
         value: Option<T>,
         record: Option<Change>,
     ) -> Result<(), ApiError> {
-        let (documents, change) = (&self.context.documents, T::change(value.as_ref()));
+        let documents = &self.context.documents;
+        let change = T::change(value.as_ref());
         match documents.compare_and_set(change, record).await? {
             DocumentOutcome::Stored(revision) => documents.catch_up(revision).await,
             // The change has no condition.
@@ -61,7 +62,8 @@ impl Node {
     }
 
     pub(crate) fn client(&self, group: GroupId) -> GroupClient {
-        let (peers, view) = (self.context.peers.clone(), self.services.view.clone());
+        let peers = self.context.peers.clone();
+        let view = self.services.view.clone();
         GroupClient::new(group, &self.services.replicas, peers, view)
     }
 

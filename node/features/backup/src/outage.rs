@@ -25,7 +25,8 @@ pub(crate) async fn retry<T, F: Future<Output = Result<T, StoreError>>>(
     is_transient: fn(&StoreError) -> bool,
     request: impl Fn() -> F,
 ) -> Result<T, StoreError> {
-    let (deadline, mut retries) = (Instant::now() + timeout, BACKOFF.retries());
+    let deadline = Instant::now() + timeout;
+    let mut retries = BACKOFF.retries();
     loop {
         match request().await {
             Err(error) if is_transient(&error) && Instant::now() < deadline => {
@@ -73,7 +74,9 @@ where
     U: Future<Output = Result<T, UploadError>>,
     P: Future<Output = Result<(), StoreError>>,
 {
-    let (mut deadline, mut probes, mut retries) = (None, 0, BACKOFF.retries());
+    let mut deadline = None;
+    let mut probes = 0;
+    let mut retries = BACKOFF.retries();
     loop {
         let error = match upload().await {
             Err(error @ UploadError::Request(_)) => error,

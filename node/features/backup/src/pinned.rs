@@ -194,7 +194,8 @@ pub(crate) async fn catch_up_and_flush(
 
 /// Waits until all that is applied now is durable.
 async fn flush(services: &NodeServices, replica: &ShardReplica) {
-    let (applied, mut flush_at) = (replica.storage().applied(), Instant::now());
+    let applied = replica.storage().applied();
+    let mut flush_at = Instant::now();
     while replica.storage().durable().position < applied {
         if Instant::now() >= flush_at {
             services.shards.request_flush(replica);
@@ -206,7 +207,8 @@ async fn flush(services: &NodeServices, replica: &ShardReplica) {
 
 /// Waits for the compaction of the new flushes. They would otherwise be uploaded now, and again once they are compacted.
 async fn compact(services: &NodeServices, shard: &Arc<Shard>) {
-    let (upcoming, deadline) = (shard.announce_backup(), Instant::now() + COMPACTION_TIMEOUT);
+    let upcoming = shard.announce_backup();
+    let deadline = Instant::now() + COMPACTION_TIMEOUT;
     services.shards.request_compaction();
     while !upcoming.is_compacted() && Instant::now() < deadline {
         sleep(FLUSH_POLL).await;
@@ -219,7 +221,8 @@ async fn write_shard(
     pace: &impl Pace,
 ) -> Result<(), UploadError> {
     let sections = snapshot.sections();
-    let (all_bytes, mut done_bytes) = (sections.iter().map(|section| section.bytes).sum::<u64>(), 0);
+    let all_bytes = sections.iter().map(|section| section.bytes).sum::<u64>();
+    let mut done_bytes = 0;
     for section in sections {
         let source = section
             .fingerprint
@@ -230,7 +233,8 @@ async fn write_shard(
             .then(Vec::new);
         let mut read_bytes = 0;
         while let Some(from) = next {
-            let (snapshot, reading) = (snapshot.clone(), section.clone());
+            let snapshot = snapshot.clone();
+            let reading = section.clone();
             let read = spawn_blocking(move || -> Result<_, StorageError> {
                 let mut rows = Rows::default();
                 let next = snapshot.read_section(&reading, &from, |key, value| {
@@ -270,7 +274,8 @@ async fn write_chunks(
         writer.begin_section(Vec::new(), None).await?;
     }
     let all_bytes = snapshot.chunks.disk_bytes().map_err(failed)?;
-    let (mut rows, mut read_bytes) = (Rows::default(), 0);
+    let mut rows = Rows::default();
+    let mut read_bytes = 0;
     loop {
         if let Some(SnapshotSection(hash)) = snapshot.chunks.next_section() {
             writer.add(std::mem::take(&mut rows)).await?;

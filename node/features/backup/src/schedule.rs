@@ -77,7 +77,8 @@ async fn step(
     if !documents.supports(level::BACKUPS) {
         return Ok(MAX_SLEEP);
     }
-    let (has_holds, interval_ms) = (documents.supports(level::BACKUP_HOLDS), node.interval_ms());
+    let has_holds = documents.supports(level::BACKUP_HOLDS);
+    let interval_ms = node.interval_ms();
     let is_scheduled = interval_ms > 0 && queue.newest.is_some();
     if has_holds && is_scheduled && Schedule::read(&documents.local())? != Some(Schedule { interval_ms }) {
         node.store(Some(Schedule { interval_ms }), None).await?;
@@ -243,8 +244,9 @@ async fn attempt(node: &Node, local: &Uploads, order: &Order) -> Attempt {
     };
     match finished {
         Ok(finished) => {
-            let (backup, bytes, uploaded_bytes) =
-                (finished.manifest.id, outcome.bytes, outcome.uploaded_bytes);
+            let backup = finished.manifest.id;
+            let bytes = outcome.bytes;
+            let uploaded_bytes = outcome.uploaded_bytes;
             tracing::info!(%backup, store = order.store, bytes, uploaded_bytes, "made a backup");
             finished.warnings.iter().for_each(|warning| outcome.warn(warning));
             Attempt {
@@ -353,7 +355,8 @@ mod tests {
             let next = next_order(queue, Some(store.into()), HOUR_MS, now_ms);
             next.err().map(|idle| idle.as_millis() as i64)
         };
-        let (mut queue, start_ms) = (Queue::default(), 100 * HOUR_MS);
+        let mut queue = Queue::default();
+        let start_ms = 100 * HOUR_MS;
         assert_eq!(idle_ms(&queue, "/own", start_ms), None);
         ended(&mut queue, start_ms, Ok(BackupId(0)));
         assert_eq!(idle_ms(&queue, "/own", start_ms + 1), Some(HOUR_MS - 1));

@@ -210,10 +210,8 @@ fn describe(outcome: &Outcome) -> BackupOutcome {
 impl BackupApi for Backups {
     fn status(&self, request: u64) -> Result<BackupStatus, ApiError> {
         let documents = self.node.services.view.known()?.documents.clone();
-        let (queue, store) = (
-            Queue::read(&documents)?.unwrap_or_default(),
-            self.node.own_store().unwrap_or_default(),
-        );
+        let queue = Queue::read(&documents)?.unwrap_or_default();
+        let store = self.node.own_store().unwrap_or_default();
         let in_store = |outcome: &Option<Outcome>| {
             outcome
                 .as_ref()
@@ -357,7 +355,8 @@ impl BackupApi for Backups {
             }
             if self.node.own_store().is_none() {
                 Queue::update(documents, None, |queue| {
-                    (queue.newest, queue.failed) = (None, None);
+                    queue.newest = None;
+                    queue.failed = None;
                     Ok(())
                 })
                 .await?;

@@ -131,7 +131,8 @@ impl Uploads {
     /// Begins the upload unless it is known. Returns when it has ended, or after a second.
     pub(crate) async fn poll(&self, request: &UploadRequest) -> UploadStatus {
         let begin = |status| {
-            let (uploads, request) = (self.clone(), request.clone());
+            let uploads = self.clone();
+            let request = request.clone();
             let upload = Upload {
                 status,
                 bucket: self.bucket.clone(),
@@ -143,7 +144,8 @@ impl Uploads {
 
     async fn upload(&self, request: UploadRequest, upload: Upload) -> Result<Uploaded, UploadError> {
         let _permit = self.permits.acquire().await;
-        let (node, group) = (self.node.clone(), request.group);
+        let node = self.node.clone();
+        let group = request.group;
         let config = node.context.config.clone();
         // The store comes first, so that one that doesn't work causes no flushes.
         let mut writer = background::run(async move {
@@ -152,7 +154,8 @@ impl Uploads {
         })
         .await?;
         let pinned = Pinned::new(&node.services, group, request.is_urgent).await?;
-        let (log_index, samples) = (pinned.log_index(), pinned.samples());
+        let log_index = pinned.log_index();
+        let samples = pinned.samples();
         let written = background::run(async move {
             let head = pinned.write(&mut writer, &upload).await?;
             Ok::<_, UploadError>(writer.finish(head).await?)

@@ -193,11 +193,9 @@ impl GroupSignal for Notes {
     }
 
     fn missing(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes)> {
-        let (table, present, mut notes) = (
-            decode_message(&NOTES, message)?,
-            stored(store, tenant)?,
-            Vec::new(),
-        );
+        let table = decode_message(&NOTES, message)?;
+        let present = stored(store, tenant)?;
+        let mut notes = Vec::new();
         decode(&table, &vec![true; table.rows], &mut notes)?;
         let missing = Vec::from_iter(notes.iter().filter(|note| !present.contains(note)));
         let part = encode_part(tenant, Notes::table(&missing), store.restore_salt(tenant));

@@ -72,8 +72,11 @@ fn config() -> Config {
 }
 
 fn serve(node: &Node, gate: &Arc<Gate>, tasks: &mut JoinSet<()>) -> Served {
-    let (view, peers, meta) = (&node.host.view, &node.peers, &node.meta);
-    let (replicas, memory) = (&node.host.replicas, MemoryBudget::new(MEMORY_BYTES));
+    let view = &node.host.view;
+    let peers = &node.peers;
+    let meta = &node.meta;
+    let replicas = &node.host.replicas;
+    let memory = MemoryBudget::new(MEMORY_BYTES);
     let config = config();
     let context = Context {
         clock: Arc::new(SystemClock),
@@ -202,7 +205,8 @@ async fn backed_up(url: &str) -> Vec<Note> {
         .unwrap();
     let manifest = store.find(Choice::Newest).await.unwrap();
     let read = move || {
-        let (dir, mut found) = (tempfile::tempdir().unwrap(), Vec::new());
+        let dir = tempfile::tempdir().unwrap();
+        let mut found = Vec::new();
         for entry in manifest
             .groups
             .iter()
@@ -269,7 +273,8 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
         }
     });
 
-    let (all, sent) = (Vec::from_iter(0..200), Vec::from_iter((0..200).rev().map(note)));
+    let all = Vec::from_iter(0..200);
+    let sent = Vec::from_iter((0..200).rev().map(note));
     // Each group lacks a replica on one node. The request is stored only once, whichever node it is sent to again.
     for node in &nodes {
         node.notes.store(&caller(), &sent, 0, 0).await.unwrap();

@@ -140,23 +140,25 @@ fn put(tenant: &str, value: Value, stored: &Rows, limits: Limits, now_ms: i64) -
     check(&annotation)?;
     let time_ms = or(annotation.time_ms, or(annotation.end_ms, now_ms));
     let end_ms = or(annotation.end_ms, time_ms);
-    (annotation.time_ms, annotation.end_ms) = (time_ms.min(end_ms), time_ms.max(end_ms));
+    annotation.time_ms = time_ms.min(end_ms);
+    annotation.end_ms = time_ms.max(end_ms);
     annotation.updated_at_ms = now_ms;
-    let (key, value) = (
-        rows::annotation_key(tenant, annotation.id),
-        rows::encode(&(added_by, annotation)),
-    );
+    let key = rows::annotation_key(tenant, annotation.id);
+    let value = rows::encode(&(added_by, annotation));
     let others = rows::below(stored, &rows::tenant_annotations(tenant));
     let held_bytes: usize = others.iter().map(|(key, value)| row_bytes(key, value)).sum();
     // Annotations are added automatically, so they leave half of the tenant's room to its dashboards.
     let max_memory_bytes = held_bytes.max(limits.room_bytes.saturating_add(held_bytes) / 2);
     let mut memory_bytes = row_bytes(&key, &value);
-    let (mut count, mut bytes, mut changed) = (1, value.len(), Vec::new());
+    let mut count = 1;
+    let mut bytes = value.len();
+    let mut changed = Vec::new();
     for (other, value) in others.into_iter().rev() {
         if other[..] == key[..] {
             continue;
         }
-        (count, bytes) = (count + 1, bytes + value.len());
+        count = count + 1;
+        bytes = bytes + value.len();
         memory_bytes += row_bytes(other, value);
         if count > limits.annotations || bytes > limits.tenant_bytes || memory_bytes > max_memory_bytes {
             changed.push(Row::new(other.clone(), None));

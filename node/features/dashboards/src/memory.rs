@@ -28,7 +28,8 @@ pub fn held_bytes<'a>(stored: impl IntoIterator<Item = (&'a Bytes, &'a Bytes)>) 
 /// The memory of the `stored` rows that `changed` replaces or deletes, and that of the rows which it writes.
 pub fn replaced_bytes(changed: &[Row], stored: &Rows) -> (usize, usize) {
     let stored: HashMap<&[u8], &[u8]> = stored.iter().map(|(key, value)| (&key[..], &value[..])).collect();
-    let (mut before_bytes, mut after_bytes) = (0, 0);
+    let mut before_bytes = 0;
+    let mut after_bytes = 0;
     for row in changed {
         let key = &row.key.0[..];
         if rows::holder_of(key).is_some() {

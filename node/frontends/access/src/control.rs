@@ -150,7 +150,8 @@ impl AccessControl {
     /// Creates the access control that the configuration describes.
     pub fn new(config: &Config, tls: &Tls, clock: Arc<dyn Clock>, metrics: &Metrics) -> Arc<AccessControl> {
         let refused = Family::<ReasonLabels, Counter>::default();
-        let (expiries, declaration_errors) = (tls.expiries().unwrap_or_default(), Gauge::default());
+        let expiries = tls.expiries().unwrap_or_default();
+        let declaration_errors = Gauge::default();
         metrics.register(|registry| {
             registry.register_collector(Box::new(ExpiryMetric(expiries.clone(), clock.clone())));
             registry.register(
@@ -591,7 +592,8 @@ impl Login {
     /// Refuses a request without a tenant if the implied tenant for `role` differs from the one for reading. What was
     /// read from one tenant would otherwise decide what is deleted in the other.
     fn check_one_tenant(&self, role: Role) -> Result<(), ApiError> {
-        let (read, changed) = (self.only_tenant(Role::Read), self.only_tenant(role));
+        let read = self.only_tenant(Role::Read);
+        let changed = self.only_tenant(role);
         let may_read = self
             .scopes
             .iter()

@@ -59,10 +59,8 @@ impl Descriptors {
         let nodes = members.max(config.cluster_nodes().len() as u64);
         let peers = nodes.saturating_sub(1) * OF_A_PEER;
         let fixed = OWN + peers + 2 * SPARE as u64 + config.sockets.max_open() + config.kafka.max_open();
-        let (http, grpc) = (
-            u64::from(config.http_max_connections),
-            u64::from(config.grpc_max_connections),
-        );
+        let http = u64::from(config.http_max_connections);
+        let grpc = u64::from(config.grpc_max_connections);
         let needed = fixed + http + grpc + TABLES;
         let growth = (limit.saturating_sub(needed) / 2 / OF_A_PEER).min(GROWTH);
         let left = limit.saturating_sub(fixed + growth * OF_A_PEER);
@@ -75,7 +73,8 @@ impl Descriptors {
                 (wanted * room / (http + grpc).max(1)).max(1)
             }
         };
-        let (http, grpc) = (part(http), part(grpc));
+        let http = part(http);
+        let grpc = part(grpc);
         let tables = left.saturating_sub(http + grpc);
         let narrow = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
         Descriptors {

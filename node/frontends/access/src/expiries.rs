@@ -48,7 +48,8 @@ pub struct Expiring {
 pub struct Expiries(Mutex<BTreeMap<(CredentialKind, String), (i64, i64)>>);
 
 fn is_reported((begins_ms, ends_ms): (i64, i64), now_ms: i64) -> bool {
-    let (life_ms, left_ms) = (ends_ms.saturating_sub(begins_ms), ends_ms.saturating_sub(now_ms));
+    let life_ms = ends_ms.saturating_sub(begins_ms);
+    let left_ms = ends_ms.saturating_sub(now_ms);
     life_ms > SHORT_MS && (-SHORT_MS..AHEAD_MS.min(life_ms / 2)).contains(&left_ms)
 }
 
@@ -77,7 +78,8 @@ impl Expiries {
         now_ms: i64,
     ) {
         let period_ms = (seconds.0.saturating_mul(1_000), seconds.1.saturating_mul(1_000));
-        let (mut known, key) = (self.0.lock(), (kind, name.to_owned()));
+        let mut known = self.0.lock();
+        let key = (kind, name.to_owned());
         known.remove(&key);
         if is_reported(period_ms, now_ms) {
             known.retain(|(kind, _), period_ms| {
@@ -158,7 +160,8 @@ impl Collector for ExpiryMetric {
 
 /// Registers the metric with a sample, for the reference of metrics.
 pub fn register_example_metrics(registry: &mut Registry) {
-    let (expiries, now_ms) = (Expiries::default(), SystemClock.now_ms());
+    let expiries = Expiries::default();
+    let now_ms = SystemClock.now_ms();
     expiries.note_certificate(
         CredentialKind::ClientCertificate,
         "example",

@@ -64,8 +64,10 @@ impl Listeners {
         ensure!(problems.is_empty(), problems.join("\n"));
         let mut bound = bound.into_iter();
         let ((_, http), (_, grpc)) = bound.next().zip(bound.next()).context("two ports were bound")?;
-        let (http_address, grpc_address) = (http.local_addr()?, grpc.local_addr()?);
-        let (mut http, mut grpc) = (ListenAddrs::from(http), ListenAddrs::from(grpc));
+        let http_address = http.local_addr()?;
+        let grpc_address = grpc.local_addr()?;
+        let mut http = ListenAddrs::from(http);
+        let mut grpc = ListenAddrs::from(grpc);
         for (key, listener) in bound {
             let address = listener.local_addr()?;
             tracing::info!(key, %address, "listening");
@@ -145,7 +147,8 @@ mod tests {
             ..Config::default()
         };
         let first = Listeners::bind(&config).await.unwrap();
-        (config.http_listen, config.grpc_listen) = (first.http_address, first.grpc_address);
+        config.http_listen = first.http_address;
+        config.grpc_listen = first.grpc_address;
         let error = Listeners::bind(&config).await.unwrap_err().to_string();
         assert!(
             error.contains(&format!("{} (http_listen", first.http_address)),

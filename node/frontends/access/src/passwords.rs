@@ -220,7 +220,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn ten_wrong_passwords_stop_their_address_for_a_minute() {
-        let (passwords, hash) = (Passwords::default(), bcrypt::hash("secret", 4).unwrap());
+        let passwords = Passwords::default();
+        let hash = bcrypt::hash("secret", 4).unwrap();
         let log_in = async |from, password: &str| check(&passwords, from, password, Some(&hash)).await;
         for _ in 0..50 {
             assert_eq!(log_in("fd00::1", "the old one").await, Verdict::Wrong);

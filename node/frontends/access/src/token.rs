@@ -34,7 +34,8 @@ impl NewSecret {
                 .map(char::from)
                 .collect()
         };
-        let (id, secret) = (random(ID_LENGTH), random(SECRET_LENGTH));
+        let id = random(ID_LENGTH);
+        let secret = random(SECRET_LENGTH);
         let body = format!("{PREFIX}{id}_{secret}");
         let checksum = crc32c::crc32c(body.as_bytes());
         NewSecret {

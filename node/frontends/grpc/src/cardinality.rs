@@ -17,7 +17,8 @@ pub(super) fn limit(wanted: u32) -> usize {
 
 pub(super) fn response(node: u64, mut found: Cardinality, reads_all: bool) -> v1::CardinalityResponse {
     let has_totals = found.restrict(reads_all);
-    let (head, memory) = (found.head, found.memory);
+    let head = found.head;
+    let memory = found.memory;
     v1::CardinalityResponse {
         node,
         shards: found.shards,

@@ -19,7 +19,8 @@ impl Cleaning for CleaningService {
         &self,
         request: Request<ApplyCleaningRequest>,
     ) -> Result<Response<ApplyCleaningResponse>, Status> {
-        let (apis, grant) = (self.0.apis()?, grant(&request)?.clone());
+        let apis = self.0.apis()?;
+        let grant = grant(&request)?.clone();
         let ApplyCleaningRequest { tenant, yaml } = request.into_inner();
         check_tenant(&tenant)?;
         let verb = if yaml.is_empty() { "delete" } else { "replace" };

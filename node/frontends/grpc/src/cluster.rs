@@ -165,7 +165,8 @@ impl Cluster for ClusterService {
         let TransferLeaderRequest { group, to_node } = *request.get_ref();
         let what = format!("move the leadership of group {group} to node {to_node}");
         let apis = self.0.apis()?;
-        let (access, by) = (apis.access.clone(), grant(&request)?.clone());
+        let access = apis.access.clone();
+        let by = grant(&request)?.clone();
         // The transfer doesn't wait for its audit record: an unhealthy cluster needs transfers, and may be unable to
         // write its audit log. The node's own log has the record anyway.
         tokio::spawn(async move { access.record(&by, what).await });
@@ -216,7 +217,8 @@ impl Cluster for ClusterService {
         if self.shortens_retention(request.get_ref())? {
             self.back_up(&request, &what).await?;
         }
-        let (api, record) = (&self.0.apis()?.cluster, grant(&request)?.asks(what));
+        let api = &self.0.apis()?.cluster;
+        let record = grant(&request)?.asks(what);
         let SetLimitsRequest { tenant, changes } = request.into_inner();
         let changes = changes.into_iter().map(|change| (change.name, change.value));
         let changes = LimitChanges {
@@ -242,7 +244,8 @@ impl Cluster for ClusterService {
     ) -> Result<Response<CreateTokenResponse>, Status> {
         let params = request.get_ref();
         let what = format!("make token {} with {}", params.name, params.scopes.join(" "));
-        let (api, record) = (&self.0.apis()?.access, grant(&request)?.asks(what));
+        let api = &self.0.apis()?.access;
+        let record = grant(&request)?.asks(what);
         let CreateTokenRequest {
             name,
             scopes,
@@ -273,7 +276,8 @@ impl Cluster for ClusterService {
         &self,
         request: Request<RevokeTokenRequest>,
     ) -> Result<Response<RevokeTokenResponse>, Status> {
-        let (api, id) = (&self.0.apis()?.access, &request.get_ref().id);
+        let api = &self.0.apis()?.access;
+        let id = &request.get_ref().id;
         // Other audit records refer to a token by its name.
         let name = api
             .tokens()?
@@ -292,7 +296,8 @@ impl Cluster for ClusterService {
             params.name,
             params.scopes.join(" ")
         );
-        let (api, record) = (&self.0.apis()?.access, grant(&request)?.asks(what));
+        let api = &self.0.apis()?.access;
+        let record = grant(&request)?.asks(what);
         let AddUserRequest {
             name,
             scopes,
@@ -324,7 +329,8 @@ impl Cluster for ClusterService {
         request: Request<RemoveUserRequest>,
     ) -> Result<Response<RemoveUserResponse>, Status> {
         let what = format!("remove user {}", request.get_ref().name);
-        let (api, record) = (&self.0.apis()?.access, grant(&request)?.asks(what));
+        let api = &self.0.apis()?.access;
+        let record = grant(&request)?.asks(what);
         api.remove_user(request.into_inner().name, record).await?;
         Ok(Response::new(RemoveUserResponse {}))
     }
@@ -351,7 +357,8 @@ impl Cluster for ClusterService {
         request: Request<v1::EndSessionsRequest>,
     ) -> Result<Response<v1::EndSessionsResponse>, Status> {
         let what = format!("end the sessions of {:.300}", request.get_ref().person);
-        let (api, record) = (&self.0.apis()?.access, grant(&request)?.asks(what));
+        let api = &self.0.apis()?.access;
+        let record = grant(&request)?.asks(what);
         let which = quorate_api::Sessions::OfPerson(request.into_inner().person);
         let ended = api.end_sessions(which, record).await?;
         Ok(Response::new(v1::EndSessionsResponse { ended: ended as u32 }))

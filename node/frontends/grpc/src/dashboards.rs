@@ -37,7 +37,8 @@ impl Dashboards for DashboardsService {
         request: Request<GetDashboardRequest>,
     ) -> Result<Response<GetDashboardResponse>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (tenant, uid) = (&grant(&request)?.tenant, &request.get_ref().uid);
+        let tenant = &grant(&request)?.tenant;
+        let uid = &request.get_ref().uid;
         let (summary, json) = self.0.apis()?.dashboards.get(tenant, uid).await?;
         let summary = Some(summary_message(summary));
         Ok(Response::new(GetDashboardResponse { summary, json }))
@@ -48,7 +49,8 @@ impl Dashboards for DashboardsService {
         request: Request<CheckDashboardRequest>,
     ) -> Result<Response<CheckDashboardResponse>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (tenant, json) = (&grant(&request)?.tenant, &request.get_ref().json);
+        let tenant = &grant(&request)?.tenant;
+        let json = &request.get_ref().json;
         let _charge = self.0.metrics.read_bytes_in_flight().charge(json.len() as u64)?;
         let report = Some(report_message(
             self.0.apis()?.dashboards.check(tenant, json).await?,
@@ -61,7 +63,8 @@ impl Dashboards for DashboardsService {
         request: Request<SaveDashboardRequest>,
     ) -> Result<Response<SaveDashboardResponse>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (by, SaveDashboardRequest { json, revision }) = (grant(&request)?, request.get_ref());
+        let by = grant(&request)?;
+        let SaveDashboardRequest { json, revision } = request.get_ref();
         let _charge = self.0.metrics.read_bytes_in_flight().charge(json.len() as u64)?;
         let saved = self.0.apis()?.dashboards.save(by, json, *revision).await?;
         Ok(Response::new(SaveDashboardResponse {
@@ -76,7 +79,8 @@ impl Dashboards for DashboardsService {
         request: Request<DeleteDashboardRequest>,
     ) -> Result<Response<DeleteDashboardResponse>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (by, uid) = (grant(&request)?, &request.get_ref().uid);
+        let by = grant(&request)?;
+        let uid = &request.get_ref().uid;
         self.0.apis()?.dashboards.delete(by, uid, None).await?;
         Ok(Response::new(DeleteDashboardResponse {}))
     }

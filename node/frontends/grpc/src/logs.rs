@@ -67,7 +67,8 @@ impl Logs for LogsService {
     ) -> Result<Response<v1::InstantResponse>, Status> {
         let (_inside, _, caller, read) =
             QueryService(self.0.clone()).enter(&request, request.get_ref().read)?;
-        let (times, query) = (times(request.get_ref())?, request.into_inner().query);
+        let times = times(request.get_ref())?;
+        let query = request.into_inner().query;
         let (value, _) = self.0.apis()?.lines.metrics(&caller, query, times, read).await?;
         let response = v1::InstantResponse {
             value: Some(value_message(value, 0, &mut Vec::new())),
@@ -105,13 +106,15 @@ impl Logs for LogsService {
         request: Request<v1::DeleteLinesRequest>,
     ) -> Result<Response<v1::DeleteLinesResponse>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (caller, apis) = (caller(&request, self.0.write_timeout)?, self.0.apis()?);
+        let caller = caller(&request, self.0.write_timeout)?;
+        let apis = self.0.apis()?;
         let deletion = request.get_ref();
         let selection = LineSelection {
             query: deletion.query.clone(),
             window: window(deletion.start_ns, deletion.end_ns)?,
         };
-        let (grant, no_backup) = (grant(&request)?, flag(&request, NO_BACKUP_HEADER)?);
+        let grant = grant(&request)?;
+        let no_backup = flag(&request, NO_BACKUP_HEADER)?;
         apis.delete_lines(caller, grant, selection, no_backup).await?;
         Ok(Response::new(v1::DeleteLinesResponse {}))
     }
@@ -121,7 +124,8 @@ impl Logs for LogsService {
         request: Request<v1::GetPendingErasuresRequest>,
     ) -> Result<Response<v1::GetPendingErasuresResponse>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (caller, apis) = (caller(&request, self.0.write_timeout)?, self.0.apis()?);
+        let caller = caller(&request, self.0.write_timeout)?;
+        let apis = self.0.apis()?;
         let pending = apis.lines.pending_erasures(&caller).await?;
         let nodes = pending.iter().map(|pending| v1::PendingErasure {
             node: pending.node,
@@ -137,7 +141,8 @@ impl Logs for LogsService {
         request: Request<v1::RestoreLinesRequest>,
     ) -> Result<Response<v1::RestoreLinesResponse>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (caller, apis) = (caller(&request, self.0.write_timeout)?, self.0.apis()?);
+        let caller = caller(&request, self.0.write_timeout)?;
+        let apis = self.0.apis()?;
         let budget = self.0.metrics.span_bytes_in_flight();
         let mut charge = budget.charge(request.get_ref().encoded_len() as u64)?;
         let v1::RestoreLinesRequest { lines, dry_run } = request.into_inner();
@@ -175,7 +180,8 @@ fn search(request: v1::SearchLinesRequest) -> Result<LineSearch, ApiError> {
 }
 
 fn times(request: &v1::QueryLineMetricsRequest) -> Result<Times, ApiError> {
-    let (start_ms, end_ms) = (request.start_ms, request.end_ms);
+    let start_ms = request.start_ms;
+    let end_ms = request.end_ms;
     match request.step_ms {
         0 => Ok(Times::Instant(end_ms)),
         step_ms @ 1.. if start_ms <= end_ms => Ok(Times::Range {
@@ -224,7 +230,8 @@ fn line_messages(entries: Vec<Entry>) -> Vec<v1::LogLine> {
 /// Decodes the lines unchanged. The tenant's limits don't apply, because a truncated line would differ from its stored
 /// copy.
 fn decode(messages: Vec<v1::LogLine>) -> Result<DecodedLines, ApiError> {
-    let (mut decoded, mut streams) = (DecodedLines::default(), HashSet::<Arc<LineStream>>::new());
+    let mut decoded = DecodedLines::default();
+    let mut streams = HashSet::<Arc<LineStream>>::new();
     for (at, message) in messages.into_iter().enumerate() {
         let refuse = |why: &str| bad_data(format!("line {} of the request {why}", at + 1));
         let pairs = |labels| named_once(labels).ok_or_else(|| refuse("has an empty or repeated name"));

@@ -20,7 +20,8 @@ pub(super) struct MembershipService(pub(super) Frontend);
 impl MembershipService {
     /// Makes the change that `parse` finds in the request, with its record in the audit log.
     async fn change<T>(&self, request: Request<T>, parse: impl FnOnce(T) -> MembershipChange) -> Changed {
-        let (apis, grant) = (self.0.apis()?, grant(&request)?.clone());
+        let apis = self.0.apis()?;
+        let grant = grant(&request)?.clone();
         let change = parse(request.into_inner());
         let record = grant.asks(change.to_string());
         let meta_index = apis.membership.change(change, record).await?;

@@ -85,7 +85,8 @@ fn charged(
     max_decompressed_bytes: usize,
     request: Request<Bytes>,
 ) -> Result<(records::Request, Bytes), Status> {
-    let (caller, message) = (caller(&request, frontend.write_timeout)?, request.into_inner());
+    let caller = caller(&request, frontend.write_timeout)?;
+    let message = request.into_inner();
     let request = records::Request {
         caller,
         charge: frontend
@@ -129,7 +130,8 @@ async fn export_lines(
 async fn export_metrics(frontend: &Frontend, request: Request<Bytes>) -> Result<Response<Vec<u8>>, Status> {
     let _inside = frontend.gate.enter()?;
     let caller = caller(&request, frontend.write_timeout)?;
-    let (api, message) = (&*frontend.apis()?.write, request.into_inner());
+    let api = &*frontend.apis()?.write;
+    let message = request.into_inner();
     let request = quorate_intake::Request {
         protocol: Format::Otlp.protocol(),
         caller: &caller,

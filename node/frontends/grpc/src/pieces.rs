@@ -22,7 +22,8 @@ pub(super) fn pack<T: Message>(items: impl Iterator<Item = T>) -> impl Iterator<
         if is_last {
             return None;
         }
-        let (mut packed, mut bytes) = (Vec::new(), 0);
+        let mut packed = Vec::new();
+        let mut bytes = 0;
         while let Some((more, item)) = items.next_if(|(more, _)| bytes == 0 || bytes + more <= MESSAGE_BYTES)
         {
             bytes += more;
@@ -44,7 +45,8 @@ pub(super) fn cut(series: v1::MatrixSeries) -> Vec<v1::MatrixSeries> {
     let mut histograms = series.histograms.into_iter().peekable();
     let mut pieces = Vec::new();
     while numbers.peek().is_some() || histograms.peek().is_some() {
-        let (mut piece, mut bytes) = (v1::MatrixSeries::default(), 0);
+        let mut piece = v1::MatrixSeries::default();
+        let mut bytes = 0;
         while bytes < MESSAGE_BYTES {
             let next_histogram = histograms.peek().map(|histogram| histogram.timestamp);
             if let Some((at, bits)) = numbers.next_if(|(at, _)| next_histogram.is_none_or(|next| *at < next))
@@ -95,7 +97,8 @@ mod tests {
                 .map(|at| histogram(i64::MAX / 2 + at * 200 + 1))
                 .collect(),
         };
-        let (mut joined, mut newest) = (v1::MatrixSeries::default(), 0);
+        let mut joined = v1::MatrixSeries::default();
+        let mut newest = 0;
         for (pieces, _) in pack(cut(series.clone()).into_iter()) {
             assert!(pieces.iter().map(Message::encoded_len).sum::<usize>() < 3 << 20);
             for piece in pieces {

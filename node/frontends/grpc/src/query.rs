@@ -283,7 +283,8 @@ impl Query for QueryService {
     ) -> Result<Response<v1::ExemplarsResponse>, Status> {
         let (_inside, queries, caller, read) = self.enter(&request, request.get_ref().read)?;
         let request = request.into_inner();
-        let (start_ms, end_ms) = (request.start_ms, end_or_all(request.end_ms));
+        let start_ms = request.start_ms;
+        let end_ms = end_or_all(request.end_ms);
         if end_ms < start_ms {
             return Err(status(ErrorCode::BadData, "end_ms must not be before start_ms"));
         }

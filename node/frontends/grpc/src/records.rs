@@ -14,7 +14,8 @@ pub(super) fn bad_data(message: impl Into<String>) -> ApiError {
 }
 
 pub(super) fn window(start_ns: Option<u64>, end_ns: Option<u64>) -> Result<Window, ApiError> {
-    let (start_ns, end_ns) = (start_ns.unwrap_or(0), end_ns.unwrap_or(u64::MAX));
+    let start_ns = start_ns.unwrap_or(0);
+    let end_ns = end_ns.unwrap_or(u64::MAX);
     if start_ns <= end_ns {
         Ok(Window { start_ns, end_ns })
     } else {

@@ -20,7 +20,8 @@ impl Scrape for ScrapeService {
         &self,
         request: Request<ApplyScrapeConfigRequest>,
     ) -> Result<Response<ApplyScrapeConfigResponse>, Status> {
-        let (apis, grant) = (self.0.apis()?, grant(&request)?.clone());
+        let apis = self.0.apis()?;
+        let grant = grant(&request)?.clone();
         let ApplyScrapeConfigRequest { tenant, yaml } = request.into_inner();
         check_tenant(&tenant)?;
         let verb = if yaml.is_empty() { "delete" } else { "replace" };

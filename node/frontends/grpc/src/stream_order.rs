@@ -31,7 +31,8 @@ impl StreamOrder {
             self.last.retain(|_, number| *number > answered);
         }
         self.messages += 1;
-        let (own, mut after) = (self.messages, 0);
+        let own = self.messages;
+        let mut after = 0;
         let sequence = grpc::outline(message, |series| {
             // A message with a malformed series is refused when it is decoded.
             let before = series

@@ -123,10 +123,8 @@ impl Traces for TracesService {
         request: Request<v1::DeleteSpansRequest>,
     ) -> Result<Response<v1::DeleteSpansResponse>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (caller, deletion) = (
-            caller(&request, self.0.write_timeout)?,
-            deletion(request.get_ref())?,
-        );
+        let caller = caller(&request, self.0.write_timeout)?;
+        let deletion = deletion(request.get_ref())?;
         self.0
             .apis()?
             .delete_spans(
@@ -144,7 +142,8 @@ impl Traces for TracesService {
         request: Request<v1::GetSpanMetricsSettingsRequest>,
     ) -> Result<Response<v1::SpanMetricsSettings>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (caller, apis) = (caller(&request, self.0.write_timeout)?, self.0.apis()?);
+        let caller = caller(&request, self.0.write_timeout)?;
+        let apis = self.0.apis()?;
         Ok(Response::new(apis.traces.span_metrics_settings(&caller).await?))
     }
 
@@ -153,7 +152,8 @@ impl Traces for TracesService {
         request: Request<v1::SetSpanMetricsSettingsRequest>,
     ) -> Result<Response<v1::SpanMetricsSettings>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (caller, apis) = (caller(&request, self.0.write_timeout)?, self.0.apis()?);
+        let caller = caller(&request, self.0.write_timeout)?;
+        let apis = self.0.apis()?;
         let record = grant(&request)?.asks(format!("change the span metrics of tenant {}", caller.tenant));
         let set = apis
             .traces
@@ -166,7 +166,8 @@ impl Traces for TracesService {
         request: Request<v1::RestoreSpansRequest>,
     ) -> Result<Response<v1::RestoreSpansResponse>, Status> {
         let _inside = self.0.gate.enter()?;
-        let (caller, apis) = (caller(&request, self.0.write_timeout)?, self.0.apis()?);
+        let caller = caller(&request, self.0.write_timeout)?;
+        let apis = self.0.apis()?;
         let v1::RestoreSpansRequest { otlp, dry_run } = request.into_inner();
         let mut charge = self.0.metrics.span_bytes_in_flight().charge(otlp.len() as u64)?;
         let limits = apis.traces.limits(&caller.tenant);
@@ -278,10 +279,8 @@ fn series_message(series: &Series) -> v1::MatrixSeries {
 }
 
 fn deletion(request: &v1::DeleteSpansRequest) -> Result<Deletion, ApiError> {
-    let (has_query, has_window) = (
-        !request.traceql.is_empty(),
-        request.start_ns.or(request.end_ns).is_some(),
-    );
+    let has_query = !request.traceql.is_empty();
+    let has_window = request.start_ns.or(request.end_ns).is_some();
     if has_query && request.trace_ids.is_empty() {
         return Ok(Deletion::Matching(
             request.traceql.clone(),

@@ -71,10 +71,8 @@ impl Service<http::Request<Body>> for WriteService {
 
 async fn write(frontend: &Frontend, request: Request<Bytes>) -> Result<Response<Vec<u8>>, Status> {
     let _inside = frontend.gate.enter()?;
-    let (caller, backfill) = (
-        caller(&request, frontend.write_timeout)?,
-        flag(&request, BACKFILL_HEADER)?,
-    );
+    let caller = caller(&request, frontend.write_timeout)?;
+    let backfill = flag(&request, BACKFILL_HEADER)?;
     let message = request.into_inner();
     let sequence = grpc::outline(&message, |_| {}).map_err(ApiError::from)?;
     let outcome = store(frontend, caller, message, backfill).await?;
@@ -93,15 +91,18 @@ fn write_stream(
 ) -> Result<Response<Responses>, Status> {
     let inside = frontend.gate.enter()?;
     let stream_credentials = admitted::<StreamCredentials, _>(&request)?.clone();
-    let (frontend, backfill) = (frontend.clone(), flag(&request, BACKFILL_HEADER)?);
+    let frontend = frontend.clone();
+    let backfill = flag(&request, BACKFILL_HEADER)?;
     let messages = request.into_inner();
     let (out, responses) = mpsc::channel(STREAM_IN_FLIGHT);
     tokio::spawn(async move {
         let _inside = inside;
-        let (mut order, answered) = (StreamOrder::default(), watch::Sender::new(0));
+        let mut order = StreamOrder::default();
+        let answered = watch::Sender::new(0);
         let in_turn = |message: Result<Bytes, Status>| {
-            let (mut answered, frontend, credentials) =
-                (answered.subscribe(), &frontend, &stream_credentials);
+            let mut answered = answered.subscribe();
+            let frontend = &frontend;
+            let credentials = &stream_credentials;
             let placed = message.map(|message| (order.next(&message, *answered.borrow()), message));
             async move {
                 let (turn, message) = placed?;

@@ -112,7 +112,8 @@ fn server_behind(backend: Arc<Backend>, change: impl FnOnce(&mut Config)) -> Ser
         .block_on(tokio::net::TcpListener::bind("127.0.0.1:0"))
         .unwrap();
     let address = listener.local_addr().unwrap();
-    let (metrics, fake) = (Metrics::new(&config), Arc::new(Fake::default()));
+    let metrics = Metrics::new(&config);
+    let fake = Arc::new(Fake::default());
     let access = AccessControl::new(&config, &Tls::none(), Arc::new(FixedClock), &metrics);
     let app = App::new(
         backend.clone(),

@@ -7,7 +7,8 @@ use crate::traces::Trace;
 
 /// Returns a warning if a trace lacks spans, or may lack some.
 pub fn trace_warning(trace: &Trace) -> Option<String> {
-    let (id, returned) = (trace.spans.first()?.trace_id, trace.spans.len() as u64);
+    let id = trace.spans.first()?.trace_id;
+    let returned = trace.spans.len() as u64;
     let all = returned.saturating_add(trace.omitted);
     if trace.omitted > 0 {
         return Some(format!(

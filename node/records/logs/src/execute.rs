@@ -63,7 +63,8 @@ fn respond(lines: &Lines, query: &ReadQuery, query_bytes: u64) -> Result<Respons
             Response::Page(Paged { page, tail, scanned })
         }
         ReadQuery::Arrived { query, tail, limits } => {
-            let (mut tail, limits) = (*tail, (limits.0, limits.1.min(max_bytes)));
+            let mut tail = *tail;
+            let limits = (limits.0, limits.1.min(max_bytes));
             let (page, scanned) = with_stages(lines, query, |filter, stages| {
                 lines.arrived(filter, &mut tail, limits, stages)
             })?;
@@ -105,7 +106,8 @@ fn with_stages(
     read: impl FnOnce(&LineFilter, &mut Stages<'_>) -> Result<Page, StoreError>,
 ) -> Result<(Page, Scanned), ApiError> {
     let query = line_query(query)?;
-    let (mut pipeline, mut scanned) = (query.pipeline().stopping(lines.stop()), Scanned::default());
+    let mut pipeline = query.pipeline().stopping(lines.stop());
+    let mut scanned = Scanned::default();
     let page = read(&query.filter(), &mut |batch, visit| {
         count(&mut scanned, batch);
         pipeline.run(batch, visit);
@@ -119,14 +121,13 @@ fn with_stages(
 }
 
 fn aggregate(lines: &Lines, plan: &MetricPlan, max_bytes: usize) -> Result<Aggregated, ApiError> {
-    let (mut all, mut held_bytes) = (Aggregated::default(), 0);
+    let mut all = Aggregated::default();
+    let mut held_bytes = 0;
     for range in plan.ranges() {
-        let (mut aggregator, mut added) = (
-            range
-                .aggregator(max_bytes.saturating_sub(held_bytes))
-                .stopping(lines.stop()),
-            Ok(()),
-        );
+        let mut aggregator = range
+            .aggregator(max_bytes.saturating_sub(held_bytes))
+            .stopping(lines.stop());
+        let mut added = Ok(());
         let read = lines.scan(&range.filter(), range.window(), &range.needs(), &mut |batch| {
             count(&mut all.scanned, batch);
             added = aggregator.add(batch);
@@ -143,7 +144,8 @@ fn aggregate(lines: &Lines, plan: &MetricPlan, max_bytes: usize) -> Result<Aggre
 fn shapes(lines: &Lines, query: &str, steps: PatternSteps, max_bytes: usize) -> Result<Shapes, ApiError> {
     let query = line_query(query)?;
     let counter = PatternCounter::new(&query, steps, max_bytes).map_err(query_error)?;
-    let (mut counter, mut added) = (counter.stopping(lines.stop()), Ok(()));
+    let mut counter = counter.stopping(lines.stop());
+    let mut added = Ok(());
     let read = lines.scan(&query.filter(), steps.window, &counter.needs(), &mut |batch| {
         added = counter.add(batch);
         // The memory counts twice, because merging shapes copies them.

@@ -217,7 +217,8 @@ impl LineApi for Logs {
                     .await?;
             }
             // Only successful requests are counted, because a failed one is sent again.
-            let (metrics, labels) = (&self.metrics, [("protocol", protocol)]);
+            let metrics = &self.metrics;
+            let labels = [("protocol", protocol)];
             metrics
                 .accepted
                 .get_or_create(&labels)
@@ -262,10 +263,8 @@ impl LineApi for Logs {
                 .read_all(caller, ReadQuery::Page(search.query, request), read)
                 .await?;
             let groups: Vec<Paged> = replies!(responses, Response::Page);
-            let (position, scanned) = (
-                position(&groups, &[]),
-                total(groups.iter().map(|group| group.scanned)),
-            );
+            let position = position(&groups, &[]);
+            let scanned = total(groups.iter().map(|group| group.scanned));
             let page = merge_pages(&request, groups.into_iter().map(|group| group.page).collect());
             Ok(LinePage {
                 next: request
@@ -290,7 +289,8 @@ impl LineApi for Logs {
             let route = |placement: Placement| {
                 let count = placement.count() as usize;
                 let of_group = |(number, group)| {
-                    let (query, tail) = (query.clone(), tails.get(number).copied().unwrap_or_default());
+                    let query = query.clone();
+                    let tail = tails.get(number).copied().unwrap_or_default();
                     let limits = (FOLLOWED.0 / count, FOLLOWED.1 / count);
                     (group, ReadQuery::Arrived { query, tail, limits })
                 };
@@ -352,7 +352,8 @@ impl LineApi for Logs {
                     .zip(of_group)
                     .for_each(|(all, partial)| all.push(partial));
             }
-            let (services, deadline) = (self.groups.services(), caller.deadline);
+            let services = self.groups.services();
+            let deadline = caller.deadline;
             let max_memory_bytes = services
                 .config
                 .read

@@ -119,7 +119,8 @@ impl GroupSignal for LineSignal {
 
     /// Keeps equal lines in one part, because the leader counts them and so has to see them together.
     fn split_restored<'a>(placement: &Placement, tenant: &str, lines: &'a [Line]) -> Parts<'a, Line> {
-        let (mut parts, mut part_of) = (Parts::new(), HashMap::with_capacity(lines.len()));
+        let mut parts = Parts::new();
+        let mut part_of = HashMap::with_capacity(lines.len());
         for (number, (group, part)) in split::<LineSignal>(placement, tenant, lines)
             .into_iter()
             .enumerate()

@@ -53,7 +53,8 @@ mod tests {
 
     #[test]
     fn a_token_that_was_changed_or_is_of_another_kind_is_refused() {
-        let (tails, refusal) = (vec![Tail::default(); 3], "the position is malformed");
+        let tails = vec![Tail::default(); 3];
+        let refusal = "the position is malformed";
         let text = tails.to_text();
         assert_eq!(Vec::<Tail>::from_text(&text).unwrap(), tails);
         for wrong in ["", "?", &text[1..], &text[..text.len() - 2], &format!("{text}AA")] {

@@ -105,7 +105,8 @@ fn aggregate(
     query: &MetricsQuery,
     source: &Searched<'_>,
 ) -> Result<Result<PartialMetrics, StoreError>, ApiError> {
-    let (plan, is_too_large) = (MetricsPlan::new(query).map_err(metrics_error)?, Cell::new(false));
+    let plan = MetricsPlan::new(query).map_err(metrics_error)?;
+    let is_too_large = Cell::new(false);
     let partial = quorate_traceql::aggregate(&plan, source, |bytes| {
         source.reader.note_held(bytes);
         is_too_large.set(bytes > MAX_METRICS_BYTES);

@@ -100,7 +100,8 @@ impl TraceApi for Traces {
                 .store(caller, &request.spans, request.memory_bytes, 0)
                 .await?;
             // Only successful requests are counted, because a failed one is sent again.
-            let (metrics, labels) = (&self.node.metrics, [("protocol", protocol)]);
+            let metrics = &self.node.metrics;
+            let labels = [("protocol", protocol)];
             metrics
                 .accepted
                 .get_or_create(&labels)

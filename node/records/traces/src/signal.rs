@@ -99,7 +99,8 @@ impl GroupSignal for SpanSignal {
     }
 
     fn missing(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes), StoreError> {
-        let (stored, spans) = (Spans::of(store), decode_spans(message)?);
+        let stored = Spans::of(store);
+        let spans = decode_spans(message)?;
         let mut missing = stored.missing(tenant, &spans)?;
         if mutant!("restored_spans_duplicated") {
             missing = spans.iter().collect();
@@ -208,7 +209,8 @@ mod tests {
 
     #[test]
     fn a_switch_moves_traces_only_to_added_groups_and_leaves_all_equal_shares() {
-        let (placement, mut traces) = (grown(), [0; 12]);
+        let placement = grown();
+        let mut traces = [0; 12];
         for id in 0..12_000 {
             let [first, second, third] =
                 [0, 16, 25].map(|minute| placement.group_of("t", id, minute * MINUTE_NS));
@@ -250,7 +252,8 @@ mod tests {
             attributes: attributes.clone(),
             ..Span::default()
         };
-        let (spans, placement) = ((0..3_000).map(span).collect::<Vec<_>>(), three());
+        let spans = (0..3_000).map(span).collect::<Vec<_>>();
+        let placement = three();
         let mut starts = Vec::new();
         for (group, part) in split::<SpanSignal>(&placement, "t", &spans) {
             let bytes = part[1..].iter().map(|span| span.memory_bytes()).sum::<usize>();

@@ -64,7 +64,8 @@ pub(crate) fn join_pages(mut pages: Vec<(Vec<Span>, bool)>) -> (Vec<Span>, bool)
     let cut = pages.iter().filter(|(_, has_more)| *has_more);
     let last = cut.filter_map(|(spans, _)| spans.last().map(position)).min();
     let mut spans = ordered(pages.into_iter().flat_map(|(spans, _)| spans).collect());
-    let (mut bytes, mut stream) = (0, None);
+    let mut bytes = 0;
+    let mut stream = None;
     let fitting = spans.iter().take(MAX_SPANS_OF_TRACE).take_while(|span| {
         let is_first = bytes == 0;
         let is_shared = stream.replace(Arc::as_ptr(&span.stream)) == Some(Arc::as_ptr(&span.stream));
@@ -287,8 +288,10 @@ mod tests {
     #[test]
     fn a_joined_trace_has_the_final_copies_of_its_first_spans_and_further_failed_ones() {
         let most = MAX_SPANS_OF_TRACE as u64;
-        let (early, mut late) = (spans(0..most), spans(most - 1..most + 5));
-        (late[0].duration_ns, late[3].status) = (7, Status::Error);
+        let early = spans(0..most);
+        let mut late = spans(most - 1..most + 5);
+        late[0].duration_ns = 7;
+        late[3].status = Status::Error;
         let expected = [&early[..early.len() - 1], &late[..1], &late[3..4]].concat();
         let parts = [(late, 2), (early, 0)].map(|(spans, omitted)| Trace {
             spans,

@@ -31,10 +31,8 @@ use crate::{SPAN_GROUPS, Traces};
 const MEMORY_BYTES: u64 = 1 << 40;
 
 async fn start(config: Config) -> (Testbed, [Arc<Traces>; 3]) {
-    let (testbed, config) = (
-        Testbed::start(|db| SPAN_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await,
-        Arc::new(config),
-    );
+    let testbed = Testbed::start(|db| SPAN_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await;
+    let config = Arc::new(config);
     let gate = open_gate(Arc::new(SystemClock));
     let traces = [1, 2, 3].map(|id| serve(testbed.node(id), &config, &gate));
     (testbed, traces)
@@ -60,7 +58,8 @@ fn serve(node: &Node, config: &Arc<Config>, gate: &Arc<Gate>) -> Arc<Traces> {
 }
 
 fn service(node: &Node, view: Arc<CurrentView>, config: &Arc<Config>, gate: &Arc<Gate>) -> Arc<Traces> {
-    let (peers, meta) = (node.peers.clone(), node.meta.clone());
+    let peers = node.peers.clone();
+    let meta = node.meta.clone();
     let memory = MemoryBudget::new(MEMORY_BYTES);
     let parts = NodeServices {
         config: config.clone(),
@@ -153,7 +152,9 @@ async fn every_node_reads_what_one_has_stored_and_only_for_its_tenant() {
     store(&testbed, &nodes[0], "a", request(1..=12)).await;
     // A sender that got no response sends the same request again, perhaps to another node.
     store(&testbed, &nodes[1], "a", request(1..=12)).await;
-    let (own, other, read) = (caller("a"), caller("b"), ReadOptions::default());
+    let own = caller("a");
+    let other = caller("b");
+    let read = ReadOptions::default();
     for traces in &nodes {
         assert_eq!(
             traces.trace(&own, TraceId(7), read).await.unwrap().spans,
@@ -183,7 +184,8 @@ async fn every_node_reads_what_one_has_stored_and_only_for_its_tenant() {
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_a_read_nor_a_dry_run_creates_groups_and_bad_reads_fail_without_them() {
     let (testbed, [traces, ..]) = start(Config::default()).await;
-    let (own, read) = (caller("a"), ReadOptions::default());
+    let own = caller("a");
+    let read = ReadOptions::default();
     assert!(newest(&traces, "a", 5).await.is_empty());
     traces.store("test", &own, &request([])).await.unwrap();
     assert_eq!(

@@ -123,7 +123,8 @@ impl Cache {
         };
         let misses = actions.iter().filter(|action| action.is_none()).count();
         if misses > 0 {
-            let (mut computed, mut servers) = (HashMap::new(), HashSet::new());
+            let mut computed = HashMap::new();
+            let mut servers = HashSet::new();
             off_worker(misses >= MANY_SERIES, || {
                 for ((action, key), series) in actions.iter_mut().zip(keys).zip(batch.iter()) {
                     let new = || Arc::new(Action::of(series.raw_labels(), cleaning, &mut servers));

@@ -78,7 +78,8 @@ impl Cleaner {
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let backend = &self.node.backend;
-            let (mut tasks, mut by_revision) = (JoinSet::new(), HashMap::<u64, AbortHandle>::new());
+            let mut tasks = JoinSet::new();
+            let mut by_revision = HashMap::<u64, AbortHandle>::new();
             loop {
                 let revision = backend.revision();
                 let mut outdated = std::mem::take(&mut by_revision);
@@ -87,7 +88,8 @@ impl Cleaner {
                     let Ok(Some(tenant)) = self.tenant(&name) else {
                         continue;
                     };
-                    let (revision, task) = (tenant.revision, outdated.remove(&tenant.revision));
+                    let revision = tenant.revision;
+                    let task = outdated.remove(&tenant.revision);
                     by_revision.insert(
                         revision,
                         task.unwrap_or_else(|| tasks.spawn(self.clone().aggregate(name, tenant))),
@@ -297,7 +299,8 @@ impl CleaningApi for Cleaner {
     }
 
     fn describe(&self, tenant: &str) -> Result<GetCleaningResponse, ApiError> {
-        let (backend, mut out) = (&*self.node.backend, GetCleaningResponse::default());
+        let backend = &*self.node.backend;
+        let mut out = GetCleaningResponse::default();
         let (Some(File { applied_ms, yaml }), _) = documents::get(backend, tenant, Key::File)? else {
             return Ok(out);
         };

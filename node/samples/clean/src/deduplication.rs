@@ -180,7 +180,9 @@ impl Elections {
         let may_wait =
             request.settings.hold_standby && !request.has_others && !mutant!("pair_standby_not_held");
         loop {
-            let (revision, mut elected, mut waiting) = (backend.revision(), HashMap::new(), None);
+            let revision = backend.revision();
+            let mut elected = HashMap::new();
+            let mut waiting = None;
             for (server, newest_ms) in &request.servers {
                 match self.decision(request, server, *newest_ms).await? {
                     Decision::Store { overlap_ms } => elected.extend([(*server, overlap_ms)]),
@@ -194,7 +196,8 @@ impl Elections {
             else {
                 return Ok(elected);
             };
-            let (charge, now_ms) = (held.charge(request.bytes), backend.now_ms());
+            let charge = held.charge(request.bytes);
+            let now_ms = backend.now_ms();
             if charge.is_err() || now_ms >= until_ms {
                 request.node.metrics.deferred.inc();
                 let what = format!(
@@ -213,11 +216,9 @@ impl Elections {
         server: &HaReplica,
         newest_ms: i64,
     ) -> Result<Decision, ApiError> {
-        let (backend, tenant, key) = (
-            &*request.node.backend,
-            &*request.caller.tenant,
-            Key::Election(&server.pair),
-        );
+        let backend = &*request.node.backend;
+        let tenant = &*request.caller.tenant;
+        let key = Key::Election(&server.pair);
         let mut guard = None;
         for _ in 0..MAX_ATTEMPTS {
             let (known, revision) = documents::get::<Election>(backend, tenant, key)?;
@@ -277,7 +278,9 @@ impl Elections {
 impl ElectionRequest<'_> {
     /// Makes room for one more pair, or fails if the tenant has `max_pairs` active ones.
     async fn make_room(&self) -> Result<(), ApiError> {
-        let (backend, tenant, max) = (&*self.node.backend, &*self.caller.tenant, self.settings.max_pairs);
+        let backend = &*self.node.backend;
+        let tenant = &*self.caller.tenant;
+        let max = self.settings.max_pairs;
         let pairs = backend.ha_pairs(tenant);
         for pair in &pairs {
             let (known, revision) = documents::get::<Election>(backend, tenant, Key::Election(pair))?;

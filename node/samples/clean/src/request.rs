@@ -87,7 +87,8 @@ impl Request<'_> {
                 }
             })?;
         }
-        let (mut outcome, mut next) = (WriteOutcome::default(), 0);
+        let mut outcome = WriteOutcome::default();
+        let mut next = 0;
         while next < self.actions.len() && outcome.failure.is_none() {
             let sorted = self.sort(&left_out, next)?;
             next = sorted.next;
@@ -172,7 +173,8 @@ impl Request<'_> {
         }
         let elected = elections.elected(&request, held).await?;
 
-        let (mut overlapping, mut span) = (Vec::new(), (i64::MAX, i64::MIN));
+        let mut overlapping = Vec::new();
+        let mut span = (i64::MAX, i64::MIN);
         for ((series, action), left_out) in self.series().zip(left_out) {
             let Some(server) = action.server.as_deref() else {
                 continue;
@@ -235,11 +237,17 @@ impl Request<'_> {
         let open_ms = aggregation.map_or(Ok(i64::MIN), |aggregation| {
             aggregation.open_ms(&*node.backend, &caller.tenant)
         })?;
-        let (mut plain, mut inputs, mut report) =
-            (node.write.batch()?, node.write.batch()?, WriteReport::default());
-        let (mut dropped, mut late, mut next, mut bytes) = (0, None, from, 0);
+        let mut plain = node.write.batch()?;
+        let mut inputs = node.write.batch()?;
+        let mut report = WriteReport::default();
+        let mut dropped = 0;
+        let mut late = None;
+        let mut next = from;
+        let mut bytes = 0;
         while let Some(series) = batch.get(next).filter(|_| bytes <= enough_bytes) {
-            let (position, action, left_out) = (next as u32, &*self.actions[next], &left_out[next]);
+            let position = next as u32;
+            let action = &*self.actions[next];
+            let left_out = &left_out[next];
             next += 1;
             let left_out = left_out.as_ref().filter(|_| !action.is_dropped);
             let wanted = |time_ms| left_out.is_some_and(|times| !times.contains(time_ms));
@@ -258,7 +266,8 @@ impl Request<'_> {
                 report.exemplars += series.exemplars().len() as u64;
                 continue;
             }
-            let (source, raw_labels) = ((batch, position), action.raw_labels.as_deref());
+            let source = (batch, position);
+            let raw_labels = action.raw_labels.as_deref();
             bytes += raw_labels.unwrap_or(series.raw_labels()).len();
             if let Some(aggregation) = aggregation.filter(|_| is_input(series, action)) {
                 inputs.copy_series(

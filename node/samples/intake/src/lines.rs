@@ -55,7 +55,8 @@ pub async fn receive(
     options: Options<'_>,
     body: impl AsRef<[u8]>,
 ) -> Result<Option<String>, ApiError> {
-    let (format, limits) = (options.format, lines.limits(&request.caller.tenant));
+    let format = options.format;
+    let limits = lines.limits(&request.caller.tenant);
     let only_missing = only_missing(&options)?;
     let decoder = |body: &[u8], max_bytes| format.decode(body, &options.context(limits, max_bytes));
     let mut decoded = request.read(body, format == LineFormat::Loki, decoder, |decoded| {

@@ -37,7 +37,9 @@ impl Request {
         decoder: impl FnOnce(&[u8], usize) -> Result<T, DecodeError> + Send,
         memory_bytes: fn(&T) -> usize,
     ) -> Result<T, ApiError> {
-        let (sent, max_bytes, charge) = (body.as_ref(), self.max_decompressed_bytes, &mut self.charge);
+        let sent = body.as_ref();
+        let max_bytes = self.max_decompressed_bytes;
+        let charge = &mut self.charge;
         let is_long = match self.encoding {
             Some(_) => sent.len() >= LONG_COMPRESSED_BYTES,
             None => is_snappy && decompressed_snappy_bytes(sent, max_bytes) >= LONG_BODY_BYTES,
@@ -48,7 +50,8 @@ impl Request {
                 .map(|encoding| encoding.unpack(sent, max_bytes, charge));
             let mut unpacked = unpacked.transpose()?;
             if is_snappy {
-                let (block, mut plain) = (unpacked.as_deref().unwrap_or(sent), Vec::new());
+                let block = unpacked.as_deref().unwrap_or(sent);
+                let mut plain = Vec::new();
                 charge.grow_by_held(decompressed_snappy_bytes(block, max_bytes))?;
                 decompress_snappy(block, max_bytes, &mut plain)?;
                 unpacked = Some(plain);

@@ -47,7 +47,8 @@ pub fn decode(
 
 /// Says how many spans of a request were rejected, and why the first was.
 pub fn rejections(decoded: &DecodedSpans) -> Option<String> {
-    let (first, rejected) = (decoded.first_rejection.as_ref()?, decoded.rejected);
+    let first = decoded.first_rejection.as_ref()?;
+    let rejected = decoded.rejected;
     let all = decoded.spans.len() as u64 + rejected;
     Some(format!(
         "{rejected} of {all} spans were rejected; the first is {first}"

@@ -26,7 +26,8 @@ impl Node {
             fake: Fake::default(),
             attempts: Arc::default(),
         };
-        let (metrics, attempts) = (node.metrics.clone(), node.attempts.clone());
+        let metrics = node.metrics.clone();
+        let attempts = node.attempts.clone();
         node.fake.on_write = Some(Box::new(move |_, _| {
             let mut attempts = attempts.lock();
             attempts.push(metrics.bytes_in_flight().used());

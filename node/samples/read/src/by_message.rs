@@ -20,7 +20,8 @@ fn sent<M: Message + Default>(message: &M) -> Result<M, SourceError> {
 pub fn read_by_message(
     selected: Vec<Box<dyn SeriesCursor>>,
 ) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
-    let (mut packer, mut unpacker) = (Packer::default(), Unpacker::default());
+    let mut packer = Packer::default();
+    let mut unpacker = Unpacker::default();
     let mut received: Vec<Box<dyn SeriesCursor>> = Vec::with_capacity(selected.len());
     for mut series in selected {
         let mut columns = SampleColumns::default();

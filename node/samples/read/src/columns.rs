@@ -92,7 +92,8 @@ mod tests {
             times in proptest::collection::vec(any::<i64>(), 0..300),
             bits in proptest::collection::vec(any::<u64>(), 0..300),
         ) {
-            let (mut packer, mut unpacker) = (Packer::default(), Unpacker::default());
+            let mut packer = Packer::default();
+            let mut unpacker = Unpacker::default();
             let packed = packer.ints(&times);
             prop_assert_eq!(unpacker.ints(&packed, times.len()).unwrap(), times);
             let values: Vec<f64> = bits.iter().map(|bits| f64::from_bits(*bits)).collect();

@@ -187,7 +187,9 @@ mod tests {
         };
         // The kernel counts in hundredths of a second.
         let step = Duration::from_millis(10);
-        let (before, now, after) = (uptime(), since_start(), uptime());
+        let before = uptime();
+        let now = since_start();
+        let after = uptime();
         assert!(
             before <= now && now <= after + step,
             "{before:?} {now:?} {after:?}"

@@ -200,7 +200,8 @@ impl QueryMemory {
 
     /// Fails if the process is larger than the budget plus all that queries may add to it.
     fn check_resident(&self) -> Result<(), ApiError> {
-        let (resident, budget) = (self.budget.resident(), self.budget.bytes());
+        let resident = self.budget.resident();
+        let budget = self.budget.bytes();
         if resident
             <= budget
                 .saturating_add(self.per_query_bytes)

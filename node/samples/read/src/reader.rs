@@ -237,8 +237,10 @@ impl Reader {
     ) -> Result<Option<PartAnswer>, ApiError> {
         self.at_a_replica(session, shard, ReadKind::Part, |target| async move {
             if target.node == self.peers.own() {
-                let (level, min_applied) = (session.level_of(shard), session.min_applied(shard));
-                let (tenant, tier) = (session.tenant.clone(), self.tier_here(shard, session.oldest_ms));
+                let level = session.level_of(shard);
+                let min_applied = session.min_applied(shard);
+                let tenant = session.tenant.clone();
+                let tier = self.tier_here(shard, session.oldest_ms);
                 let source = self.replica_source(shard, tenant, tier, level, min_applied, session.deadline);
                 let source = source.await?;
                 let permit = self.part_permit(&session.tenant, session.is_rule, tier, session.deadline);
@@ -457,7 +459,8 @@ impl Reader {
         shard: u32,
     ) -> Result<(Arc<ShardReplica>, Level), ApiError> {
         session.remaining()?;
-        let (level, min_applied) = (session.level_of(shard), session.min_applied(shard));
+        let level = session.level_of(shard);
+        let min_applied = session.min_applied(shard);
         let replica = self
             .fresh_replica(shard, level, min_applied, session.deadline)
             .await?;
@@ -466,7 +469,8 @@ impl Reader {
 
     /// Returns this node's replica of a shard, if its role lets it answer reads.
     fn open_replica(&self, shard: u32) -> Result<Arc<ShardReplica>, ApiError> {
-        let (view, own) = (self.view()?, self.peers.own());
+        let view = self.view()?;
+        let own = self.peers.own();
         let held = view.groups.get(&shard).and_then(|group| group.held_by(own));
         let Some((replica, _)) = held.filter(|(_, role)| quorate_routing::serves(*role)) else {
             let message = format!("node {own} holds no voter of shard {shard}, which is moving; retry");

@@ -42,7 +42,8 @@ pub(super) async fn read(
     loop {
         let message = replica.next(&mut response).await?;
         let applied = (message.applied_before, message.applied_after);
-        let (last, staleness_ms) = (message.last, message.staleness_ms);
+        let last = message.last;
+        let staleness_ms = message.staleness_ms;
         take(message, &mut found).map_err(|what| {
             let message = format!("exemplars or metadata from node {node}: {what}");
             ApiError::new(ErrorCode::Internal, message)

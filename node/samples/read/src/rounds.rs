@@ -100,10 +100,8 @@ impl<I: Iterator<Item = u32>> Rounds<I> {
         bytes_of: impl Fn(&T) -> usize,
         read: impl Fn(u32) -> F,
     ) -> Option<Results<T>> {
-        let (count, began) = (
-            (ROUND_BYTES / self.largest_bytes).clamp(1, self.most),
-            Instant::now(),
-        );
+        let count = (ROUND_BYTES / self.largest_bytes).clamp(1, self.most);
+        let began = Instant::now();
         let (results, waited) = with_wait(read_all(self.shards.by_ref().take(count), &read)).await;
         if waited >= LONG_WAIT {
             self.most = (count * GROWTH).min(SHARDS_AT_A_TIME);
@@ -150,7 +148,9 @@ impl<I: Iterator<Item = u32>> Rounds<I> {
 /// Awaits `work`, and also returns for how long it was pending. A local read runs on this thread, so it can't overlap
 /// with another.
 async fn with_wait<T>(work: impl Future<Output = T>) -> (T, Duration) {
-    let (mut work, mut waited, mut paused) = (pin!(work), Duration::ZERO, Instant::now());
+    let mut work = pin!(work);
+    let mut waited = Duration::ZERO;
+    let mut paused = Instant::now();
     let done = poll_fn(|context| {
         waited += paused.elapsed();
         let polled = work.as_mut().poll(context);
@@ -169,7 +169,9 @@ mod tests {
 
     /// The number of shards in each round, if each read takes `delay` and returns `bytes`.
     async fn rounds_of(shards: u32, delay: Duration, bytes: usize) -> Vec<usize> {
-        let (mut rounds, mut counts, mut order) = (Rounds::new(0..shards, 1, 0), Vec::new(), Vec::new());
+        let mut rounds = Rounds::new(0..shards, 1, 0);
+        let mut counts = Vec::new();
+        let mut order = Vec::new();
         let read = |_| async move {
             tokio::time::sleep(delay).await;
             Ok(bytes)
@@ -185,7 +187,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_distant_node_whose_replicas_lag_does_not_wait_for_each_shard_in_turn() {
         // The query waits one round trip for its own replica, and another one for the other node's.
-        let (began, delay) = (Instant::now(), Duration::from_millis(810));
+        let began = Instant::now();
+        let delay = Duration::from_millis(810);
         assert_eq!(rounds_of(8, delay, 1_000).await, [1, 4, 3]);
         assert_eq!(began.elapsed(), 3 * delay);
         assert_eq!(rounds_of(40, delay, 0).await, [1, 4, 16, 16, 3]);
@@ -201,7 +204,8 @@ mod tests {
     /// For each round, its shards and the threads that have read them, if each read works long and returns `bytes`.
     fn working_rounds(threads: usize, bytes: usize) -> Vec<(Vec<u32>, usize)> {
         let runtime = tokio::runtime::Builder::new_multi_thread().build().unwrap();
-        let (mut rounds, mut all) = (Rounds::new(0..8, threads, 1_000), Vec::new());
+        let mut rounds = Rounds::new(0..8, threads, 1_000);
+        let mut all = Vec::new();
         let read = |_| async {
             thread::sleep(WORK_FOR_THREADS);
             Ok(thread::current().id())

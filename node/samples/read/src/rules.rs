@@ -60,7 +60,9 @@ impl RuleQueries for Queries {
             let selectors: Vec<_> = queries.iter().flat_map(|rule| rule.query.expr.reads()).collect();
             let caller = Caller { tenant, deadline };
             let (view, session) = self.session(&caller, read, &selectors, deadline).await?;
-            let (reader, limits, runtime) = (self.reader().clone(), self.limits(), Handle::current());
+            let reader = self.reader().clone();
+            let limits = self.limits();
+            let runtime = Handle::current();
             let timeout = move |rule: &RuleQuery| rule.timeout.min(limits.timeout);
             let longest: Duration = queries.iter().map(timeout).sum();
             until(deadline + longest + FIT_WITHIN, move |abort| {

@@ -15,10 +15,8 @@ pub(super) fn shards_of(ring: &Ring, shards: &[u32], tenant: &str, matchers: &[M
 }
 
 fn matching_shards(ring: &Ring, tenant: &str, matchers: &[Matcher]) -> Option<Vec<u32>> {
-    let (jobs, instances) = (
-        fixed_values(matchers, "job")?,
-        fixed_values(matchers, "instance")?,
-    );
+    let jobs = fixed_values(matchers, "job")?;
+    let instances = fixed_values(matchers, "instance")?;
     let metrics = fixed_values(matchers, "__name__");
     let metrics_count = metrics.map_or(1, Values::count);
     let targets = jobs

@@ -209,7 +209,8 @@ impl Stored for ClusterSource {
 
 impl Source for ClusterSource {
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
-        let (mut all, mut bytes) = (Vec::new(), 0);
+        let mut all = Vec::new();
+        let mut bytes = 0;
         for selected in self.select_by_shard(request) {
             let selected = selected.map_err(SourceError::new)?;
             // The engine accounts for them too, but only when all shards have been read.

@@ -96,7 +96,8 @@ pub(crate) fn longest_range_ms(expr: &Expr, query: DurationContext, lookback_ms:
     let millis = |duration: &DurationValue| duration.resolve_ms(query).unwrap_or(0);
     // With `@`, all steps read the same samples.
     let unless_pinned = |steps_ms: i64, is_pinned: bool| if is_pinned { 0 } else { steps_ms };
-    let (mut longest_ms, mut left) = (0, vec![(expr, query.range_ms)]);
+    let mut longest_ms = 0;
+    let mut left = vec![(expr, query.range_ms)];
     while let Some((expr, mut steps_ms)) = left.pop() {
         match expr {
             Expr::VectorSelector(selector) => {

@@ -62,7 +62,8 @@ pub(crate) fn oldest_read_ms(expr: &Expr, times: (i64, i64, i64), lookback_ms: i
         };
         first_ms.saturating_sub(offset.map_or(0, millis))
     };
-    let (mut oldest_ms, mut left) = (i64::MAX, vec![(expr, start_ms)]);
+    let mut oldest_ms = i64::MAX;
+    let mut left = vec![(expr, start_ms)];
     while let Some((expr, mut first_ms)) = left.pop() {
         match expr {
             Expr::VectorSelector(selector) => {

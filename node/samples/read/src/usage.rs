@@ -243,7 +243,8 @@ impl Usage {
                 .max()
             {
                 let known_ms = own.reads.get(&Read::Unknown).map(|entry| entry.time_ms);
-                let (time_ms, is_stored) = (long_ms.max(known_ms.unwrap_or(long_ms)), false);
+                let time_ms = long_ms.max(known_ms.unwrap_or(long_ms));
+                let is_stored = false;
                 own.reads.insert(Read::Unknown, Entry { time_ms, is_stored });
             }
             let entries = own.reads.iter().filter(|(_, entry)| !entry.is_stored);
@@ -321,7 +322,8 @@ mod tests {
 
     #[test]
     fn exports_and_browsing_use_no_metric() {
-        let (usage, tenant) = (Usage::default(), Arc::from("t"));
+        let usage = Usage::default();
+        let tenant = Arc::from("t");
         let sets = |text| [parse_selector(text).unwrap()];
         usage.note_stream(&tenant, &sets("{__name__!='',__name__=~'a|b'}"));
         usage.note_listing(&tenant, &sets("{job='j'}"));
@@ -334,7 +336,8 @@ mod tests {
 
     #[test]
     fn a_read_is_kept_until_it_is_stored() {
-        let (usage, tenant) = (Usage::default(), Arc::from("t"));
+        let usage = Usage::default();
+        let tenant = Arc::from("t");
         usage.note(&tenant, vec![metric("a")], 1);
         let being_stored = usage.unstored(usize::MAX);
         usage.note(&tenant, vec![metric("a")], 2);

@@ -262,7 +262,8 @@ impl Merges {
         if !self.flush(replica).await {
             return;
         }
-        let (id, shard) = (replica.replica(), replica.storage());
+        let id = replica.replica();
+        let shard = replica.storage();
         self.passes.note_size(id, shard.stats().flushed_bytes);
         let urgency = match self.passes.current.as_ref().and_then(|pass| pass.request) {
             Some(_) => Urgency::Now,
@@ -377,7 +378,8 @@ impl Merges {
 
     /// Replaces the inputs of a merge with its result. Returns whether that took effect.
     async fn put_in_place(&self, replica: &ShardReplica, merged: CompactedBlock) -> bool {
-        let (inputs, samples) = (merged.inputs() as u64, merged.samples());
+        let inputs = merged.inputs() as u64;
+        let samples = merged.samples();
         let swapped = swap(replica.storage(), merged, &self.log).await;
         let took_effect = swapped.unwrap_or_else(|error| {
             // As with a failed flush, the cause is the disk.

@@ -77,7 +77,8 @@ impl Pace {
         while !self.throttle.is_stopped() {
             if self.throttle.is_lifted.load(Ordering::Relaxed) {
                 // Restart the count, so that what is read at full speed doesn't cause a wait later.
-                (self.started, self.read) = (Instant::now(), 0);
+                self.started = Instant::now();
+                self.read = 0;
             }
             let due = Duration::from_secs_f64(self.read as f64 / self.throttle.bytes_per_second as f64);
             let ahead = due.saturating_sub(self.started.elapsed());

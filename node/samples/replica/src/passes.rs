@@ -172,14 +172,16 @@ mod tests {
 
     /// The seconds of an hour at which passes begin, if tombstones wait all the time and each pass takes `pass_s`.
     fn start_times(tombstone_bytes: u64, pass_s: u64, fails: bool) -> Vec<u64> {
-        let (mut passes, start) = (Passes::new(INTERVAL), Instant::now());
+        let mut passes = Passes::new(INTERVAL);
+        let start = Instant::now();
         let at = |second| start + Duration::from_secs(second);
         let backlog = Backlog {
             replica: 7,
             tombstone_bytes,
             waits: true,
         };
-        let (mut found, mut second) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut second = 0;
         while second < 3600 {
             passes.begin_if_due(&[backlog], at(second));
             if let Some(pass) = &mut passes.current {

@@ -118,7 +118,8 @@ async fn commit(replica: &Replica, parts: &[Bytes], now_ms: i64) -> Result<Vec<C
             parts.len()
         )));
     }
-    let (term, index) = (committed.position.term, committed.position.index);
+    let term = committed.position.term;
+    let index = committed.position.index;
     Ok(outcomes
         .into_iter()
         .map(|outcome| Committed { outcome, term, index })
@@ -143,7 +144,8 @@ async fn respond_early(
         Ok(_) = replica.group().wait_for("the entry", Duration::from_secs(60), there) => {}
         else => return Err(ApiError::new(ErrorCode::NotLeader, "the shard's replica was closed; retry")),
     }
-    let (term, index) = (before.term, before.last_log.unwrap_or(0) + 1);
+    let term = before.term;
+    let index = before.last_log.unwrap_or(0) + 1;
     let stored = |part: &Bytes| check_part(part).map_or(0, |info| info.samples);
     let outcome = |part| PartOutcome {
         stored: stored(part),

@@ -156,7 +156,8 @@ impl Quotas {
         ask: &QuotaCall<'_>,
         deadline: Instant,
     ) -> Result<bool, ApiError> {
-        let (shard, arrived) = (replica.id(), Instant::now());
+        let shard = replica.id();
+        let arrived = Instant::now();
         let demand = self.demand(shard, tenant);
         let mut used_up_at = demand.turn.lock().await;
         let mut reclaims = 0;
@@ -245,12 +246,14 @@ impl Quotas {
     /// Gives back the quota that a tenant doesn't use on this shard. If there is none, no log entry is needed. Returns
     /// whether the meta group may have quota to grant now.
     async fn give_back(&self, replica: &ShardReplica, tenant: &str, view: &View) -> Result<bool, ApiError> {
-        let (shard, storage) = (replica.id(), replica.storage());
+        let shard = replica.id();
+        let storage = replica.storage();
         let held = self.held(replica, tenant, view).await?;
         // The response to a lease may have been lost.
         self.put(replica, tenant, held, view.tenants.granted(tenant, shard))
             .await?;
-        let (demand, until) = (self.demand(shard, tenant), Instant::now() + RESERVED_FOR);
+        let demand = self.demand(shard, tenant);
+        let until = Instant::now() + RESERVED_FOR;
         let (mut held, active) = loop {
             let held = self.held(replica, tenant, view).await?;
             let (active, _) = storage.tenant_series(tenant);

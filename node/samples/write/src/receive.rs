@@ -191,7 +191,8 @@ impl WritePath {
         let queues = queues
             .into_iter()
             .map(|parts| self.resolve(&view, &placer, batch, parts, origin, deadline));
-        let (mut learnt, mut companions) = (Learnt::new(), Learnt::new());
+        let mut learnt = Learnt::new();
+        let mut companions = Learnt::new();
         let resolved = futures_util::future::join_all(queues).await;
         for ((part, given), of_starts) in resolved.into_iter().zip(starts) {
             if of_starts {
@@ -236,7 +237,8 @@ impl WritePath {
         origin: Origin,
         deadline: Instant,
     ) -> (WriteOutcome, Learnt) {
-        let (mut outcome, mut learnt) = (WriteOutcome::default(), Learnt::new());
+        let mut outcome = WriteOutcome::default();
+        let mut learnt = Learnt::new();
         // A stack: the next part is at the end, with the number of attempts that led to it.
         let mut waiting: Vec<_> = parts.into_iter().rev().map(|part| (part, 0)).collect();
         let mut repeated = Repeated::default();
@@ -244,7 +246,9 @@ impl WritePath {
             if batch.is_backfill() && view.level >= level::BACKFILL {
                 part.builder.backfill();
             }
-            let (shard, samples, term) = (part.shard, part.builder.samples(), batch.leader_term());
+            let shard = part.shard;
+            let samples = part.builder.samples();
+            let term = batch.leader_term();
             if attempts == LABEL_ATTEMPTS {
                 let what = format!("shard {shard} asked for labels {LABEL_ATTEMPTS} times; retry");
                 outcome.failure = Some(ApiError::new(ErrorCode::Overloaded, what));

@@ -30,7 +30,9 @@ pub fn serve_forwards(
     // A task for each part would cost a wake-up for each, and would separate replies that are ready together.
     let parts = parts.map_while(Result::ok);
     let replies = parts.map(move |part| {
-        let (leaders, batchers, view) = (leaders.clone(), batchers.clone(), view.clone());
+        let leaders = leaders.clone();
+        let batchers = batchers.clone();
+        let view = view.clone();
         async move { Ok(serve_forwarded(&leaders, &batchers, &view, part).await) }
     });
     Box::pin(futures_util::StreamExt::buffer_unordered(
@@ -46,7 +48,8 @@ async fn serve_forwarded(
     view: &CurrentView,
     request: ForwardRequest,
 ) -> ForwardResponse {
-    let (sequence, shard) = (request.sequence, request.shard);
+    let sequence = request.sequence;
+    let shard = request.shard;
     let result = commit(leaders, batchers, view, request).await;
     let mut response = ForwardResponse {
         sequence,

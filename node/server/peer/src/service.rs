@@ -114,7 +114,9 @@ impl Peer for PeerService {
         request: Request<Streaming<ForwardRequest>>,
     ) -> Result<Response<Self::ForwardStream>, Status> {
         let node = self.node(request.metadata())?;
-        let (leaders, batchers, view) = (node.leaders.clone(), node.batchers.clone(), node.view.clone());
+        let leaders = node.leaders.clone();
+        let batchers = node.batchers.clone();
+        let view = node.view.clone();
         Ok(Response::new(serve_forwards(
             leaders,
             batchers,

@@ -46,7 +46,8 @@ pub(super) struct Former {
 }
 
 pub(super) async fn listeners(count: usize) -> (Vec<tokio::net::TcpListener>, Vec<NodeInfo>) {
-    let (mut listeners, mut nodes) = (Vec::new(), Vec::new());
+    let mut listeners = Vec::new();
+    let mut nodes = Vec::new();
     for id in 1..=count as u64 {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let grpc = listener.local_addr().unwrap().to_string();

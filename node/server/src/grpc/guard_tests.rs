@@ -108,7 +108,8 @@ fn channel(folder: &Path, own: u64, address: &str) -> Channel {
 async fn with_certificates_only_the_node_itself_gets_in() {
     let tmp = tempfile::tempdir().unwrap();
     let folder = |name: &str| tmp.path().join(name);
-    let (mut ours, mut others) = (Authority::new(CLUSTER).unwrap(), Authority::new(CLUSTER).unwrap());
+    let mut ours = Authority::new(CLUSTER).unwrap();
+    let mut others = Authority::new(CLUSTER).unwrap();
     for node in 1..=2 {
         let issued = ours.node(node, &[], 1).unwrap();
         ours.save_issued(&issued, &folder(&format!("node-{node}")))
@@ -122,7 +123,8 @@ async fn with_certificates_only_the_node_itself_gets_in() {
         let tls = tls(&folder(&format!("node-{id}")), id);
         Former::start_with(&folder(&id.to_string()), id, listener, &nodes, tls)
     };
-    let (one, two) = (start(1, listeners.remove(0)), start(2, listeners.remove(0)));
+    let one = start(1, listeners.remove(0));
+    let two = start(2, listeners.remove(0));
     let (identity, _) = tokio::join!(one.form(), two.form());
     assert_eq!(identity.cluster_id, CLUSTER, "the certificates decide");
 

@@ -103,10 +103,8 @@ impl Locator for JoinService {
         let proof = match self.tls.is_node(subject, caller) {
             Some(true) => CallerProof::Certificate,
             Some(false) => {
-                let (from, why) = (
-                    remote.and_then(|remote| remote.address),
-                    "it hasn't proved to be that node",
-                );
+                let from = remote.and_then(|remote| remote.address);
+                let why = "it hasn't proved to be that node";
                 self.tls.refusals().note(from, "", "looking for a member", why);
                 let what = "only nodes of this cluster may call this, with their own certificate";
                 return Err(status(ErrorCode::UnknownCaller, what));

@@ -24,7 +24,8 @@ use super::guard_tests::{CLUSTER, tls};
 /// cuts that link.
 async fn cluster(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) -> (Vec<Former>, JoinHandle<()>) {
     let (listeners, nodes) = listeners(3).await;
-    let (proxy, mut through_proxy) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), nodes.clone());
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut through_proxy = nodes.clone();
     let target = std::mem::replace(
         &mut through_proxy[1].grpc,
         proxy.local_addr().unwrap().to_string(),
@@ -48,7 +49,8 @@ async fn cluster(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) -> (Vec<Former>, Joi
 
 async fn a_cut_link_gets_a_relay(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) {
     let (nodes, proxy) = cluster(dir, tls).await;
-    let (one, three) = (&nodes[0].peers, &nodes[2].peers);
+    let one = &nodes[0].peers;
+    let three = &nodes[2].peers;
     tokio::spawn(monitor_links(one.clone(), nodes[0].listener, true));
     proxy.abort();
     assert!(proxy.await.is_err());
@@ -76,7 +78,8 @@ async fn a_cut_link_gets_a_relay_without_certificates() {
 
 #[tokio::test]
 async fn a_cut_link_gets_a_relay_and_its_ends_show_their_own_certificates() {
-    let (tmp, mut authority) = (tempfile::tempdir().unwrap(), Authority::new(CLUSTER).unwrap());
+    let tmp = tempfile::tempdir().unwrap();
+    let mut authority = Authority::new(CLUSTER).unwrap();
     let folder = |node: u64| tmp.path().join(format!("node-{node}"));
     for node in 1..=3 {
         let issued = authority.node(node, &[], 1).unwrap();

@@ -182,7 +182,8 @@ fn start_ruler(
         registry.register_collector(Box::new(ruler.pools().clone()));
     });
     context.metrics.observe_queues(ruler.queues());
-    let (queries, write) = (Arc::new(paths.queries.clone()), context.write.clone());
+    let queries = Arc::new(paths.queries.clone());
+    let write = context.write.clone();
     let run = ruler
         .clone()
         .run(queries, Arc::new(logs.for_rules()), write, scraping.clone());

@@ -67,7 +67,8 @@ impl Groups {
         readiness: &Arc<Readiness>,
         tasks: &Tasks,
     ) -> anyhow::Result<(Groups, watch::Receiver<Arc<MetaState>>)> {
-        let (peers, binding) = (cells.peers.clone(), &cells.binding);
+        let peers = cells.peers.clone();
+        let binding = &cells.binding;
         let memory = MemoryBudget::new(config.memory.budget_bytes.0);
         let archive = quorate_backup::archive_reader(config, cells.gate.clone());
         let (db, journal, store, block_cache) =
@@ -99,10 +100,8 @@ impl Groups {
             }),
             quorate_ruler::group_kind(db.clone()),
         ];
-        let (instance, stop) = (
-            instance_name(&identity.cluster_id, &identity.origin),
-            tasks.stopping().clone(),
-        );
+        let instance = instance_name(&identity.cluster_id, &identity.origin);
+        let stop = tasks.stopping().clone();
         let seeder = Seeder::new(
             config.clone(),
             view.clone(),

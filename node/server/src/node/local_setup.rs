@@ -50,7 +50,8 @@ fn setup(config: &Config) -> LocalSetup {
     let access = [config.admits_everybody(), config.always_needs_credentials()].map(u8::from);
     setup.insert(ACCESS_SETUP.to_owned(), xxh3_64(&access));
     // Only the names count: target lists change all the time, and a client certificate may be a node's own.
-    let (mut names, mut entries) = (BTreeSet::new(), 0);
+    let mut names = BTreeSet::new();
+    let mut entries = 0;
     for folder in config.scrape.folders() {
         add_names(&folder, MAX_DEPTH, &mut names, &mut entries);
     }

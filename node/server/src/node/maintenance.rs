@@ -60,7 +60,8 @@ impl Maintenance {
         });
         tasks.essential("supervisor", supervisor.run(meta_states, stop()));
 
-        let (group, machine) = (meta.group.clone(), meta.machine.clone());
+        let group = meta.group.clone();
+        let machine = meta.machine.clone();
         let bootstrapping = bootstrap(group, machine, peers.clone(), config.clone(), identity);
         tasks.spawn("bootstrap", Kind::Passing, move |stop| until(stop, bootstrapping));
         let new_groups = cluster::groups::bootstrap_groups(host.clone(), meta.clone(), peers.clone());
@@ -84,7 +85,8 @@ impl Maintenance {
         tasks.essential("removal time", removal);
 
         tasks.essential("memory monitor", monitor_memory(groups.memory.clone(), stop()));
-        let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);
+        let dir = config.data_dir.clone();
+        let reserve = config.disk_reserve_bytes.0;
         tasks.essential(
             "disk monitor",
             cluster::room::monitor_disk(gate.room().clone(), dir, reserve, stop()),

@@ -91,14 +91,17 @@ pub(super) async fn join(
     }
     probe_peers(&cells, &identity, tasks);
     let called = {
-        let (peers, readiness) = (peers.clone(), readiness.clone());
+        let peers = peers.clone();
+        let readiness = readiness.clone();
         let address = config.advertised_grpc().to_string();
         async move { peers.inbound().await_first_call(&address, &readiness).await }
     };
     tasks.spawn("own address", Kind::Passing, move |stop| until(stop, called));
     start_tasks(config, &cells, &tls, metrics, tasks)?;
     if identity.founding.is_some() {
-        let (binding, peers, readiness) = (binding.clone(), peers.clone(), readiness.clone());
+        let binding = binding.clone();
+        let peers = peers.clone();
+        let readiness = readiness.clone();
         tasks.spawn("founding", Kind::Passing, move |stop| {
             until(stop, cluster::bind_peers(binding, peers, readiness))
         });
@@ -235,7 +238,8 @@ pub(super) fn invitations(
 
 /// Begins to compare this node with its peers. Until a peer agrees, nothing else is exchanged with it.
 fn probe_peers(cells: &grpc::Cells, identity: &Identity, tasks: &Tasks) {
-    let (peers, incarnations) = (cells.peers.clone(), cells.binding.incarnations().clone());
+    let peers = cells.peers.clone();
+    let incarnations = cells.binding.incarnations().clone();
     peers.admit_none();
     tasks.essential("start counts", incarnations.clone().run(peers.clone()));
     let probing = cluster::probe_peers(

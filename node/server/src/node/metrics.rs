@@ -48,8 +48,10 @@ impl MetricSource for NodeMetrics {
         let Some(node) = self.0.upgrade() else {
             return CoreMetrics::default();
         };
-        let (mut reads, mut retired_series) = (0, 0);
-        let (mut tombstones, mut rewrite_bytes) = (0, 0);
+        let mut reads = 0;
+        let mut retired_series = 0;
+        let mut tombstones = 0;
+        let mut rewrite_bytes = 0;
         let mut extras = ExtraMetrics::default();
         let mut groups = vec![group_metrics(&node, &node.groups.meta.group)];
         for replica in node.groups.shards.all() {
@@ -147,7 +149,8 @@ fn rewrite_gauges(tombstones: u64, bytes: u64) -> [(&'static str, &'static str, 
 }
 
 fn own_links(node: &Node) -> Vec<LinkMetrics> {
-    let (peers, now_seconds) = (&node.groups.peers, SystemClock.now_ms() as f64 / 1e3);
+    let peers = &node.groups.peers;
+    let now_seconds = SystemClock.now_ms() as f64 / 1e3;
     let own = peers.links().into_iter().filter(|link| link.from == peers.own());
     own.map(|link| LinkMetrics {
         from: link.from,

@@ -28,7 +28,10 @@ use crate::server::{Core, Kind, Start, until};
 
 /// Starts a node, and returns when all of its replicas are open.
 pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
-    let (config, metrics, tasks, readiness) = (&start.config, &start.metrics, &start.tasks, &start.readiness);
+    let config = &start.config;
+    let metrics = &start.metrics;
+    let tasks = &start.tasks;
+    let readiness = &start.readiness;
     let tls = start.grpc.tls().clone();
     let restore = restore::prepare(config, &start.origins, readiness).await?;
     let (cells, identity) =
@@ -55,7 +58,8 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     let _ = cells.node.set(Arc::new(node.for_peers(invitations)));
     let _ = cells.public.apis.set(node.apis());
     node.opened().await;
-    let (view, limits) = (node.groups.view.clone(), config.limits.clone());
+    let view = node.groups.view.clone();
+    let limits = config.limits.clone();
     let warning = warn_of_unused_limits(view, readiness.clone(), limits, start.origins);
     tasks.spawn("unused limits", Kind::Passing, move |stop| until(stop, warning));
     tracing::info!(

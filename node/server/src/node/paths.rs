@@ -39,7 +39,8 @@ impl Paths {
             rand::random(),
         );
         let reader = reader(config, groups);
-        let (shards, indexes) = (groups.shards.clone(), reader.indexes().clone());
+        let shards = groups.shards.clone();
+        let indexes = reader.indexes().clone();
         let freshness = reader.freshness().clone();
         tasks.essential(
             "freshness",
@@ -73,7 +74,8 @@ impl Paths {
 }
 
 fn reader(config: &Config, groups: &Groups) -> Arc<Reader> {
-    let (shards, peers) = (groups.shards.clone(), groups.peers.clone());
+    let shards = groups.shards.clone();
+    let peers = groups.peers.clone();
     let indexes = Arc::new(ReadIndexes::new(
         groups.replicas.clone(),
         groups.leaders.clone(),
@@ -85,13 +87,15 @@ fn reader(config: &Config, groups: &Groups) -> Arc<Reader> {
 }
 
 fn shard_commands(groups: &Groups) -> Arc<ShardCommands> {
-    let (peers, gate) = (groups.peers.clone(), groups.gate.clone());
+    let peers = groups.peers.clone();
+    let gate = groups.gate.clone();
     let quotas = Quotas::new(
         groups.view.clone(),
         groups.meta.clone(),
         peers.clone(),
         gate.clone(),
     );
-    let (shards, leaders) = (groups.shards.clone(), groups.leaders.clone());
+    let shards = groups.shards.clone();
+    let leaders = groups.leaders.clone();
     Arc::new(ShardCommands::new(shards, leaders, peers, gate, quotas))
 }

@@ -20,7 +20,8 @@ struct Which {
 
 /// Exposes this node's id, and the removals that it sees. It never ends.
 pub(super) async fn report_removals(peers: Arc<Peers>, metrics: Arc<Metrics>) {
-    let (id, removed) = (Gauge::<i64>::default(), Family::<Which, Gauge>::default());
+    let id = Gauge::<i64>::default();
+    let removed = Family::<Which, Gauge>::default();
     id.set(i64::try_from(peers.own()).unwrap_or(i64::MAX));
     removed.get_or_create(&Which { node: peers.own() }).set(0);
     metrics.register(|registry| {

@@ -30,7 +30,8 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
         registry.register("quorate_certificate_renewal_failing", help, failing.clone());
     });
     let mut retries = BACKOFF.retries();
-    let (mut pause, mut waited) = (TICK, Duration::ZERO);
+    let mut pause = TICK;
+    let mut waited = Duration::ZERO;
     loop {
         next_tick(TICK).await;
         waited += TICK;
@@ -38,13 +39,15 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
         let Some(certificate) = tls.due_for_renewal(SystemClock.now_ms()) else {
             failing.set(tls.is_issuer_failing().into());
             retries.reset();
-            (pause, waited) = (TICK, Duration::ZERO);
+            pause = TICK;
+            waited = Duration::ZERO;
             continue;
         };
         if waited < pause {
             continue;
         }
-        (pause, waited) = (retries.next_pause(), Duration::ZERO);
+        pause = retries.next_pause();
+        waited = Duration::ZERO;
         let renewed = renew(&tls, &peers, certificate).await;
         failing.set(renewed.is_err().into());
         match renewed {

@@ -84,7 +84,8 @@ async fn find(config: &Config, shards: AskedShards) -> anyhow::Result<Restore> {
         .context("restore_from")?;
     let manifest = restore.manifest();
     tracing::info!(backup = %manifest.id, bytes = manifest.bytes(), "found the backup to restore");
-    let (from, to) = (restore.backup_shards(), restore.ring().shards().len());
+    let from = restore.backup_shards();
+    let to = restore.ring().shards().len();
     if to != from as usize {
         tracing::info!("its {from} shards are split into {to}");
     }
@@ -205,7 +206,8 @@ pub(super) async fn seed_meta(
     let Some(kind) = kind.filter(|_| identity.meta_replica == Some(FIRST_RESTORED_REPLICA)) else {
         return Ok(());
     };
-    let (group, replica) = (META_GROUP, FIRST_RESTORED_REPLICA);
+    let group = META_GROUP;
+    let replica = FIRST_RESTORED_REPLICA;
     let machine = kind.open(LogKey { group, replica })?.machine().clone();
     if machine.durable()?.position.is_some() {
         return Ok(());

@@ -58,7 +58,8 @@ impl Node {
             ..
         } = &groups;
         let pending: Arc<dyn Fn() -> Vec<String> + Send + Sync> = {
-            let (readiness, gate) = (readiness.clone(), gate.clone());
+            let readiness = readiness.clone();
+            let gate = gate.clone();
             let availability = paths.availability.clone();
             Arc::new(move || pending(&readiness, &gate, &availability))
         };

@@ -32,7 +32,8 @@ pub(super) async fn probe_seeds(
         let unknown = seeds
             .iter()
             .filter(|seed| found.iter().all(|node| node.grpc != **seed));
-        let (dialer, peer_discovery) = (&dialer, &peer_discovery);
+        let dialer = &dialer;
+        let peer_discovery = &peer_discovery;
         let asked: Vec<_> = unknown.map(|seed| ask(seed, dialer, peer_discovery)).collect();
         join_all(asked).await;
     }

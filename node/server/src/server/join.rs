@@ -174,7 +174,8 @@ async fn retry_until_admitted(
 ) -> anyhow::Result<AdmitResponse> {
     let mut logged = String::new();
     loop {
-        let (mut reasons, mut may_succeed) = (Vec::new(), false);
+        let mut reasons = Vec::new();
+        let mut may_succeed = false;
         for address in config.join.0.iter().map(ToString::to_string) {
             let asked = tokio::time::timeout(ATTEMPT_TIMEOUT, ask(&address, credential, request)).await;
             let late = |_| {

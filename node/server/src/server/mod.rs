@@ -235,7 +235,8 @@ fn serve_sockets(
     tasks: &Tasks,
     metrics: Arc<Metrics>,
 ) -> DropGuard {
-    let (stop, running) = (CancellationToken::new(), backend.running("sockets"));
+    let stop = CancellationToken::new();
+    let running = backend.running("sockets");
     let apis = core.apis();
     let services = Services {
         write: apis.write,

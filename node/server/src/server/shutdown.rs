@@ -207,7 +207,8 @@ mod tests {
             seen: seen.clone(),
             stuck,
         };
-        let (backend, tasks) = (Backend::new(), Tasks::new());
+        let backend = Backend::new();
+        let tasks = Tasks::new();
         tasks.spawn("ticker", Kind::Essential, async |stop: CancellationToken| {
             stop.cancelled().await;
             Ok(())

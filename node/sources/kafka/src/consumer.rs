@@ -22,7 +22,8 @@ const MAX_CONCURRENT_WRITES: usize = 8;
 
 /// Starts to read the topics of the configuration, if it has any.
 pub fn start(context: &Context) {
-    let (config, metrics) = (&context.config, &context.metrics);
+    let config = &context.config;
+    let metrics = &context.metrics;
     if config.kafka.topics.0.is_empty() {
         return;
     }
@@ -41,7 +42,8 @@ pub fn start(context: &Context) {
         write_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
         record_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
     });
-    let (ownership, peers) = (context.ownership.clone(), context.peers.clone());
+    let ownership = context.ownership.clone();
+    let peers = context.peers.clone();
     let consume = async move {
         tokio::join!(
             monitor::run(
@@ -66,7 +68,8 @@ fn work_key(topic: &str, partition: i32) -> WorkKey<'static> {
 async fn read_owned(shared: &Arc<Shared>, ownership: &Ownership) {
     let topics = &shared.config.kafka.topics.0;
     let limit = shared.config.kafka.max_partitions as usize;
-    let (mut running, mut owners) = (BTreeMap::new(), ownership.subscribe());
+    let mut running = BTreeMap::new();
+    let mut owners = ownership.subscribe();
     let mut known = shared.topics.subscribe();
     loop {
         // A partition is identified by the position of its topic in the configuration, and by its number.

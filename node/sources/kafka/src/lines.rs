@@ -150,7 +150,8 @@ mod tests {
                 assert!(store(format, &[message; 3], from, &fake).failure.is_none());
             }
             let requests = fake.requests.lock();
-            let (first, again) = (&requests[0].2, &requests[1].2);
+            let first = &requests[0].2;
+            let again = &requests[1].2;
             assert_eq!(first.lines[1..], again.lines[..]);
             assert_eq!(first.lines.iter().collect::<HashSet<_>>().len(), 3, "{format:?}");
             assert_eq!((first.only_missing, again.only_missing), (false, true));
@@ -166,7 +167,8 @@ mod tests {
 
     #[test]
     fn an_unreadable_message_is_skipped_and_a_failure_repeats_all_others() {
-        let (fake, all) = (StoredLines::default(), ["{", "{}", "[", "{}"]);
+        let fake = StoredLines::default();
+        let all = ["{", "{}", "[", "{}"];
         *fake.failure.lock() = Some(ApiError::new(ErrorCode::Timeout, "later"));
         let first = store(LineFormat::OtlpJson, &all, 0, &fake);
         assert_eq!((first.failure.unwrap().0, first.tally.unreadable), (1, 1));

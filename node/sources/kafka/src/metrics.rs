@@ -113,7 +113,8 @@ impl KafkaMetrics {
     }
 
     pub(crate) fn log(&self, topic: &str, partition: Option<i32>, what: &'static str, why: impl Display) {
-        let (key, mut logged) = ((topic.to_owned(), what), self.logged.lock());
+        let key = (topic.to_owned(), what);
+        let mut logged = self.logged.lock();
         if logged.get(&key).is_none_or(|then| then.elapsed() >= LOG_PAUSE) {
             logged.insert(key, Instant::now());
             tracing::warn!(topic, partition, %why, "{what}");

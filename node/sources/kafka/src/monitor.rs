@@ -80,7 +80,8 @@ pub(crate) async fn run(
         budget: BytesInFlight::new(MAX_METADATA_BYTES),
     };
     monitor.choose_brokers();
-    let (mut tick, mut failures) = (Box::pin(next_tick(REFRESH)), None);
+    let mut tick = Box::pin(next_tick(REFRESH));
+    let mut failures = None;
     loop {
         let new = monitor.failures();
         if failures.replace(new) != Some(new) && !mutant!("unreachable_kafka_not_reported") {
@@ -153,11 +154,17 @@ impl Monitor<'_> {
     /// Chooses the brokers to poll: the configured ones, and some of those that they name. The configured ones alone
     /// might all be stale.
     fn choose_brokers(&mut self) {
-        let (bootstrap, leaders) = (&self.config.kafka.brokers.0, self.leaders());
-        let named: BTreeSet<HostPort> = (self.topics.borrow().iter())
+        let bootstrap = &self.config.kafka.brokers.0;
+        let leaders = self.leaders();
+        let named: BTreeSet<HostPort> = self
+            .topics
+            .borrow()
+            .iter()
             .flat_map(|topic| topic.layout.brokers.iter().cloned())
             .collect();
-        let discovered = (leaders.iter().chain(named.difference(&leaders)))
+        let discovered = leaders
+            .iter()
+            .chain(named.difference(&leaders))
             .filter(|broker| !bootstrap.contains(broker))
             .take(KafkaConfig::MAX_DISCOVERED_BROKERS);
         let chosen: BTreeSet<&HostPort> = bootstrap.iter().chain(discovered).collect();
@@ -193,8 +200,10 @@ impl Monitor<'_> {
         {
             return 3;
         }
-        let mut unreachable =
-            (self.brokers.iter()).filter(|(_, broker)| !is_recent(broker.responded.unwrap_or(broker.added)));
+        let mut unreachable = self
+            .brokers
+            .iter()
+            .filter(|(_, broker)| !is_recent(broker.responded.unwrap_or(broker.added)));
         let lacks_leader = unreachable.any(|(address, _)| self.leaders().contains(address));
         u32::from(lacks_leader) + u32::from(!self.denied.lock().is_empty())
     }
@@ -202,7 +211,9 @@ impl Monitor<'_> {
     /// Counts a failure for each topic that no broker describes.
     fn count_missing_topics(&self, metrics: &KafkaMetrics) {
         for (position, topic) in self.config.kafka.topics.0.iter().enumerate() {
-            let errors: Option<BTreeSet<&str>> = (self.brokers.values())
+            let errors: Option<BTreeSet<&str>> = self
+                .brokers
+                .values()
                 .map(|broker| {
                     broker.layouts[position]
                         .as_ref()?

@@ -102,7 +102,9 @@ impl Partition {
 
     /// Reads until it is dropped, which is safe at any point.
     pub(crate) async fn run(mut self) {
-        let (mut topics, index, number) = (self.shared.topics.subscribe(), self.topic_index, self.number);
+        let mut topics = self.shared.topics.subscribe();
+        let index = self.topic_index;
+        let number = self.number;
         loop {
             let route = topics.borrow()[index].route(number);
             let has_moved = |topics: &Vec<Topic>| topics[index].route(number) != route;
@@ -150,7 +152,8 @@ impl Partition {
     /// Reads over one connection until that fails.
     async fn read(&mut self, route: Option<&Route>, has_fetched: &mut bool) -> io::Result<!> {
         let route = route.ok_or_else(no_leader)?;
-        let (log, mut is_validated) = (&mut self.open(route).await?, false);
+        let log = &mut self.open(route).await?;
+        let mut is_validated = false;
         loop {
             if self.revision.is_none() || self.offset.cluster_id != route.cluster_id {
                 self.find_offset(log, route).await?;
@@ -224,10 +227,8 @@ impl Partition {
             return Ok(());
         };
         self.repeats.moved();
-        let (metrics, former) = (
-            &self.shared.metrics,
-            std::mem::replace(&mut self.offset.next, next),
-        );
+        let metrics = &self.shared.metrics;
+        let former = std::mem::replace(&mut self.offset.next, next);
         match cause {
             // The epoch stays: no message before the new offset has a higher one.
             Cause::Truncated => metrics.truncations.add(&self.topic.name, 1),
@@ -256,11 +257,14 @@ impl Partition {
             .map(|document| Offset::decode(&document.body))
             .transpose()?;
         let has_lines = matches!(self.topic.format, MessageFormat::Lines(_));
-        let (was_read, reader) = (stored.is_some(), has_lines.then(rand::random));
+        let was_read = stored.is_some();
+        let reader = has_lines.then(rand::random);
         self.offset = match stored.filter(|offset| offset.counts_for(&route.cluster_id, config.generation)) {
             Some(offset) if has_lines => Offset { reader, ..offset },
             Some(offset) => {
-                (self.committed.0, self.offset, self.revision) = (offset.clone(), offset, revision);
+                self.committed.0 = offset.clone();
+                self.offset = offset;
+                self.revision = revision;
                 return Ok(());
             }
             None => Offset {
@@ -331,12 +335,11 @@ impl Partition {
     async fn store_samples(&mut self, records: &Records, format: Option<Format>) -> io::Result<bool> {
         let shared = self.shared.clone();
         let _permit = shared.write_permits.acquire().await;
-        let (limits, budget) = (
-            &shared.write.decode_limits(&self.topic.tenant),
-            shared.node_metrics.bytes_in_flight(),
-        );
+        let limits = &shared.write.decode_limits(&self.topic.tenant);
+        let budget = shared.node_metrics.bytes_in_flight();
         let mut batch = shared.write.batch().map_err(io::Error::other)?;
-        let (mut next, mut tally) = (self.offset.next, Tally::default());
+        let mut next = self.offset.next;
+        let mut tally = Tally::default();
         let are_left = off_worker(true, || {
             let context = Context {
                 now_ms: shared.clock.now_ms(),
@@ -443,11 +446,10 @@ impl Partition {
         signal: S,
         shared: &'a Shared,
     ) -> io::Result<Decoded<'a, S>> {
-        let (max_bytes, budget) = (
-            self.max_decompressed_bytes(),
-            shared.node_metrics.span_bytes_in_flight(),
-        );
-        let (mut messages, mut next) = (Pending::new(signal, max_bytes, budget), self.offset.next);
+        let max_bytes = self.max_decompressed_bytes();
+        let budget = shared.node_metrics.span_bytes_in_flight();
+        let mut messages = Pending::new(signal, max_bytes, budget);
+        let mut next = self.offset.next;
         let are_left = off_worker(true, || records.read(&mut next, max_bytes, budget, &mut messages));
         if next == self.offset.next {
             return are_left.and(Err(no_whole_batch(next)));
@@ -486,7 +488,8 @@ impl Partition {
     /// Moves the offset past the records before `next`.
     fn advance(&mut self, records: &Records, next: i64) {
         if next > self.offset.next {
-            (self.offset.next, self.offset.epoch) = (next, records.epoch_at(next - 1));
+            self.offset.next = next;
+            self.offset.epoch = records.epoch_at(next - 1);
         }
     }
 

@@ -73,7 +73,8 @@ impl<'a, S: Signal> Pending<'a, S> {
     }
 
     fn decode(&self, offset: i64, time_ms: i64, value: &[u8]) -> Result<(S::Decoded, usize), ApiError> {
-        let (max_bytes, mut charge) = (self.max_decompressed_bytes, self.budget.charge(0)?);
+        let max_bytes = self.max_decompressed_bytes;
+        let mut charge = self.budget.charge(0)?;
         let unpacked = encoding_of(value).map(|encoding| encoding.unpack(value, max_bytes, &mut charge));
         let unpacked = unpacked.transpose()?;
         self.signal
@@ -84,12 +85,16 @@ impl<'a, S: Signal> Pending<'a, S> {
     pub(crate) async fn store(mut self, caller: &Caller) -> Result<Stored, ApiError> {
         let mut charge = self.budget.charge(0)?;
         charge.grow_by_held(self.memory_bytes)?;
-        let (mut tally, mut failure, mut end) = (self.tally, None, i64::MAX);
+        let mut tally = self.tally;
+        let mut failure = None;
+        let mut end = i64::MAX;
         if !self.messages.is_empty()
             && let Err((position, error)) = self.signal.store(self.messages, caller).await
         {
             let Place { offset, before } = self.places.swap_remove(position);
-            (tally, failure, end) = (before, Some((offset, error)), offset);
+            tally = before;
+            failure = Some((offset, error));
+            end = offset;
         }
         let first_rejection = self.first_rejection.filter(|(offset, _)| *offset < end);
         Ok(Stored {

@@ -96,7 +96,8 @@ pub(crate) async fn bring_into_range(log: &mut Log, offset: &Offset) -> io::Resu
         }));
     }
     let end = log.offset(KafkaStart::Latest).await?.min(offset.next);
-    let (next, cause) = (common_end(log, offset.epoch, end).await?, Cause::Truncated);
+    let next = common_end(log, offset.epoch, end).await?;
+    let cause = Cause::Truncated;
     Ok((next < offset.next).then_some(Reset { cause, next }))
 }
 
@@ -112,7 +113,9 @@ async fn common_end(log: &mut Log, epoch: Option<i32>, end: i64) -> io::Result<i
     }
     // Older brokers can't be asked, but each batch has its epoch, and epochs only grow. The search goes back in growing steps,
     // because usually little or nothing is lost.
-    let (mut low, mut high, mut step) = (0_i64, end, 1_i64);
+    let mut low = 0_i64;
+    let mut high = end;
+    let mut step = 1_i64;
     while low < high {
         let probe = high.saturating_sub(step).max(low.midpoint(high));
         if log.epoch_at(probe).await? > epoch {

@@ -67,7 +67,8 @@ mod tests {
 
     #[test]
     fn only_messages_that_an_earlier_write_may_have_had_cost_a_read() {
-        let (mut repeats, now) = (Repeats::default(), Instant::now());
+        let mut repeats = Repeats::default();
+        let now = Instant::now();
         repeats.fetched(100);
         assert!(!repeats.may_be_stored(0));
         repeats.writing(10, now);

@@ -100,7 +100,8 @@ mod tests {
     /// Checks KFK-1.
     #[test]
     fn reading_goes_on_at_the_first_failure_and_repeats_the_same_requests() {
-        let (budget, fake) = (BytesInFlight::new(1 << 20), FakeTraces::default());
+        let budget = BytesInFlight::new(1 << 20);
+        let fake = FakeTraces::default();
         let broken = b"\x0a\x05".to_vec();
         let all = [
             request([0]),
@@ -135,7 +136,8 @@ mod tests {
 
     #[test]
     fn messages_wait_while_spans_have_no_memory() {
-        let (budget, fake) = (BytesInFlight::new(1_000), FakeTraces::default());
+        let budget = BytesInFlight::new(1_000);
+        let fake = FakeTraces::default();
         let _others = budget.charge(990).unwrap();
         let error = store(&[request([1])], 0, &budget, &fake).err().unwrap();
         assert!(error.code.retryable() && fake.requests.lock().is_empty());
@@ -143,7 +145,8 @@ mod tests {
 
     #[test]
     fn the_messages_in_flight_are_bounded_by_number_and_memory() {
-        let (budget, fake) = (BytesInFlight::new(1 << 20), FakeTraces::default());
+        let budget = BytesInFlight::new(1 << 20);
+        let fake = FakeTraces::default();
         let many = (FULL_BYTES / size_of::<Span>()) as u64 + 1;
         for (value, expected) in [(request([1]), Spans::MAX_MESSAGES), (request(1..=many), 1)] {
             let mut messages = reader(&budget, &fake);

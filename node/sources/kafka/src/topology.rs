@@ -158,7 +158,9 @@ mod tests {
 
     #[test]
     fn stale_metadata_never_moves_a_reader_back() {
-        let (topic, old, new) = (&mut Topic::default(), layout(1, Some(4)), layout(3, Some(5)));
+        let topic = &mut Topic::default();
+        let old = layout(1, Some(4));
+        let new = layout(3, Some(5));
         assert_eq!(merge(topic, &[old.clone(), old.clone(), new]), (3, Some(5)));
         assert_eq!(merge(topic, &[old.clone(), old]), (3, Some(5)));
         assert_eq!(merge(topic, &[]), (3, Some(5)));
@@ -166,13 +168,16 @@ mod tests {
 
     #[test]
     fn without_epochs_most_brokers_are_right() {
-        let (topic, old, new) = (&mut Topic::default(), layout(1, None), layout(2, None));
+        let topic = &mut Topic::default();
+        let old = layout(1, None);
+        let new = layout(2, None);
         assert_eq!(merge(topic, &[old, new.clone(), new]), (2, None));
     }
 
     #[test]
     fn epochs_begin_again_in_a_recreated_topic_and_in_another_cluster() {
-        let (old, new) = (layout(1, Some(9)), layout(2, Some(0)));
+        let old = layout(1, Some(9));
+        let new = layout(2, Some(0));
         let with_id = |layout: &Layout, id| Layout {
             topic_id: Some([id; 16]),
             ..layout.clone()

@@ -60,7 +60,8 @@ pub struct Operator {
 impl Operator {
     /// Reads `operator.objects_file`. Nothing else is read before [`Operator::run`].
     pub fn new(services: NodeServices) -> Operator {
-        let (config, leadership) = (services.config, services.leadership);
+        let config = services.config;
+        let leadership = services.leadership;
         let (update_sender, updates) = mpsc::channel(MAX_UPDATES);
         let (fetched_sender, fetched) = mpsc::channel(MAX_UPDATES);
         let connection = Arc::new(Connection::new(&config));
@@ -195,11 +196,9 @@ impl Controller {
     }
 
     fn reconcile(&mut self) {
-        let (config, changes, rotated) = (
-            &*self.config,
-            self.store.take_changes(),
-            self.secrets.take_changes(),
-        );
+        let config = &*self.config;
+        let changes = self.store.take_changes();
+        let rotated = self.secrets.take_changes();
         let inputs = Inputs {
             config,
             store: &self.store,
@@ -207,7 +206,8 @@ impl Controller {
             secrets: &self.secrets,
             rotated: &rotated,
         };
-        let (rules, dashboards) = (self.rules.update(&inputs), self.dashboards.update(&inputs));
+        let rules = self.rules.update(&inputs);
+        let dashboards = self.dashboards.update(&inputs);
         // Monitors and fragments share a tenant's limit of Secrets.
         let with_sources = self.monitors.update(&inputs) | self.fragments.update(&inputs);
         if with_sources {

@@ -152,8 +152,9 @@ impl Events {
                 .await
                 .err();
             let problem = error.map(|error| (error.code, error.message));
-            let is_over =
-                (problem.as_ref()).is_none_or(|(code, _)| !code.retryable() && *code != ErrorCode::Disabled);
+            let is_over = problem
+                .as_ref()
+                .is_none_or(|(code, _)| !code.retryable() && *code != ErrorCode::Disabled);
             if self.problems.borrow().write != problem {
                 self.problems.send_modify(|all| all.write = problem);
             }
@@ -187,7 +188,8 @@ fn line_of(event: &Value) -> Line {
     };
     let [kind, namespace, name] =
         ["kind", "namespace", "name"].map(|key| first(&[&format!("/involvedObject/{key}")]));
-    let (severity, reason) = (first(&["/type"]), first(&["/reason"]));
+    let severity = first(&["/type"]);
+    let reason = first(&["/reason"]);
     let level = if severity == "Warning" { "warn" } else { "info" };
     let labels = [
         ("job", JOB),

@@ -47,7 +47,8 @@ pub(crate) fn objects<'a>(service: &Name, nodes: impl Iterator<Item = &'a Object
             by_address.insert(address.to_owned(), text(&node["metadata"]["name"]).to_owned());
         }
     }
-    let (mut addresses, mut endpoints) = (Vec::new(), Vec::new());
+    let mut addresses = Vec::new();
+    let mut endpoints = Vec::new();
     for (ip, node) in &by_address {
         let target = json!({"kind": "Node", "name": node});
         addresses.push(json!({"ip": ip, "nodeName": node, "targetRef": target}));

@@ -35,8 +35,10 @@ impl Monitors {
 
     /// Rereads the monitors that have changed, or whose sources have. Returns whether there were any.
     pub(crate) fn update(&mut self, inputs: &Inputs<'_>) -> bool {
-        let (config, secrets) = (inputs.config, Some(inputs.secrets));
-        let (rotated, mut has_changed) = (self.of_file.naming(inputs.rotated), false);
+        let config = inputs.config;
+        let secrets = Some(inputs.secrets);
+        let rotated = self.of_file.naming(inputs.rotated);
+        let mut has_changed = false;
         for (key, object) in &self.file {
             if rotated.contains(key) || !self.of_file.0.contains_key(key) {
                 let read = |spec| monitor::read(key, Owner::OF_FILE, spec, config, secrets);

@@ -181,7 +181,9 @@ impl Object {
         let labels = labels
             .map(|(key, value)| (key.clone(), text(value).to_owned()))
             .collect();
-        let (mut service, mut hashes, mut identity) = (None, Vec::new(), None);
+        let mut service = None;
+        let mut hashes = Vec::new();
+        let mut identity = None;
         let mut condition = Condition::Ordinary;
         if kind == Kind::PersistentVolumeClaim {
             condition = Condition::of_claim(&value);
@@ -250,7 +252,8 @@ pub(crate) fn to_yaml(value: &Value) -> String {
 
 /// Orders things so that their namespaces take turns, and many of one namespace don't push back those of the others.
 pub(crate) fn in_turns<T>(all: impl IntoIterator<Item = T>, namespace: impl Fn(&T) -> &str) -> Vec<T> {
-    let (mut counts, mut ranked) = (BTreeMap::<String, usize>::new(), Vec::new());
+    let mut counts = BTreeMap::<String, usize>::new();
+    let mut ranked = Vec::new();
     for one in all {
         let count = counts.entry(namespace(&one).to_owned()).or_default();
         *count += 1;

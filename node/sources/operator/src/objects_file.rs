@@ -54,7 +54,8 @@ fn parse(text: &str, config: &Config) -> Result<BTreeMap<Key, Object>, String> {
                 "line {line}: expected metadata.name and metadata.namespace"
             ));
         }
-        let (place, key) = (format!("line {line}: {kind} {name}"), (kind, name));
+        let place = format!("line {line}: {kind} {name}");
+        let key = (kind, name);
         let findings =
             monitor::read(&key, Owner::OF_FILE, object.value()["spec"].take(), config, None).findings;
         // No definition has checked the fields, so an unknown one is a mistake.

@@ -160,7 +160,8 @@ impl Secrets {
 
     fn spawn(&self, source: Source, reads: Arc<Semaphore>) -> AbortOnDropHandle<()> {
         let connection = self.connection.clone();
-        let (fetched, interval) = (self.fetched.clone(), self.interval);
+        let fetched = self.fetched.clone();
+        let interval = self.interval;
         AbortOnDropHandle::new(tokio::spawn(async move {
             loop {
                 let permit = reads.acquire().await;
@@ -190,7 +191,8 @@ impl Secrets {
             error => format!("can't be read: {error}"),
         });
         let mut has_changed = entry.error != error;
-        (entry.error, entry.is_definite) = (error, is_definite(&read));
+        entry.error = error;
+        entry.is_definite = is_definite(&read);
         entry.unread.take_if(|_| entry.is_definite);
         // After any other failure, the last data stays in use.
         if matches!(read, Ok(_) | Err(RequestError::Api(ApiError::NotFound))) {

@@ -64,7 +64,8 @@ impl StatusWriter {
     async fn keep_writing(&mut self) {
         let mut written: BTreeMap<Key, (Verdict, Instant)> = BTreeMap::new();
         loop {
-            let (verdicts, mut failure) = (self.verdicts.borrow_and_update().clone(), None);
+            let verdicts = self.verdicts.borrow_and_update().clone();
+            let mut failure = None;
             written
                 .retain(|key, (verdict, time)| verdicts.get(key) == Some(verdict) && time.elapsed() < REPEAT);
             for (key, verdict) in in_turns(verdicts.iter(), |(key, _)| &key.1.namespace) {
@@ -90,10 +91,8 @@ impl StatusWriter {
     }
 
     async fn write(&self, key: &Key, verdict: &Verdict) -> Result<(), RequestError> {
-        let (api, now) = (
-            self.connection.api().await?,
-            Timestamp::now().strftime("%FT%TZ").to_string(),
-        );
+        let api = self.connection.api().await?;
+        let now = Timestamp::now().strftime("%FT%TZ").to_string();
         let mut created = Ok(());
         if let Some(refusal) = &verdict.refusal {
             let events = collection_path("/api/v1", &key.1.namespace, "events");
@@ -127,10 +126,8 @@ impl StatusWriter {
         let all = items(&object["status"]["bindings"]).iter().cloned();
         let (own, mut bindings): (Vec<Value>, Vec<Value>) =
             all.partition(|binding| binding["name"] == BINDING);
-        let (known, generation) = (
-            own.first().map(|own| &own["conditions"][0]),
-            verdict.identity.generation,
-        );
+        let known = own.first().map(|own| &own["conditions"][0]);
+        let generation = verdict.identity.generation;
         let said = known.map(|known| (known["message"].as_str(), known["observedGeneration"].as_u64()));
         if said
             == verdict

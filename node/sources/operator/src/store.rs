@@ -116,7 +116,8 @@ impl Store {
 
     /// Watches the kinds of tenants, those that targets are made of, and those whose states are shown. Forgets the others.
     pub(crate) fn watch(&mut self, resources: &BTreeSet<Resource>, with_states: &[Kind]) {
-        let (mut scopes, config) = (BTreeSet::new(), &self.config.operator);
+        let mut scopes = BTreeSet::new();
+        let config = &self.config.operator;
         let of_tenants = Kind::of_tenants().filter(|kind| {
             config.maps_namespaces() && (*kind != Kind::ConfigMap || !config.dashboard_selector.is_empty())
         });
@@ -165,7 +166,8 @@ impl Store {
     }
 
     fn spawn_reflector(&self, scope: Scope) -> AbortOnDropHandle<()> {
-        let (kind, connection) = (scope.kind, &self.connection);
+        let kind = scope.kind;
+        let connection = &self.connection;
         let collection =
             connection.collection(kind.path(&scope.namespace), kind.selector(&self.config.operator));
         connection.follow((scope, collection), self.updates.clone(), move |value| {
@@ -186,7 +188,8 @@ impl Store {
                 self.replace(scope, objects);
             }
             Update::Watching => {
-                (watch.is_current, watch.error) = (true, None);
+                watch.is_current = true;
+                watch.error = None;
                 watch.note_success();
             }
             Update::Changed(events) => {
@@ -207,7 +210,8 @@ impl Store {
                 }
                 let is_forbidden = matches!(error, RequestError::Api(ApiError::Forbidden));
                 watch.has_responded |= is_forbidden;
-                (watch.is_current, watch.error) = (false, Some(error));
+                watch.is_current = false;
+                watch.error = Some(error);
                 // No alert reports the failure of such a watch, so its stale states must not be kept.
                 if is_forbidden && watch.health.is_none() {
                     watch.is_listed = false;

@@ -98,7 +98,8 @@ impl Targets {
             Resource::EndpointSlice,
             Resource::Ingress,
         ] {
-            let (mut all, mut concerned) = (None, None);
+            let mut all = None;
+            let mut concerned = None;
             for (selection, set) in self.0.iter_mut().filter(|(selection, _)| selection.role == role) {
                 let is_new = set.by_object.is_none();
                 let candidates: &Candidates<'_> = if !is_new {
@@ -111,7 +112,8 @@ impl Targets {
                 } else {
                     continue;
                 };
-                let (by_object, mut has_changed) = (set.by_object.get_or_insert_default(), is_new);
+                let by_object = set.by_object.get_or_insert_default();
+                let mut has_changed = is_new;
                 let covered = candidates
                     .iter()
                     .filter(|(namespace, _)| selection.covers(namespace, config));
@@ -186,7 +188,8 @@ fn is_listed(selection: &Selection, store: &Store, config: &OperatorConfig) -> b
 
 /// The targets of one object, as `kubernetes_sd_configs` would find them.
 fn targets(selection: &Selection, store: &Store, name: &Name, object: &Object) -> Vec<Labels> {
-    let (value, mut objects) = (object.value(), Objects::new());
+    let value = object.value();
+    let mut objects = Objects::new();
     for key in related(selection.role, &value) {
         if (key.0 != Resource::Node || selection.attaches_nodes)
             && let Some(other) = store.get(Kind::Core(key.0), &Name::new(&key.1, &key.2))

@@ -152,7 +152,8 @@ fn change(shared: &Shared, object: &Value, is_deleted: bool) {
         kind => format!("{}s", kind.trim_end_matches('s')),
     };
     let key = (plural, text("/metadata/namespace"), text("/metadata/name"));
-    let (mut state, mut object) = (shared.0.lock(), object.clone());
+    let mut state = shared.0.lock();
+    let mut object = object.clone();
     object["metadata"]["resourceVersion"] = (state.events.len() + 1).to_string().into();
     let json: Arc<str> = object.to_string().into();
     if is_deleted {
@@ -203,7 +204,8 @@ fn respond(shared: &Shared, request: &Request) -> Response {
         }
         _ => return Response::hang_up(),
     };
-    let (mut state, version) = (shared.0.lock(), number("resourceVersion"));
+    let mut state = shared.0.lock();
+    let version = number("resourceVersion");
     if query.contains_key("watch") {
         state
             .watch_requests
@@ -228,7 +230,8 @@ fn respond(shared: &Shared, request: &Request) -> Response {
         };
     }
     if !query.contains_key("watch") {
-        let (skip, limit) = (number("continue"), number("limit"));
+        let skip = number("continue");
+        let limit = number("limit");
         let all = state
             .objects
             .iter()
@@ -247,13 +250,15 @@ fn respond(shared: &Shared, request: &Request) -> Response {
     if let Some(body) = state.short_watches.get(plural) {
         return Response::new(200, body.clone());
     }
-    let (shared, [path, plural, namespace]) = (shared.clone(), [path, plural, namespace].map(str::to_owned));
+    let shared = shared.clone();
+    let [path, plural, namespace] = [path, plural, namespace].map(str::to_owned);
     Response::stream(move |body| watch(&shared, [&path, &plural, &namespace], version, body))
 }
 
 /// Writes the events after version `seen`, until the client hangs up or a test ends the watch.
 fn watch(shared: &Shared, [path, plural, namespace]: [&str; 3], mut seen: usize, body: &mut dyn Write) {
-    let (mut state, mut is_open) = (shared.0.lock(), true);
+    let mut state = shared.0.lock();
+    let mut is_open = true;
     state.watches.push(path.to_owned());
     while is_open && !state.failures.contains_key(plural) {
         if let Some(code) = state.errors.get(plural) {

@@ -30,7 +30,8 @@ async fn copies_follow_their_config_maps_and_spare_what_users_have_stored() {
     let node = Node::start(&server, &[("*", "a")], |own| {
         own.operator.dashboard_selector = "grafana_dashboard=1".into()
     });
-    let (namespace, tenant) = ("*".into(), "a".into());
+    let namespace = "*".into();
+    let tenant = "a".into();
     config.namespaces.0.push(NamespaceTenant { namespace, tenant });
     config.dashboard_selector = "grafana_dashboard=1".into();
     let ann = Grant {
@@ -63,10 +64,8 @@ async fn copies_follow_their_config_maps_and_spare_what_users_have_stored() {
     );
     node.await_problem("a", "ConfigMap shop/a: data.z.url: it has no effect");
     node.await_problem("a", "user ann has stored a dashboard with the uid own");
-    let (edited, deleted) = (
-        users.save(&ann, &dashboard("x", "Mine"), None).await,
-        users.delete(&ann, "y", None).await,
-    );
+    let edited = users.save(&ann, &dashboard("x", "Mine"), None).await;
+    let deleted = users.delete(&ann, "y", None).await;
     for error in [edited.unwrap_err(), deleted.unwrap_err()] {
         assert!(error.message.contains("in the ConfigMap shop/a"), "{error}");
     }

@@ -112,10 +112,8 @@ fn a_refusal_is_an_event_and_a_binding_until_the_object_is_mended() {
         },
         (1, Some(0)),
     );
-    let (event, [mut refused, right]) = (
-        &server.all("events")[0],
-        <[Value; 2]>::try_from(server.all("podmonitors")).unwrap(),
-    );
+    let event = &server.all("events")[0];
+    let [mut refused, right] = <[Value; 2]>::try_from(server.all("podmonitors")).unwrap();
     assert_eq!(
         (&event["involvedObject"]["uid"], &event["type"]),
         (&json!("u1"), &json!("Warning"))

@@ -14,11 +14,13 @@ fn list(value: &Value) -> &[Value] {
 
 /// Adds what a ServiceMonitor selects. Returns the labels that the operator gives to the target of each endpoint.
 fn add_target(server: &ApiServer, monitor: &Value) -> Vec<BTreeMap<String, String>> {
-    let (name, spec) = (monitor["metadata"]["name"].as_str().unwrap(), &monitor["spec"]);
+    let name = monitor["metadata"]["name"].as_str().unwrap();
+    let spec = &monitor["spec"];
     let namespace = spec["namespaceSelector"]["matchNames"][0]
         .as_str()
         .unwrap_or("monitoring");
-    let (selected, endpoints) = (&spec["selector"]["matchLabels"], list(&spec["endpoints"]));
+    let selected = &spec["selector"]["matchLabels"];
+    let endpoints = list(&spec["endpoints"]);
     let mut ports: Vec<&str> = endpoints.iter().map(|it| it["port"].as_str().unwrap()).collect();
     ports.dedup();
     if name != "kubelet" {
@@ -33,7 +35,8 @@ fn add_target(server: &ApiServer, monitor: &Value) -> Vec<BTreeMap<String, Strin
         .and_then(|label| selected[label].as_str())
         .unwrap_or(name);
     let expected = endpoints.iter().map(|endpoint| {
-        let (port, pod) = (endpoint["port"].as_str().unwrap(), format!("{name}-0"));
+        let port = endpoint["port"].as_str().unwrap();
+        let pod = format!("{name}-0");
         let address = format!(
             "192.0.2.1:{}",
             80 + ports.iter().position(|it| *it == port).unwrap()
@@ -73,11 +76,10 @@ fn add_target(server: &ApiServer, monitor: &Value) -> Vec<BTreeMap<String, Strin
 #[test]
 #[ignore = "QUORATE_KUBE_PROMETHEUS_DIR names a folder with the ServiceMonitors and PrometheusRules of kube-prometheus"]
 fn manual_all_objects_of_kube_prometheus_are_taken() {
-    let (server, folder) = (
-        ApiServer::start(),
-        std::env::var("QUORATE_KUBE_PROMETHEUS_DIR").unwrap(),
-    );
-    let (mut jobs, mut rules) = (BTreeMap::new(), 0);
+    let server = ApiServer::start();
+    let folder = std::env::var("QUORATE_KUBE_PROMETHEUS_DIR").unwrap();
+    let mut jobs = BTreeMap::new();
+    let mut rules = 0;
     server.put(&node("n1", "192.0.2.100", "True"));
     for path in std::fs::read_dir(folder)
         .unwrap()

@@ -165,7 +165,8 @@ fn a_monitor_gets_nothing_of_other_tenants() {
         &json!({}),
         json!({"data": {"token": "aHVzaA=="}}),
     ));
-    let (none, any) = (json!({}), json!({"namespaceSelector": {"any": true}}));
+    let none = json!({});
+    let any = json!({"namespaceSelector": {"any": true}});
     let secret = |name: &str| json!({"bearerTokenSecret": {"name": name, "key": "token"}});
     for (name, endpoint, spec) in [
         ("shop/any", none.clone(), any.clone()),
@@ -333,10 +334,8 @@ fn secrets_are_followed_and_outlast_a_failure() {
         &json!({}),
         json!({"data": {"token": "aHVzaA=="}}),
     );
-    let (token, id) = (
-        json!({"name": "login", "key": "token"}),
-        json!({"name": "client", "key": "id"}),
-    );
+    let token = json!({"name": "login", "key": "token"});
+    let id = json!({"name": "client", "key": "id"});
     let proxy = "http://proxy.invalid";
     let oauth2 = json!({"clientId": {"configMap": id}, "clientSecret": token, "tokenUrl": "http://login.invalid", "scopes": ["a"]});
     let endpoint = json!({"oauth2": oauth2, "proxyUrl": proxy, "proxyConnectHeader": {"X-Token": [token]}});

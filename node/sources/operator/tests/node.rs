@@ -184,7 +184,8 @@ impl Node {
         tenants: &[(&str, &str)],
         change: impl FnOnce(&mut Config),
     ) -> Node {
-        let (folder, mut config) = (tempfile::tempdir().unwrap(), Config::default());
+        let folder = tempfile::tempdir().unwrap();
+        let mut config = Config::default();
         let kubeconfig = json!({
             "current-context": "c",
             "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
@@ -210,9 +211,12 @@ impl Node {
             Arc::new(OwnsNothing::default()),
             ScrapeOptions::new(&config, 0),
         ));
-        let (rules, leads) = (Arc::new(StoredRules::default()), Arc::new(AtomicBool::new(false)));
-        let (leadership, own_lead) = (watch::Sender::default(), leads.clone());
-        let (dashboards, lines) = (Arc::<StoredDashboards>::default(), Arc::<StoredLines>::default());
+        let rules = Arc::new(StoredRules::default());
+        let leads = Arc::new(AtomicBool::new(false));
+        let leadership = watch::Sender::default();
+        let own_lead = leads.clone();
+        let dashboards = Arc::<StoredDashboards>::default();
+        let lines = Arc::<StoredLines>::default();
         let operator = Operator::new(NodeServices {
             config: Arc::new(config),
             scraper: scraper.clone(),
@@ -224,7 +228,8 @@ impl Node {
                 changes: leadership.subscribe(),
             },
         });
-        let (mut registry, runtime) = (Registry::default(), tokio::runtime::Runtime::new().unwrap());
+        let mut registry = Registry::default();
+        let runtime = tokio::runtime::Runtime::new().unwrap();
         operator.register(&mut registry);
         runtime.spawn(operator.run());
         Node {

@@ -42,9 +42,11 @@ pub(crate) fn service(name: &str, labels: &Value, ports: &[&str], pods: &[&Value
         .zip(ports)
         .map(|(port, name)| json!({"name": name, "port": port}))
         .collect();
-    let (mut addresses, mut endpoints) = (Vec::new(), Vec::new());
+    let mut addresses = Vec::new();
+    let mut endpoints = Vec::new();
     for pod in pods {
-        let (metadata, ip) = (&pod["metadata"], &pod["status"]["podIP"]);
+        let metadata = &pod["metadata"];
+        let ip = &pod["status"]["podIP"];
         let target = json!({"kind": "Pod", "namespace": metadata["namespace"], "name": metadata["name"]});
         addresses.push(json!({"ip": ip, "nodeName": "n1", "targetRef": target}));
         endpoints.push(json!({"addresses": [ip], "nodeName": "n1", "targetRef": target}));

@@ -62,10 +62,8 @@ fn a_scrape_config_discovers_with_its_secrets_and_within_its_tenant() {
     });
     server.put(&secret("shop/login", "token", "abc"));
     server.put(&pod("shop/p", &json!({}), "10.0.0.1"));
-    let (login, port) = (
-        json!({"credentials": {"name": "login", "key": "token"}}),
-        "__meta_kubernetes_pod_container_port_name",
-    );
+    let login = json!({"credentials": {"name": "login", "key": "token"}});
+    let port = "__meta_kubernetes_pod_container_port_name";
     let discover = |namespaces: Value| json!({"kubernetesSDConfigs": [{"role": "Pod", "namespaces": {"names": namespaces}}]});
     for (name, spec) in [
         (
@@ -196,7 +194,8 @@ spec:
 
 #[test]
 fn the_monitors_of_a_file_need_neither_definitions_nor_mapped_namespaces() {
-    let (server, file) = (ApiServer::start(), tempfile::NamedTempFile::new().unwrap());
+    let server = ApiServer::start();
+    let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, format!("---\n{MONITOR}---\n")).unwrap();
     server.put(&pod("kube-system/dns-1", &json!({}), "10.0.0.1"));
     let node = Node::start(&server, &[], |config| {

@@ -85,10 +85,8 @@ fn every_kind_of_receiver_of_the_definition_is_accepted() {
     let server = ApiServer::start();
     server.put(&secret("shop/url", "k", "https://hooks.test/hush\n"));
     server.put(&secret("shop/key", "k", "hush"));
-    let (url, key) = (
-        json!({"name": "url", "key": "k"}),
-        json!({"name": "key", "key": "k"}),
-    );
+    let url = json!({"name": "url", "key": "k"});
+    let key = json!({"name": "key", "key": "k"});
     let pairs = json!([{"key": "runBook", "value": "{{ .Status }}"}]);
     let http = json!({"bearerTokenSecret": key, "proxyURL": "http://proxy.test", "tlsConfig": {"insecureSkipVerify": true}});
     let receiver = json!({

@@ -114,10 +114,8 @@ fn large_objects_are_listed_in_smaller_pages() {
 
 #[test]
 fn a_new_leader_with_a_silent_watch_undoes_nothing() {
-    let (server, path) = (
-        ApiServer::start(),
-        "/apis/monitoring.coreos.com/v1/prometheusrules",
-    );
+    let server = ApiServer::start();
+    let path = "/apis/monitoring.coreos.com/v1/prometheusrules";
     server.put(&rule("shop/edited", "g", 1));
     server.put(&rule("shop/same", "g", 1));
     let [former, next] = [(); 2].map(|()| Node::start(&server, &[("*", "a")], |_| {}));

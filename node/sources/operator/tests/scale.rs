@@ -60,7 +60,8 @@ fn monitor(monitor: &str, app: usize) -> Value {
 #[ignore = "a measurement; QUORATE_TEST_PODS is the number of pods, 10000 by default"]
 fn manual_a_change_shows_within_five_seconds() {
     let pods = quorate_test_support::number_from_env("QUORATE_TEST_PODS", 10_000) as usize;
-    let (server, replicas) = (ApiServer::start(), pods / MONITORS);
+    let server = ApiServer::start();
+    let replicas = pods / MONITORS;
     for app in 0..MONITORS {
         (0..replicas).for_each(|at| server.put(&replica(app, at)));
         put_service(&server, app, replicas);
@@ -71,7 +72,8 @@ fn manual_a_change_shows_within_five_seconds() {
         json!({"action": "keep", "sourceLabels": ["__meta_kubernetes_pod_container_name"], "regex": "proxy"});
     let any = json!({"namespaceSelector": {"any": true}});
     server.put(&pod_monitor("mesh/proxies", json!({"relabelings": [keep]}), any));
-    let (before, began) = (resident_bytes(), Instant::now());
+    let before = resident_bytes();
+    let began = Instant::now();
     let unused: Vec<String> = (0..300).map(|at| format!("unused-{at}")).collect();
     let tenants = unused.iter().map(|namespace| (namespace.as_str(), "other"));
     let node = Node::start(

@@ -80,7 +80,8 @@ impl DashboardApi for StoredDashboards {
     }
 
     fn save<'a>(&'a self, by: &'a Grant, json: &'a str, _: Option<u64>) -> Reply<'a, Saved> {
-        let (report, (all, revision)) = (Dashboard::parse(json).unwrap().report(), &mut *self.0.lock());
+        let report = Dashboard::parse(json).unwrap().report();
+        let (all, revision) = &mut *self.0.lock();
         *revision += 1;
         let summary = Summary {
             uid: report.uid.clone(),

@@ -120,7 +120,8 @@ fn a_node_that_has_never_listed_the_monitors_counts_as_worse_than_one_that_has()
 #[test]
 fn watches_that_keep_ending_in_errors_are_reported_and_listed_ever_more_slowly() {
     let run = |code, words| {
-        let ((server, node), began) = (start(), Instant::now());
+        let (server, node) = start();
+        let began = Instant::now();
         server.end_watches("pods", code);
         node.await_problem("default", words);
         await_eq(|| lists_of_pods(&server) >= 4, true);

@@ -53,7 +53,8 @@ impl Rewriter {
 
     /// Rewrites all groups in each interval, while there are groups and this node owns the work.
     async fn rewrite_periodically(&self, mut groups: watch::Receiver<usize>) {
-        let (schedule, clock) = (self.gateway.schedule, &self.gateway.clock);
+        let schedule = self.gateway.schedule;
+        let clock = &self.gateway.clock;
         let mut written_ms = 0;
         loop {
             // The sender outlives this loop.
@@ -108,7 +109,9 @@ impl Rewriter {
         pace: Pace,
     ) -> Result<(), ApiError> {
         let limits = self.gateway.write.decode_limits(&caller.tenant);
-        let (mut batch, mut one, mut unfinished) = (self.gateway.write.batch()?, Batch::new(), Vec::new());
+        let mut batch = self.gateway.write.batch()?;
+        let mut one = Batch::new();
+        let mut unfinished = Vec::new();
         for document in all.values() {
             let group = off_worker(document.body.0.len() > LARGE_BYTES, || {
                 Group::decode(&document.body)

@@ -52,7 +52,9 @@ fn post(group: Group, text: &str) -> Result<Group, ApiError> {
 }
 
 fn samples(group: &Group) -> Vec<String> {
-    let (mut batch, mut bytes, limits) = (Batch::new(), Vec::new(), &DecodeLimits::DEFAULT);
+    let mut batch = Batch::new();
+    let mut bytes = Vec::new();
+    let limits = &DecodeLimits::DEFAULT;
     group.fill(&mut batch, 5_000, limits).unwrap();
     let shown = batch.iter().map(|series| {
         let labels =

@@ -79,7 +79,9 @@ impl Collector {
         let Some(family) = &self.family else {
             return Ok(false);
         };
-        let (mut labels, mut suffix, mut bound) = (Pairs::new(), None, None);
+        let mut labels = Pairs::new();
+        let mut suffix = None;
+        let mut bound = None;
         for (name, value) in sample.labels()? {
             match &*name {
                 NAME => suffix = value.strip_prefix(family).map(str::to_owned),
@@ -179,7 +181,9 @@ impl Classic {
         if last.is_none_or(|(bound, _)| bound != f64::INFINITY) {
             self.buckets.push((f64::INFINITY, count));
         }
-        let (mut below, mut counts, mut bounds) = (0.0, Vec::new(), Vec::new());
+        let mut below = 0.0;
+        let mut counts = Vec::new();
+        let mut bounds = Vec::new();
         for &(bound, up_to) in &self.buckets {
             if !up_to.is_finite() || up_to < below {
                 return Err(ConversionError::NotCumulative);

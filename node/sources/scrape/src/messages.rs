@@ -147,7 +147,8 @@ impl FloatSample {
     const VALUE: Range<usize> = 3..11;
 
     fn at(time_ms: i64) -> FloatSample {
-        let (mut sample, mut field) = (Vec::new(), Vec::new());
+        let mut sample = Vec::new();
+        let mut field = Vec::new();
         double::encode(1, &0.0, &mut sample);
         int64::encode(2, &time_ms, &mut sample);
         put(&mut field, 2, &sample);

@@ -112,7 +112,8 @@ impl Pool {
 
     /// Returns the targets, and why some may be missing. Without `details`, targets have only their id and last scrape.
     pub(crate) fn show(&self, details: bool) -> (ScrapeJob, Vec<String>) {
-        let (job, members) = (self.plan.borrow().job.clone(), self.members.lock().clone());
+        let job = self.plan.borrow().job.clone();
+        let members = self.members.lock().clone();
         let discovered = |found| ScrapeTarget {
             discovered_labels: show_labels(&before_relabelling(&job, found).build()),
             ..ScrapeTarget::default()
@@ -121,10 +122,13 @@ impl Pool {
             let mut shown = ScrapeTarget::default();
             if details {
                 shown = discovered(&member.found);
-                (shown.labels, shown.url) = (show_labels(&target.labels), target.shown_url.clone());
-                (shown.interval_ms, shown.timeout_ms) = (target.interval_ms, target.timeout_ms);
+                shown.labels = show_labels(&target.labels);
+                shown.url = target.shown_url.clone();
+                shown.interval_ms = target.interval_ms;
+                shown.timeout_ms = target.timeout_ms;
             }
-            (shown.id, shown.last) = (target.id(), member.outcome.lock().clone());
+            shown.id = target.id();
+            shown.last = member.outcome.lock().clone();
             shown
         });
         let shown = ScrapeJob {
@@ -162,7 +166,9 @@ async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members
         let kept_until = updates.iter().filter_map(|update| update.incomplete_until).max();
         let kept_until = kept_until.filter(|until| has_targets && *until > Instant::now());
         if !awaits_all || (updates.len() == sources.len() && kept_until.is_none()) {
-            let (old, starter, job) = (members.lock().clone(), starter.clone(), plan.job.clone());
+            let old = members.lock().clone();
+            let starter = starter.clone();
+            let job = plan.job.clone();
             let new = blocking(move || starter.members(&job, &updates, &old)).await;
             *members.lock() = Arc::new(new);
         }
@@ -184,7 +190,8 @@ impl LoopStarter {
         let mut new = Members::default();
         new.problems
             .extend(updates.iter().filter_map(|update| update.problem.clone()));
-        let (mut targets, mut unusable) = (BTreeMap::new(), Vec::new());
+        let mut targets = BTreeMap::new();
+        let mut unusable = Vec::new();
         for found in updates.iter().flat_map(|update| &update.targets) {
             match new.relabelled.add(job, found, &old.relabelled) {
                 Ok(Some(target)) => {
@@ -202,7 +209,8 @@ impl LoopStarter {
                 .first()
                 .map(|why| format!("{why} (targets that can't be used: {})", unusable.len())),
         );
-        let (count, max) = (targets.len(), self.shared.options.max_targets_per_job);
+        let count = targets.len();
+        let max = self.shared.options.max_targets_per_job;
         if count > max {
             new.problems.push(format!(
                 "of {count} targets, only scrape.max_targets_per_job={max} are scraped"
@@ -224,7 +232,8 @@ impl LoopStarter {
                     (known.config.clone(), known.outcome.clone())
                 }
                 None => {
-                    let ((config, given), outcome) = (watch::channel(config.clone()), Arc::default());
+                    let (config, given) = watch::channel(config.clone());
+                    let outcome = Arc::default();
                     let scrape_loop = ScrapeLoop::new(
                         self.shared.clone(),
                         self.tenant.clone(),
@@ -261,7 +270,8 @@ mod tests {
             let config = ScrapeConfig::read("scrape_configs: [{job_name: j}]", &Reading::default());
             config.unwrap().jobs[0].clone()
         };
-        let (same, found) = (job(), Labels::from_pairs([("__address__", "a:1")]).unwrap());
+        let same = job();
+        let found = Labels::from_pairs([("__address__", "a:1")]).unwrap();
         // The job would keep the target, so it stays dropped only as long as that is remembered.
         let mut old = Relabelled {
             job: Some(same.clone()),

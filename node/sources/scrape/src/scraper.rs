@@ -86,7 +86,8 @@ impl Scraper {
             .collect();
         for (job, feed) in jobs {
             let own = job.sources.iter().map(|source| {
-                let (options, failures) = (&self.shared.options, &self.shared.metrics.discovery_failures);
+                let options = &self.shared.options;
+                let failures = &self.shared.metrics.discovery_failures;
                 let start =
                     || Discovery::start(source.clone(), options.clone(), failures.clone(), &self.health);
                 running.entry(source.text.clone()).or_insert_with(start).clone()
@@ -130,7 +131,8 @@ impl Scraper {
     /// the fields that [`add_scrapes`] uses.
     pub fn targets(&self, tenant: &str, details: bool) -> ListTargetsResponse {
         let own = self.tenants.lock().get(tenant).cloned().unwrap_or_default();
-        let (mut all, node) = (ListTargetsResponse::default(), self.shared.options.node);
+        let mut all = ListTargetsResponse::default();
+        let node = self.shared.options.node;
         all.problems = own.problems;
         for name in own.fed.keys().filter(|name| own.configured.contains_key(*name)) {
             all.problems.push(format!(

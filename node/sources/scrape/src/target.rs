@@ -111,11 +111,13 @@ impl Target {
             let ms = parse_duration(get(name)).ok().filter(|ms| *ms > 0);
             ms.ok_or_else(|| TargetError::label(&address, name, get(name), "a duration like 15s"))
         };
-        let (interval_ms, timeout_ms) = (duration_ms(INTERVAL)?, duration_ms(TIMEOUT)?);
+        let interval_ms = duration_ms(INTERVAL)?;
+        let timeout_ms = duration_ms(TIMEOUT)?;
         if timeout_ms > interval_ms {
             return Err(TargetError::TimeoutExceedsInterval { address });
         }
-        let (scheme, path) = (checked_scheme(&address, get(SCHEME))?, get(PATH));
+        let scheme = checked_scheme(&address, get(SCHEME))?;
+        let path = get(PATH);
         let mut params = job.params.clone();
         for (name, value) in &labels {
             if let Some(name) = name.strip_prefix(PARAM) {
@@ -178,7 +180,8 @@ impl Target {
     /// Whether cycles of the two targets ever begin at the same time.
     pub(crate) fn shares_cycles_with(&self, other: &Target) -> bool {
         // The distances between their cycles differ by multiples of the intervals' greatest common divisor.
-        let (mut divisor, mut rest) = (self.interval_ms, other.interval_ms);
+        let mut divisor = self.interval_ms;
+        let mut rest = other.interval_ms;
         while rest != 0 {
             (divisor, rest) = (rest, divisor % rest);
         }

@@ -21,7 +21,8 @@ pub struct Values {
 
 impl Values {
     pub(crate) fn of<'a>(time_ms: i64, samples: impl IntoIterator<Item = (&'a Labels, f64)>) -> Values {
-        let (mut series, mut values) = (SeriesList::default(), Vec::new());
+        let mut series = SeriesList::default();
+        let mut values = Vec::new();
         for (labels, value) in samples {
             series.push(labels);
             values.push(value);

@@ -111,7 +111,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_write_that_hangs_delays_the_end_for_a_limited_time() {
-        let (aligner, began) = (WriteAligner::new(), tokio::time::Instant::now());
+        let aligner = WriteAligner::new();
+        let began = tokio::time::Instant::now();
         let _hanging = aligner.join(1, 0, 15_000, 0).unwrap();
         aligner.end().await;
         assert_eq!(began.elapsed().as_secs(), END_TIMEOUT.as_secs());

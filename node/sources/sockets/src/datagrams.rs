@@ -41,7 +41,8 @@ pub(crate) async fn serve(intake: Arc<Intake>, protocol: SocketProtocol, socket:
     let _receiving = AbortOnDropHandle::new(tokio::spawn(receive(intake.clone(), protocol, socket, queue)));
     let mut last = LastWrite::default();
     while let Some(batch) = waiting.recv().await {
-        let (messages, now_ms) = (&batch.messages, batch.arrived_ms);
+        let messages = &batch.messages;
+        let now_ms = batch.arrived_ms;
         match protocol {
             SocketProtocol::Syslog => syslog::store(&intake, protocol, messages, now_ms).await,
             _ => drop(intake.receive(protocol, &messages.bytes, now_ms, &mut last).await),
@@ -55,8 +56,10 @@ async fn receive(
     socket: UdpSocket,
     queue: mpsc::UnboundedSender<Waiting>,
 ) {
-    let (room, mut datagram) = (Arc::new(Semaphore::new(QUEUE_BYTES)), vec![0; MAX_DATAGRAM_BYTES]);
-    let (mut kernel_drops, mut next_check) = (0, None);
+    let room = Arc::new(Semaphore::new(QUEUE_BYTES));
+    let mut datagram = vec![0; MAX_DATAGRAM_BYTES];
+    let mut kernel_drops = 0;
+    let mut next_check = None;
     let mut is_last = false;
     while !is_last {
         let readable = async {
@@ -67,7 +70,8 @@ async fn receive(
         };
         // A node that is stopping still reads one batch of what the kernel has buffered.
         is_last = intake.stop.run_until_cancelled(readable).await.is_none();
-        let (mut messages, due) = (Messages::default(), Instant::now() + LINGER);
+        let mut messages = Messages::default();
+        let due = Instant::now() + LINGER;
         while !messages.is_full()
             && let Ok(came) = timeout_at(due, socket.recv_from(&mut datagram)).await
         {
@@ -78,10 +82,8 @@ async fn receive(
         if next_check.take_if(|due| *due <= Instant::now()).is_some()
             && let Some(drops) = dropped_by_kernel(&socket).filter(|drops| *drops > kernel_drops)
         {
-            let (new, what) = (
-                drops - kernel_drops,
-                "the kernel has dropped datagrams; raise net.core.rmem_max",
-            );
+            let new = drops - kernel_drops;
+            let what = "the kernel has dropped datagrams; raise net.core.rmem_max";
             intake
                 .socket_metrics
                 .dropped_many(protocol, "kernel_buffer", new, what);

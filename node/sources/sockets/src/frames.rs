@@ -127,11 +127,10 @@ async fn values(intake: &Intake, message: &[u8]) -> Result<Value, ApiError> {
     let (report, decoded) = intake
         .receive(Zabbix, message, intake.clock.now_ms(), &mut LastWrite::default())
         .await?;
-    let (processed, failed) = (
-        report.stored + report.duplicates,
-        report.refused_samples() + decoded.skipped,
-    );
-    let (total, seconds) = (processed + failed, began.elapsed().as_secs_f64());
+    let processed = report.stored + report.duplicates;
+    let failed = report.refused_samples() + decoded.skipped;
+    let total = processed + failed;
+    let seconds = began.elapsed().as_secs_f64();
     // Clients parse exactly this text.
     let info =
         format!("processed: {processed}; failed: {failed}; total: {total}; seconds spent: {seconds:.6}");

@@ -165,7 +165,8 @@ async fn accept(
             );
             continue;
         };
-        let (intake, http) = (intake.clone(), http.clone());
+        let intake = intake.clone();
+        let http = http.clone();
         connections.spawn(async move {
             if let Some(http) = http {
                 let mut first = [0];

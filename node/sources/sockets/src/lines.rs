@@ -16,7 +16,9 @@ pub(crate) async fn connection(
     protocol: SocketProtocol,
     mut stream: TcpStream,
 ) -> io::Result<()> {
-    let (mut buffer, mut in_long_line, mut last) = (Vec::new(), false, LastWrite::default());
+    let mut buffer = Vec::new();
+    let mut in_long_line = false;
+    let mut last = LastWrite::default();
     loop {
         let goes_on = fill(intake, &mut stream, &mut buffer).await;
         if buffer.starts_with(b"POST /") {

@@ -19,7 +19,8 @@ pub(crate) async fn flush_until(intake: &Intake, readers: impl Future) {
     }
     tokio::pin!(readers);
     let forget_ms = i64::try_from(config.statsd_forget_after.as_millis()).unwrap_or(i64::MAX);
-    let (mut time_ms, mut is_last) = (i64::MIN, false);
+    let mut time_ms = i64::MIN;
+    let mut is_last = false;
     while !is_last {
         is_last = tokio::time::timeout(config.statsd_flush_interval, readers.as_mut())
             .await

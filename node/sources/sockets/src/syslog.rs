@@ -28,7 +28,8 @@ const HOLD: Duration = Duration::from_secs(10 * 365 * 86_400);
 
 /// Serves a connection of the port for TLS.
 pub(crate) async fn encrypted(intake: &Intake, stream: TcpStream, sender: IpAddr) -> io::Result<()> {
-    let (protocol, config) = (SocketProtocol::SyslogTls, &intake.config.sockets);
+    let protocol = SocketProtocol::SyslogTls;
+    let config = &intake.config.sockets;
     let handshake = async {
         // Load balancers connect only to see whether the port is open.
         if stream.peek(&mut [0]).await? == 0 {
@@ -165,7 +166,8 @@ pub(crate) async fn store(intake: &Intake, protocol: SocketProtocol, messages: &
     let config = &intake.config;
     // Each attempt decodes again, so that only the encoded bytes are held between attempts. With the same limits, time
     // and fingerprint, it is the same request, and the parts that an earlier attempt has stored are recognized.
-    let (limits, fingerprint) = (intake.lines.limits(&config.sockets.tenant), rand::random::<u64>());
+    let limits = intake.lines.limits(&config.sockets.tenant);
+    let fingerprint = rand::random::<u64>();
     let decoder = |_: &[u8], _| {
         let context = LineContext {
             limits,

@@ -120,7 +120,8 @@ fn read(selection: &ShardSelection, out: &Sender<(Labels, SampleColumns)>) -> an
     };
     download.install(&ShardMachine::new(shard.clone(), Arc::new(Unflushed::default())))?;
     correct_time(&shard)?;
-    let ((start_ms, end_ms), mut all) = (selection.window_ms, Vec::new());
+    let (start_ms, end_ms) = selection.window_ms;
+    let mut all = Vec::new();
     for matchers in &selection.selectors {
         all.extend(shard.select(&selection.tenant, matchers, start_ms, end_ms, &UNLIMITED)?);
     }

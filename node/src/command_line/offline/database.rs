@@ -79,7 +79,8 @@ fn look_at_ends(db: &Db, torn: Result<Vec<TornTail>, LogDamage>) -> anyhow::Resu
     let damage = match torn.map(|torn| (quorate_raft_log::check_synced(db, &torn), torn)) {
         Ok((Ok(()), torn)) => {
             for tail in &torn {
-                let (log, at) = (tail.log.display(), tail.sound_bytes);
+                let log = tail.log.display();
+                let at = tail.sound_bytes;
                 print::note(format_args!(
                     "{log} ends at byte {at} in an incomplete record, as after a power cut; a start cuts it off"
                 ));

@@ -131,7 +131,8 @@ fn dump(args: &DumpArgs) -> anyhow::Result<()> {
     let mut written = Ok(());
     let logs = inspect_logs(&offline.db, |log, position, kind, payload| {
         if args.entries && chosen(&args.selection, &log) {
-            let (term, index) = (position.term, position.index);
+            let term = position.term;
+            let index = position.index;
             let entry = describe(log, kind, payload);
             written = if args.json {
                 let row = json!({"group": log.group, "replica": log.replica, "term": term, "index": index, "entry": entry});

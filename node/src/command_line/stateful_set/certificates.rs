@@ -124,7 +124,8 @@ impl Certificates {
     fn renew_if_due(&mut self, now_ms: i64) -> anyhow::Result<()> {
         let authority = self.secret.open(self.cluster())?;
         if authority.certificate() != self.signer.certificate() {
-            (self.signer, self.signed_ms) = (authority, 0);
+            self.signer = authority;
+            self.signed_ms = 0;
         }
         // A negative age also renews: after the clock was set back, the certificates aren't valid yet.
         if (0..RENEW_AFTER_MS).contains(&(now_ms - self.signed_ms)) {
@@ -142,7 +143,8 @@ mod tests {
 
     #[test]
     fn certificates_follow_the_month_and_the_ca_and_another_clusters_ca_is_reported() {
-        let (mounted, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let mounted = tempfile::tempdir().unwrap();
+        let folder = tempfile::tempdir().unwrap();
         let secret = Secret {
             dir: mounted.path().to_owned(),
             name: "ca".into(),
@@ -164,7 +166,8 @@ mod tests {
         };
         let tls = Tls::open(&config).unwrap();
         assert_eq!(tls.cluster(), Some("c"));
-        let (first, due_ms) = (read(), certificates.signed_ms + RENEW_AFTER_MS);
+        let first = read();
+        let due_ms = certificates.signed_ms + RENEW_AFTER_MS;
         assert_eq!(certificates.check(&tls, due_ms - 1), None);
         assert_eq!(read(), first);
         assert_eq!(certificates.check(&tls, due_ms), None);

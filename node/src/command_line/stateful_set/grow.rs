@@ -48,7 +48,10 @@ fn bytes(quantity: &str) -> anyhow::Result<f64> {
             .zip(["M", "G", "T", "P", "E"])
             .find_map(|(exponent, known)| (known == prefix).then_some(exponent)),
     };
-    let (number, exponent) = (number.parse::<f64>().ok().zip(exponent))
+    let (number, exponent) = number
+        .parse::<f64>()
+        .ok()
+        .zip(exponent)
         .with_context(|| format!("expected a size such as 100Gi, found {quantity:?}"))?;
     Ok((number * base.powi(exponent)).ceil())
 }
@@ -58,11 +61,10 @@ fn size_of(claim: &Value) -> &str {
 }
 
 pub(super) async fn grow(args: &GrowArgs) -> anyhow::Result<()> {
-    let (ObjectArgs { namespace, name }, size) = (&args.stateful_set, &args.size);
-    let (api, path) = (
-        ApiServer::of_pod()?,
-        format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}"),
-    );
+    let ObjectArgs { namespace, name } = &args.stateful_set;
+    let size = &args.size;
+    let api = ApiServer::of_pod()?;
+    let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}");
     let set = match api.get(&path, MAX_OBJECT_BYTES).await {
         Err(ApiError::NotFound) => None,
         set => Some(set.with_context(|| format!("can't read the StatefulSet {name}"))?),
@@ -103,7 +105,8 @@ pub(super) async fn grow(args: &GrowArgs) -> anyhow::Result<()> {
 }
 
 async fn enlarge_claims(api: &Api, args: &GrowArgs) -> anyhow::Result<()> {
-    let (ObjectArgs { namespace, name }, size) = (&args.stateful_set, &args.size);
+    let ObjectArgs { namespace, name } = &args.stateful_set;
+    let size = &args.size;
     let claims = Collection {
         path: format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims"),
         selector: Vec::new(),

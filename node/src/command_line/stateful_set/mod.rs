@@ -243,7 +243,8 @@ async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
 async fn decide(args: &NodeArgs, volume: &Volume) -> anyhow::Result<(u64, Decision, Certificates)> {
     let mut id = volume.newest()?;
     loop {
-        let (replicas, identity) = (read_replicas(&args.replicas_file)?, volume.identity(id)?);
+        let replicas = read_replicas(&args.replicas_file)?;
+        let identity = volume.identity(id)?;
         let signer = match &identity {
             Some(identity) => args.secret.open(&identity.cluster_id)?,
             None => args.signer_for_empty(replicas).await?,

@@ -145,7 +145,8 @@ mod tests {
 
     #[test]
     fn an_empty_pod_joins_any_member_and_forms_only_with_all_pods() {
-        let (form, join) = (Some(Plan::Form(vec![1, 2, 3, 4])), Some(Plan::Join(4)));
+        let form = Some(Plan::Form(vec![1, 2, 3, 4]));
+        let join = Some(Plan::Join(4));
         for (node, greetings, expected) in [
             (1, [Nothing, Nothing, Nothing], &form),
             (1, [Nothing, Nothing, Member], &join),

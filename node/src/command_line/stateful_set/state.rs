@@ -20,7 +20,9 @@ pub(super) fn allows_bootstrap(dir: &Path) -> anyhow::Result<bool> {
             .with_context(|| format!("can't read {}", dir.join(name).display())),
     };
     match read(ALLOW_BOOTSTRAP)? {
-        Some(text) => (text.trim().parse())
+        Some(text) => text
+            .trim()
+            .parse()
             .with_context(|| format!("{}: expected true or false", dir.join(ALLOW_BOOTSTRAP).display())),
         None => Ok(read(CLUSTER_ID)?.is_none() || mutant!("pods_bootstrap_again")),
     }

@@ -71,7 +71,8 @@ impl Release {
         for request in self.receiver.requests() {
             let body: Value = serde_json::from_slice(&request.body).unwrap();
             for alert in list(&body["alerts"]) {
-                let (status, name) = (text(&alert["status"]), text(&alert["labels"]["alertname"]));
+                let status = text(&alert["status"]);
+                let name = text(&alert["labels"]["alertname"]);
                 all.push(format!(
                     "{status} {name}: {}",
                     text(&alert["annotations"]["summary"])

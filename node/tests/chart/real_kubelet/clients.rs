@@ -63,7 +63,8 @@ pub(super) fn follow_the_recipes(quorate: &Installed) {
         text(&adapter["prometheus"]["url"]),
         adapter["prometheus"]["port"]
     );
-    let (rule, start) = (&adapter["rules"]["custom"][0], (now_s - 60).to_string());
+    let rule = &adapter["rules"]["custom"][0];
+    let start = (now_s - 60).to_string();
     let parameters = [("match[]", text(&rule["seriesQuery"])), ("start", &start)];
     assert_contains!(
         request(&format!("{url}/api/v1/series"), TOKEN, &parameters).unwrap(),

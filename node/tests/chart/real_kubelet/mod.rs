@@ -67,10 +67,8 @@ fn build_image(program: &Path, archive: &Path) -> String {
 /// Runs another test in a new cluster. `RELEASED_TAG` gives that test the tag of the image to upgrade from, which has
 /// the program in `QUORATE_RELEASED_BIN`, or else the current one.
 fn in_cluster(flags: &[&str], child: &str) {
-    let (dir, mut script) = (
-        tempfile::tempdir().unwrap(),
-        Command::new(format!("{ROOT}/scripts/test-cluster.sh")),
-    );
+    let dir = tempfile::tempdir().unwrap();
+    let mut script = Command::new(format!("{ROOT}/scripts/test-cluster.sh"));
     let released = std::env::var_os("QUORATE_RELEASED_BIN").map(Into::into);
     for (at, program) in [binary()].into_iter().chain(released).enumerate() {
         let archive = dir.path().join(format!("image-{at}.tar"));

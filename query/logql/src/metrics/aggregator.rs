@@ -97,8 +97,11 @@ impl Aggregator {
             self.known
                 .resize(batch.times_ns.len().next_power_of_two().min(MAX_KNOWN), None);
         }
-        let (op, slices, counts_bytes) = (self.op, self.slices, self.sampling.counts_bytes);
-        let (mut slice, mut positions) = (0, 0..0);
+        let op = self.op;
+        let slices = self.slices;
+        let counts_bytes = self.sampling.counts_bytes;
+        let mut slice = 0;
+        let mut positions = 0..0;
         // Lines are mostly sorted by stream and time, so a plain count can add a whole run of one stream and slice at
         // once.
         let counts_runs =
@@ -154,7 +157,8 @@ impl Aggregator {
                         };
                         let more = lines.clone().take_while(is_alike).count();
                         more.checked_sub(1).and_then(|last| lines.nth(last));
-                        (summary.count, summary.value) = (1 + more as u64, (1 + more) as f64);
+                        summary.count = 1 + more as u64;
+                        summary.value = (1 + more) as f64;
                     }
                     self.cells[place as usize].summary.add(summary, op);
                 }
@@ -192,7 +196,8 @@ impl Aggregator {
     /// Adds a value that doesn't belong to the last cell of its series. The first value of a series comes here too.
     #[inline(never)]
     fn add_elsewhere(&mut self, slice: u64, sample: Sample) -> Result<(), QueryError> {
-        let (series, summary) = (sample.series, Summary::of(sample.position, sample.value));
+        let series = sample.series;
+        let summary = Summary::of(sample.position, sample.value);
         if matches!(self.op, RangeOp::Quantile | RangeOp::RateCounter) {
             self.samples.push(sample);
         } else {

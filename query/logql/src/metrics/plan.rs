@@ -102,7 +102,8 @@ impl MetricPlan {
         engine: &dyn Engine,
     ) -> Result<Value, QueryError> {
         if self.steps.count > options.max_steps {
-            let (limit, max) = (LimitKind::Steps, options.max_steps);
+            let limit = LimitKind::Steps;
+            let max = options.max_steps;
             return Err(QueryError::TooLarge(format!(
                 "{}; use a longer step",
                 EvalError::Limit { limit, max }
@@ -130,7 +131,8 @@ impl MetricPlan {
             return join_equal_series(matrix).map(Value::Matrix);
         }
         let samples = matrix.into_iter().filter_map(|series| {
-            let (value, labels) = (*series.values.first()?, series.labels);
+            let value = *series.values.first()?;
+            let labels = series.labels;
             Some(VectorSample {
                 labels,
                 timestamp_ms,

@@ -213,7 +213,9 @@ fn pipeline_error(error: &str, details: &str, stream: &LineStream) -> QueryError
         .iter()
         .map(|(name, value)| format!("{name}={value:?}"))
         .collect();
-    let (error, details, labels) = (cut(error, 100), cut(details, 200), cut(&labels.join(", "), 1000));
+    let error = cut(error, 100);
+    let details = cut(details, 200);
+    let labels = cut(&labels.join(", "), 1000);
     QueryError::Invalid(format!(
         "pipeline error: {error:?} for a line of {{{labels}}}: {details:?}. To skip such lines, add \
          | __error__=\"\" after the stage that fails, which may be unwrap; to count them, add | drop __error__"

@@ -69,7 +69,8 @@ fn find<'a>(expr: &'a Expr, mut above: Above<'a>, found: &mut Vec<(&'a Range, Ab
         }
         Expr::Binary(it) => {
             above.has_removed |= it.matching.is_some();
-            let (mut first, mut second) = (&it.left, &it.right);
+            let mut first = &it.left;
+            let mut second = &it.right;
             if let Some((side, names)) = it.matching.as_ref().and_then(|matching| matching.group.as_ref()) {
                 above.added.extend(names.iter().map(String::as_str));
                 if *side == "group_right" {

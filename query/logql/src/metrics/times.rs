@@ -137,7 +137,9 @@ impl Slices {
     /// Takes the slices of some items, in ascending order. Yields each step whose range contains any items, with the
     /// indexes of those items.
     pub(super) fn ranges(&self, slices: &[u64]) -> impl Iterator<Item = (u64, Range<usize>)> {
-        let (mut step, mut start, mut end) = (0, 0, 0);
+        let mut step = 0;
+        let mut start = 0;
+        let mut end = 0;
         std::iter::from_fn(move || {
             loop {
                 let first = *slices.get(start)?;

@@ -30,7 +30,9 @@ impl Sliding {
                 let later = cells[place].summary;
                 cells[place - 1].summary.add(later, op);
             }
-            (self.middle, self.end, self.rest) = (places.end, places.end, None);
+            self.middle = places.end;
+            self.end = places.end;
+            self.rest = None;
         }
         for cell in &cells[self.end..places.end] {
             match &mut self.rest {

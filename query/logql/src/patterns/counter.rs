@@ -158,7 +158,8 @@ impl PatternCounter {
     }
 
     fn count(&mut self, service: &Text, level: &Text, time_ns: u64, text: &str) {
-        let (shape, variants) = (self.reader.read(text), &mut self.shapes.variants);
+        let shape = self.reader.read(text);
+        let variants = &mut self.shapes.variants;
         lookup_key(&mut self.key, (service, level), &shape.key);
         let place = self.places.get(&self.key).copied().unwrap_or_else(|| {
             let variant = Variant {

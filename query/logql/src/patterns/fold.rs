@@ -43,7 +43,8 @@ pub(super) fn at_most(variants: Vec<Variant>, max: usize) -> (Vec<Variant>, bool
             share = fair_share(&variants, max);
         }
     }
-    let (mut folded, mut rest) = (Vec::new(), variants.into_iter().peekable());
+    let mut folded = Vec::new();
+    let mut rest = variants.into_iter().peekable();
     while let Some(first) = rest.next() {
         let mut class = vec![first];
         while let Some(next) = rest.next_if(|next| next.class() == class[0].class()) {

@@ -29,7 +29,9 @@ const METHODS: [&str; 7] = ["GET ", "POST ", "PUT ", "DELETE ", "HEAD ", "PATCH 
 const MONTHS_AND_DAYS: &[u8] = b"JanFebMarAprMayJunJulAugSepOctNovDecMonTueWedThuFriSatSun";
 
 const DELIMITERS: [bool; 256] = {
-    let (mut table, listed, mut at) = ([false; 256], b"\"'=,;:()[]{}<>|&?\\", 0);
+    let mut table = [false; 256];
+    let listed = b"\"'=,;:()[]{}<>|&?\\";
+    let mut at = 0;
     while at <= b' ' as usize {
         table[at] = true;
         if at < listed.len() {
@@ -129,7 +131,8 @@ impl ShapeReader {
     pub(super) fn read(&mut self, text: &str) -> &Shape {
         self.shape.key.clear();
         self.shape.holes.clear();
-        (self.is_in_fixed, self.hole_end) = (false, None);
+        self.is_in_fixed = false;
+        self.hole_end = None;
         let mut rest = text.as_bytes();
         for _ in 0..MAX_TEXT_LINES {
             // Each line but the first begins with its line break.
@@ -159,7 +162,9 @@ impl ShapeReader {
     /// Adds one line of a text to the shape. Returns how many of its bytes were read.
     fn line(&mut self, line: &[u8]) -> usize {
         // Up to `message_end`, quotes are only punctuation.
-        let (mut at, mut field, mut message_end) = (0, Field::None, 0);
+        let mut at = 0;
+        let mut field = Field::None;
+        let mut message_end = 0;
         while at < line.len() && self.shape.key.len() < MAX_KEY_BYTES {
             let rest = &line[at..];
             let of_field = std::mem::replace(&mut field, Field::None);

@@ -121,7 +121,8 @@ impl Shape {
             // A pattern has no escape for a literal such as `<init>`, so the name becomes a hole.
             while let Some((before, name, after)) = split_at_capture(&literal) {
                 captures.push((bytes, format!("{before}<")));
-                (bytes, literal) = (ByteSet::of(name.as_bytes()), format!(">{after}"));
+                bytes = ByteSet::of(name.as_bytes());
+                literal = format!(">{after}");
             }
             captures.push((bytes, literal));
         }

@@ -48,9 +48,11 @@ fn append_key(name: &mut String, key: &str) {
 /// The keys that lead to the value which `json` extracts from `text` as the label `name`.
 pub fn json_path(text: &str, name: &str) -> Option<Vec<String>> {
     fn find(object: &str, (prefix, wanted): (&str, &str), depth: usize) -> Option<Vec<String>> {
-        let (mut members, mut unescaped) = (Members::of(object).ok()?, Vec::new());
+        let mut members = Members::of(object).ok()?;
+        let mut unescaped = Vec::new();
         while let Some((key, value)) = members.read().ok()? {
-            let (key, mut name) = (strictly_unescaped(key, &mut unescaped)?, prefix.to_owned());
+            let key = strictly_unescaped(key, &mut unescaped)?;
+            let mut name = prefix.to_owned();
             append_key(&mut name, key);
             let rest = match value {
                 Json::Object(inner) if depth < MAX_DEPTH && wanted.starts_with(&name) => {

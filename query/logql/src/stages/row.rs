@@ -114,7 +114,9 @@ impl Row {
         for place in self.listed.drain(..) {
             self.slots[place].state = State::default();
         }
-        (self.stage, self.added_bytes, self.has_parser_error) = (0, 0, false);
+        self.stage = 0;
+        self.added_bytes = 0;
+        self.has_parser_error = false;
         let stream = &batch.streams[batch.stream_codes[row] as usize];
         if self.stream.as_ref().is_some_and(|last| Arc::ptr_eq(last, stream)) {
             self.values.truncate(self.stream_bytes);
@@ -146,7 +148,8 @@ impl Row {
             .iter()
             .map(|place| (*place, self.slots[*place].state.clone()));
         self.stream_states.extend(states);
-        (self.stream_bytes, self.missing_in_stream) = (self.values.len(), self.missing);
+        self.stream_bytes = self.values.len();
+        self.missing_in_stream = self.missing;
         self.stream = Some(stream.clone());
     }
 
@@ -178,12 +181,14 @@ impl Row {
         if !std::mem::replace(&mut state.is_listed, true) {
             self.listed.push(place);
         }
-        (state.value, state.category) = (Some(start..self.values.len()), category);
+        state.value = Some(start..self.values.len());
+        state.category = category;
         state
     }
 
     fn record(&mut self, place: usize, category: Category, value: &str) {
-        let (stage, is_wanted) = (self.stage, self.slots[place].is_wanted);
+        let stage = self.stage;
+        let is_wanted = self.slots[place].is_wanted;
         let state = self.store(place, category, value);
         if state.set_by.is_none() {
             state.set_by = Some(stage);

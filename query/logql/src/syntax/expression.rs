@@ -55,7 +55,8 @@ pub(crate) fn parse(text: &str, may_match_all: bool) -> Parsed<Root> {
     let parentheses = (0..).take_while(|count| parser.ahead(*count).text == "(").count();
     let root = if parser.ahead(parentheses).text == "{" {
         (0..parentheses).try_for_each(|_| parser.expect("("))?;
-        let (matchers, stages) = (parser.selector()?, parser.stages()?);
+        let matchers = parser.selector()?;
+        let stages = parser.stages()?;
         (0..parentheses).try_for_each(|_| parser.expect(")"))?;
         Root::Lines(Selection { matchers, stages })
     } else {
@@ -77,7 +78,8 @@ impl Parser<'_> {
                     return Ok(left);
                 };
                 parser.count_term()?;
-                let (returns_bool, matching) = (parser.takes("bool"), parser.matching()?);
+                let returns_bool = parser.takes("bool");
+                let matching = parser.matching()?;
                 let right = parser.expression(precedence + usize::from(op != BinaryOp::Pow))?;
                 if op.is_set() && left.constant().or(right.constant()).is_some() {
                     let message = format!("{} takes no number; write vector(0) in place of 0", op.as_str());
@@ -130,7 +132,8 @@ impl Parser<'_> {
         let Some(keyword) = self.take_any(&["by", "without"]) else {
             return Ok(None);
         };
-        let (is_without, names) = (keyword == "without", self.names()?);
+        let is_without = keyword == "without";
+        let names = self.names()?;
         Ok(Some(Grouping { is_without, names }))
     }
 
@@ -206,7 +209,9 @@ impl Parser<'_> {
         self.expect("(")?;
         let inner = self.expression(0)?;
         let mut argument = || self.expect(",").and_then(|()| self.string());
-        let (destination, template, source) = (argument()?, argument()?, argument()?);
+        let destination = argument()?;
+        let template = argument()?;
+        let source = argument()?;
         self.expect(",")?;
         let at = self.at();
         let regex = self.compiled(GoRegex::new_anchored)?;
@@ -237,7 +242,8 @@ impl Parser<'_> {
         }
         let mut open = std::iter::from_fn(|| self.take_any(&["("])).count();
         let matchers = self.selector()?;
-        let (mut stages, mut unwrap) = (self.stages()?, self.unwrap_stage()?);
+        let mut stages = self.stages()?;
+        let mut unwrap = self.unwrap_stage()?;
         while open > 0 && self.takes(")") {
             open -= 1;
         }

@@ -141,7 +141,9 @@ fn quantity(text: &str) -> Result<(Token, usize), String> {
     let written = &text[..length];
     let of_prometheus = || parse_duration(written).ok()?.checked_mul(1_000_000);
     let duration = || of_prometheus().or_else(|| units::duration_ns(written).ok());
-    let quantity = (units::number(written).ok().map(Quantity::Number))
+    let quantity = units::number(written)
+        .ok()
+        .map(Quantity::Number)
         .or_else(|| duration().map(Quantity::DurationNs))
         .or_else(|| units::bytes(written).ok().map(Quantity::Bytes))
         .ok_or("this is no number, duration or size")?;

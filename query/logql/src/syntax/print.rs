@@ -244,7 +244,8 @@ impl Range {
             .as_ref()
             .map(|grouping| grouping.show(", "))
             .unwrap_or_default();
-        let (selection, range) = (self.selection.pretty(level + 1), format_duration(self.range_ms));
+        let selection = self.selection.pretty(level + 1);
+        let range = format_duration(self.range_ms);
         format!(
             "{}({quantile}\n{selection}{unwrap} [{range}]{offset}\n{}){grouping}",
             self.name,
@@ -322,7 +323,8 @@ impl Display for Expr {
 
 impl Expr {
     pub(crate) fn pretty(&self, level: usize) -> String {
-        let (outer, inner) = (indent(level), indent(level + 1));
+        let outer = indent(level);
+        let inner = indent(level + 1);
         let whole = self.to_string();
         match self {
             Expr::Number(_) | Expr::Vector(_) => outer + &whole,

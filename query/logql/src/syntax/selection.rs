@@ -297,7 +297,8 @@ impl Parser<'_> {
         let op = op.or_else(|| self.takes("=").then_some(BinaryOp::Eq));
         let op = op.ok_or_else(|| self.unexpected(&format!("a comparison, because {name} is no stage")))?;
         if matches!(op, BinaryOp::Eq | BinaryOp::Ne) && self.sees("ip") {
-            let (is_negated, range) = (op == BinaryOp::Ne, self.ip_range()?);
+            let is_negated = op == BinaryOp::Ne;
+            let range = self.ip_range()?;
             return Ok(Condition::Ip {
                 name,
                 is_negated,

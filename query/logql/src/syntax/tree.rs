@@ -327,7 +327,8 @@ impl Expr {
             Expr::Binary(binary) => binary,
             _ => return None,
         };
-        let (right, left) = (binary.right.constant()?, binary.left.constant()?);
+        let right = binary.right.constant()?;
+        let left = binary.left.constant()?;
         Some(match binary.op {
             BinaryOp::Add => left + right,
             BinaryOp::Sub => left - right,

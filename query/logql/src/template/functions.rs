@@ -52,7 +52,8 @@ impl Functions for LineFunctions<'_> {
             ("fromJson", [Text(text)]) => serde_json::from_str(text).map_or(Value::Nil, from_json),
             ("default", [_, given, ..]) if !is_empty(given) => given.clone(),
             ("default", [default, ..]) => default.clone(),
-            _ => (strings::call(name, arguments).or_else(|| numbers::call(name, arguments)))
+            _ => strings::call(name, arguments)
+                .or_else(|| numbers::call(name, arguments))
                 .unwrap_or(Err(ExecError::Expected("other arguments")))?,
         })
     }

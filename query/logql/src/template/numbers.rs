@@ -34,7 +34,8 @@ fn float(value: &Value) -> f64 {
 
 /// Calls a function for numbers. Returns `None` if no function has this name and takes these arguments.
 pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Result<Value, ExecError>> {
-    let (integers, floats) = (arguments.iter().map(integer), arguments.iter().map(float));
+    let integers = arguments.iter().map(integer);
+    let floats = arguments.iter().map(float);
     let read = |unit: Unit, text| Some(unit.read(text).map(Float).map_err(ExecError::function));
     let by_zero = Some(Err(ExecError::Expected("a divisor other than 0")));
     Some(Ok(match (name, arguments) {

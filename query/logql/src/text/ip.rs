@@ -29,7 +29,8 @@ impl IpRange {
             return Some(IpRange { is_v4, numbers });
         }
         let (first, last) = text.split_once('-').unwrap_or((text, text));
-        let ((is_v4, first), (last_is_v4, last)) = (address(first)?, address(last)?);
+        let (is_v4, first) = address(first)?;
+        let (last_is_v4, last) = address(last)?;
         let numbers = first..=last;
         (is_v4 == last_is_v4 && first <= last).then_some(IpRange { is_v4, numbers })
     }

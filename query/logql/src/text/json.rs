@@ -61,7 +61,8 @@ fn closing_quote(bytes: &[u8]) -> Option<usize> {
 
 fn split_block(text: &str, open: u8, close: u8) -> Option<(&str, &str)> {
     let bytes = text.as_bytes();
-    let (mut at, mut depth) = (1, 1_usize);
+    let mut at = 1;
+    let mut depth = 1_usize;
     while depth > 0 {
         at += memchr3(b'"', open, close, &bytes[at..])? + 1;
         match bytes[at - 1] {

@@ -193,7 +193,8 @@ fn called(call: &Call, lookback_ms: i64) -> Option<Looks> {
 }
 
 fn combined(binary: &BinaryExpr, lookback_ms: i64) -> Option<Looks> {
-    let (left, right) = (looks(&binary.lhs, lookback_ms)?, looks(&binary.rhs, lookback_ms)?);
+    let left = looks(&binary.lhs, lookback_ms)?;
+    let right = looks(&binary.rhs, lookback_ms)?;
     let all = left.and(right);
     let Some(matching) = &binary.matching else {
         return Some(all.nameless());

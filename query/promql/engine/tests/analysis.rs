@@ -79,7 +79,8 @@ fn info(source: &dyn Source, query: &str, time_ms: i64) -> String {
 
 #[test]
 fn results_depend_neither_on_placement_nor_on_steps() {
-    let (mut whole, mut places) = (Memory::default(), Places::new(3));
+    let mut whole = Memory::default();
+    let mut places = Places::new(3);
     fleet(&mut whole);
     fleet(&mut places);
     let plain =
@@ -234,7 +235,8 @@ fn a_past_point_at_which_the_argument_fails_is_a_gap() {
     // The second series of `info` lives for an hour yesterday, and again shortly before the end.
     let source =
         loaded("load 5m\n m 1+1x600\n info{v=\"1\"} 1x600\n info{v=\"2\"} _x300 1x11 _x285 1 stale\n");
-    let (failing, with_gaps) = ("m * on () group_left () info", "m unless on () info{v=\"2\"}");
+    let failing = "m * on () group_left () info";
+    let with_gaps = "m unless on () info{v=\"2\"}";
     assert!(evaluate(&source, failing, NOW_MS - 15 * MINUTE_MS).is_err());
     for call in ["anomaly_upper(_)", "forecast(_, 600)"] {
         let found = values(&source, &call.replace("(_", &format!("({failing}")), NOW_MS);

@@ -317,7 +317,8 @@ fn the_source_s_error_comes_through() {
 fn an_expression_of_the_greatest_height_fits_a_small_stack() {
     let height = quorate_promql::MAX_HEIGHT;
     let nested = |open: &str, close: &str, levels: usize| {
-        let (open, close) = (open.repeat(levels), close.repeat(levels));
+        let open = open.repeat(levels);
+        let close = close.repeat(levels);
         format!("{open}m{close}")
     };
     let queries = [

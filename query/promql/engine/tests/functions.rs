@@ -170,7 +170,8 @@ fn functions_of_each_series_give_the_same_series_by_series() {
     // Add a place that has none of the series.
     apart.push(memory(&[]));
     for func in FUNCTIONS {
-        let (mut is_same, mut named) = (true, Vec::new());
+        let mut is_same = true;
+        let mut named = Vec::new();
         for name in ["m", "h", "b"] {
             let query = call(func, name, &format!("{name}[5m]"), true);
             let of_all = ask(&whole, &query, NOW_MS);
@@ -371,7 +372,8 @@ fn aggregations_see_what_they_need() {
         "x{a=\"2\",job=\"j\"} 1e308x10",
         "x{a=\"3\",job=\"j\"} -1e308x10",
     ];
-    let (whole, reduced) = (memory(&series), Reduced(memory(&series)));
+    let whole = memory(&series);
+    let reduced = Reduced(memory(&series));
     for query in aggregations("x") {
         let expected = ask(&whole, &query, NOW_MS);
         assert!(expected.is_ok(), "{query}: {expected:?}");
@@ -415,7 +417,8 @@ impl Source for Thrice {
 #[test]
 fn only_a_count_takes_several_series_for_one() {
     let series = ["x{a=\"1\"} 5x10", "x{a=\"2\"} 7x10"];
-    let (plain, thrice) = (memory(&series), Thrice(memory(&series)));
+    let plain = memory(&series);
+    let thrice = Thrice(memory(&series));
     for (query, same) in [
         ("count(x)", "3 * count(x)"),
         ("count by (a) ((x))", "3 * count by (a) (x)"),

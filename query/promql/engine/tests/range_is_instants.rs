@@ -55,7 +55,8 @@ proptest! {
     ) {
         let source = storage(&series, i64::MIN, i64::MAX);
         let options = EvalOptions::default();
-        let (start_ms, end_ms) = (-20_000, 700_000);
+        let start_ms = -20_000;
+        let end_ms = 700_000;
         let aggregated = AROUND.iter().map(|around| around.replace('$', "m"));
         for query in VECTORS.iter().map(ToString::to_string).chain(aggregated) {
             let expr = parse(&query).unwrap();

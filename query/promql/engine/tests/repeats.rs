@@ -76,7 +76,8 @@ impl Source for Counting<'_> {
 fn load(storage: &mut dyn TestStorage, with_histograms: bool) {
     let mut all = Vec::new();
     for series in 0..12 {
-        let (a, i) = ((series % 3).to_string(), series.to_string());
+        let a = (series % 3).to_string();
+        let i = series.to_string();
         let labels = Labels::from_pairs([("__name__", "m"), ("a", &a), ("i", &i)]).unwrap();
         let mut samples = SampleColumns::new();
         for second in (series % 5..600).step_by(5) {
@@ -103,7 +104,8 @@ fn evaluate(query: &str, source: &dyn Source, is_range: bool) -> (Evaluated, usi
         source,
         reads: AtomicUsize::new(0),
     };
-    let (expr, options) = (parse(query).unwrap(), EvalOptions::default());
+    let expr = parse(query).unwrap();
+    let options = EvalOptions::default();
     let evaluated = if is_range {
         eval_range(&expr, &source, (100_000, 600_000, 7_000), &options)
     } else {
@@ -134,7 +136,8 @@ fn compare(source: &dyn Source, with_histograms: bool) {
             in_one_place
         };
         for is_range in [true, false] {
-            let (same, apart) = (spelled(template, |_| 0), spelled(template, |place| place));
+            let same = spelled(template, |_| 0);
+            let apart = spelled(template, |place| place);
             let (once, read) = evaluate(&same, source, is_range);
             let (each, _) = evaluate(&apart, source, is_range);
             // NaN isn't equal to itself.

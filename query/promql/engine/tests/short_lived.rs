@@ -48,7 +48,8 @@ impl Source for Pods {
             {
                 continue;
             }
-            let (text, half) = (format!("{pod:04}"), (pod % 2).to_string());
+            let text = format!("{pod:04}");
+            let half = (pod % 2).to_string();
             for (number, more) in more.iter().enumerate() {
                 let pairs = [
                     ("__name__", name),

@@ -111,7 +111,8 @@ impl Source for Noise {
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
         let with_histograms = request.matchers.iter().any(|matcher| matcher.value() == "h");
         let cursor = |number: u64| {
-            let (a, i) = ((number % 7).to_string(), format!("{number:03}"));
+            let a = (number % 7).to_string();
+            let i = format!("{number:03}");
             let name = if with_histograms { "h" } else { "m" };
             let pairs = [("__name__", name), ("a", &a), ("i", &i)];
             Box::new(Cursor {

@@ -206,7 +206,8 @@ impl Clone for BinaryExpr {
 
 impl PartialEq for BinaryExpr {
     fn eq(&self, other: &Self) -> bool {
-        let (mut left, mut right) = (self, other);
+        let mut left = self;
+        let mut right = other;
         loop {
             let same = left.op == right.op
                 && left.rhs == right.rhs

@@ -21,7 +21,8 @@ pub fn unpinned(call: &Call) -> Result<Option<(Expr, At)>, String> {
         return Ok(None);
     };
     let mut expr = argument.clone();
-    let (mut left, mut all_pinned) = (vec![&mut expr], true);
+    let mut left = vec![&mut expr];
+    let mut all_pinned = true;
     while let Some(next) = left.pop() {
         match next {
             Expr::VectorSelector(selector) => all_pinned &= selector.at.take() == Some(at),

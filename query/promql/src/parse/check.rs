@@ -106,7 +106,8 @@ impl Checker<'_> {
 
     fn call(&self, node: &mut Call) -> Result<ValueType, ParseError> {
         let func = node.func;
-        let (listed, found) = (func.arg_types.len(), node.args.len());
+        let listed = func.arg_types.len();
+        let found = node.args.len();
         let (min, max) = match func.variadic {
             Variadic::Fixed => (listed, listed),
             Variadic::UpTo(more) => (listed - 1, listed - 1 + more),
@@ -276,7 +277,8 @@ impl Checker<'_> {
 
     /// Returns the span from the operator to its last modifier.
     fn operator_span(&self, node: &BinaryExpr) -> Span {
-        let (from, to) = (node.lhs.span().end, node.rhs.span().start);
+        let from = node.lhs.span().end;
+        let to = node.rhs.span().start;
         let between = self.query.get(from as usize..to as usize).unwrap_or_default();
         let leading = between.len() - between.trim_start().len();
         let trailing = between.len() - between.trim_end().len();

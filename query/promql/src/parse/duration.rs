@@ -173,7 +173,8 @@ impl DurationExpr {
     fn seconds(&self, context: DurationContext) -> Result<f64, DurationExprError> {
         // Rust's `min` and `max` would hide an argument that is not a number.
         let pick = |choose: fn(f64, f64) -> f64, lhs: &DurationExpr, rhs: &DurationExpr| {
-            let (left, right) = (lhs.seconds(context)?, rhs.seconds(context)?);
+            let left = lhs.seconds(context)?;
+            let right = rhs.seconds(context)?;
             let has_nan = left.is_nan() || right.is_nan();
             Ok(if has_nan { f64::NAN } else { choose(left, right) })
         };
@@ -188,7 +189,8 @@ impl DurationExpr {
             DurationExpr::MinOf { lhs, rhs, .. } => pick(f64::min, lhs, rhs)?,
             DurationExpr::MaxOf { lhs, rhs, .. } => pick(f64::max, lhs, rhs)?,
             DurationExpr::Binary { op, lhs, rhs } => {
-                let (left, right) = (lhs.seconds(context)?, rhs.seconds(context)?);
+                let left = lhs.seconds(context)?;
+                let right = rhs.seconds(context)?;
                 match op {
                     DurationOp::Add => left + right,
                     DurationOp::Sub => left - right,

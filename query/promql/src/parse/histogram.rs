@@ -10,7 +10,9 @@ type Wrong = (usize, String);
 /// Reads `key:value` pairs with spaces between them. Also returns whether the counter reset hint is among them.
 pub(super) fn parse_histogram(text: &str) -> Result<(Histogram, bool), Wrong> {
     let mut histogram = Histogram::default();
-    let (mut offset, mut negative_offset, mut has_hint) = (0, 0, false);
+    let mut offset = 0;
+    let mut negative_offset = 0;
+    let mut has_hint = false;
     let mut at = 0;
     while let Some((start, key, value, next)) = pair(text, at)? {
         let wrong = |what: &str| {

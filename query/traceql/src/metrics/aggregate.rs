@@ -149,7 +149,8 @@ enum OperandColumn {
 impl Layout {
     /// Returns the layout for a plan, or `None` if the function needs more than the stored fields of single spans.
     fn of(plan: &MetricsPlan) -> Option<Layout> {
-        let (program, mut fields) = (&plan.program, Vec::new());
+        let program = &plan.program;
+        let mut fields = Vec::new();
         if matches!(program.function, Function::Compare(_)) {
             return None;
         }
@@ -220,7 +221,8 @@ fn add_traces<S: Source>(
     source: &S,
     admit: Admit<'_, S::Error>,
 ) -> Result<(), S::Error> {
-    let (plan, program) = (table.plan, &table.plan.program);
+    let plan = table.plan;
+    let program = &table.plan.program;
     let mut comparison = match &program.function {
         Function::Compare(compare) => Some((compare, Counter::new(compare.top))),
         _ => None,
@@ -256,7 +258,8 @@ fn add_traces<S: Source>(
 }
 
 fn add_of_trace<E>(table: &mut Table<'_>, trace: &Trace<'_>, at: usize) -> Result<(), E> {
-    let (program, span) = (&table.plan.program, &trace.spans[at]);
+    let program = &table.plan.program;
+    let span = &trace.spans[at];
     let stage = &table.plan.spans.stage;
     let value = |property: &Property| {
         let matched = selects_item_by(stage, property).then(|| trace.matched_place(stage, at));

@@ -61,7 +61,8 @@ impl Counter {
             let kind = i64::from(is_selected);
             let mut values = [LabelValue::Int(kind), scope, LabelValue::Text(key.clone()), value];
             let group = table.group(&values);
-            (values[0], values[3]) = (LabelValue::Int(kind + TOTAL), LabelValue::Nil);
+            values[0] = LabelValue::Int(kind + TOTAL);
+            values[3] = LabelValue::Nil;
             for group in [group, table.group(&values)] {
                 table.add(
                     Place {
@@ -107,7 +108,8 @@ impl Counter {
         // As in Tempo, exemplars belong to totals. The total of the intrinsic `name` is used, because every span counts
         // for it.
         if table.may_keep(span.start_ns) {
-            let (kind, name) = (i64::from(is_selected) + TOTAL, self.intrinsics[0].clone());
+            let kind = i64::from(is_selected) + TOTAL;
+            let name = self.intrinsics[0].clone();
             let group = table.group(&[
                 LabelValue::Int(kind),
                 LabelValue::Nil,

@@ -78,7 +78,8 @@ fn row_bytes(plan: &MetricsPlan) -> usize {
 
 /// The result of a query, from the partial results of sources that have no trace in common.
 pub fn finish(plan: &MetricsPlan, partials: Vec<PartialMetrics>) -> Result<MetricsResult, MetricsError> {
-    let (mut table, program) = (Table::new(plan), &plan.program);
+    let mut table = Table::new(plan);
+    let program = &plan.program;
     // As in Tempo, the count of no spans is a series of zeros.
     if program.by.is_empty() && matches!(program.function, Function::Rate | Function::Count) {
         table.group(&[]);
@@ -107,7 +108,8 @@ pub fn finish(plan: &MetricsPlan, partials: Vec<PartialMetrics>) -> Result<Metri
     for filter in &program.sample_filters {
         apply(*filter, &mut rows, plan.steps.count as usize);
     }
-    let (mut all, mut samples) = (Vec::new(), 0);
+    let mut all = Vec::new();
+    let mut samples = 0;
     for series in rows.into_iter().filter_map(|row| series(plan, row)) {
         samples += series.samples.len();
         all.push(series);
@@ -167,7 +169,8 @@ fn labels(plan: &MetricsPlan, group: &[LabelValue]) -> Vec<(Text, LabelValue)> {
 }
 
 fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, MetricsError> {
-    let (function, steps) = (&plan.program.function, plan.steps.count as usize);
+    let function = &plan.program.function;
+    let steps = plan.steps.count as usize;
     let max_rows = MAX_METRICS_BYTES / row_bytes(plan);
     merged.cells.sort_unstable_by_key(|(place, _)| *place);
     let quantiles = match function {
@@ -175,7 +178,8 @@ fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, Metr
         _ => &[],
     };
     let overall = quantiles_of_all(quantiles, &merged.cells);
-    let (mut rows, mut rest) = (Vec::new(), &merged.cells[..]);
+    let mut rows = Vec::new();
+    let mut rest = &merged.cells[..];
     for (number, group) in (0..).zip(&merged.groups) {
         let cells;
         (cells, rest) = rest.split_at(rest.partition_point(|(place, _)| place.group == number));
@@ -258,7 +262,8 @@ fn quantile(quantile: f64, buckets: impl Iterator<Item = (u8, u64)> + Clone) -> 
             let lower = previous.unwrap_or(upper - 1.0);
             return (lower + (upper - lower) * (rank as f64 / spans as f64)).exp2();
         }
-        (rank, previous) = (rank - spans, Some(upper));
+        rank = rank - spans;
+        previous = Some(upper);
     }
     0.0
 }

@@ -271,7 +271,8 @@ impl<'a> Checker<'a> {
         operation: Arithmetic,
         node: &Node<'_>,
     ) -> Result<Typed, QueryError> {
-        let ((left, left_type), (right, right_type)) = (left, self.of_type(node, Type::Number)?);
+        let (left, left_type) = left;
+        let (right, right_type) = self.of_type(node, Type::Number)?;
         let has_duration = left_type == Type::Duration || right_type == Type::Duration;
         let (operation, found) = match operation {
             _ if !has_duration => (operation, Type::Number),

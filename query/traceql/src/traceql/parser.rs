@@ -198,7 +198,8 @@ impl<'a> Parser<'a> {
         if METRICS_FUNCTIONS.contains(&name) {
             self.metrics_function.get_or_insert((name, start));
             if *self.peek() == Token::Word("by") {
-                let (call, by_start) = (self.node(start, call)?, self.tokens[self.next].1.start);
+                let call = self.node(start, call)?;
+                let by_start = self.tokens[self.next].1.start;
                 self.next += 1;
                 let by = Shape::Call("by", self.arguments(depth)?);
                 return Ok(Shape::Binary(

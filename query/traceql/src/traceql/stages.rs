@@ -104,7 +104,8 @@ impl<'a> Stages<'a> {
                     self.having(right, mirrored(comparison), left)
                 }
                 (_, Some((relation, form))) => {
-                    let (left, right) = (self.stage(left)?, self.stage(right)?);
+                    let left = self.stage(left)?;
+                    let right = self.stage(right)?;
                     Ok(Stage::Structural(Box::new(left), relation, form, Box::new(right)))
                 }
                 _ => Err(self.checker.misplaced(node, STAGE)),

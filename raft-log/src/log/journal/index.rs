@@ -121,12 +121,14 @@ impl Index {
                     run.iter().map(|place| u64::from(place.bytes)).sum::<u64>();
             }
         }
-        let (mut all_live, mut all): (u64, u64) = (live.values().sum(), self.sizes.values().sum());
+        let mut all_live: u64 = live.values().sum();
+        let mut all: u64 = self.sizes.values().sum();
         let closed = self.sizes.iter().take(self.sizes.len().saturating_sub(1));
         let spent = closed.take_while(|(number, size)| {
             let live = live.get(number).copied().unwrap_or(0);
             let is_spent = live <= segment_bytes.max(**size) / 16 || all_live <= all / 3;
-            (all_live, all) = (all_live - live, all - **size);
+            all_live = all_live - live;
+            all = all - **size;
             is_spent
         });
         spent.map(|(number, _)| *number).collect()

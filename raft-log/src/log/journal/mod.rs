@@ -73,7 +73,8 @@ impl JournalDevice {
     /// Reads the journal of a database that [`open_database`](crate::open_database) has opened. A segment is closed
     /// once it has `segment_bytes`. Errors of the kind `InvalidData` mean damage.
     pub fn open(db: Arc<Db>, segment_bytes: u64) -> io::Result<JournalDevice> {
-        let (segments, mut index) = (Segments::of(&db), Index::default());
+        let segments = Segments::of(&db);
+        let mut index = Index::default();
         let mut sync_marker = SyncMarker::open(db.clone())?;
         let last_at = index.replay(&db)?;
         let newest = index.sizes.keys().last().copied();
@@ -173,7 +174,8 @@ impl JournalDevice {
                 end.sync_marker.reached(end.segment + 1, 0);
                 end.sync_marker
                     .write_row(&self.database, vec![set_number(LAST, end.segment + 1)])?;
-                (end.segment, end.length) = (end.segment + 1, 0);
+                end.segment = end.segment + 1;
+                end.length = 0;
                 end.file.insert(file)
             }
         };
@@ -344,9 +346,8 @@ impl LogDevice for JournalDevice {
             .last
             .map_or(0, |last| marks.stored_below().min(last.index + 1));
         let older = stored.first.max(unpurged).unwrap_or(0)..older_end;
-        let (mut next, missing) = (unpurged, |index| {
-            damaged(format!("{log}: entry {index} is missing"))
-        });
+        let mut next = unpurged;
+        let missing = |index| damaged(format!("{log}: entry {index} is missing"));
         for indexes in [older, held].into_iter().filter(|indexes| !indexes.is_empty()) {
             if let Some(next) = next.filter(|next| *next != indexes.start) {
                 return Err(missing(next));

@@ -104,7 +104,8 @@ impl Segments {
                     payload: Bytes::new(),
                 }),
                 _ => {
-                    let (at, path) = (place.at, self.path(place.segment));
+                    let at = place.at;
+                    let path = self.path(place.segment);
                     Err(damaged(format!(
                         "{log}: entry {index} is damaged, at byte {at} of {}",
                         path.display()

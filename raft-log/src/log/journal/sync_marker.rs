@@ -75,7 +75,8 @@ impl SyncMarker {
         };
         let sequence = self.db.latest_sequence_number() + riders.iter().map(count).sum::<u64>();
         database.write(&riders, true)?;
-        (self.synced, self.sequence) = (next, sequence);
+        self.synced = next;
+        self.sequence = sequence;
         self.write_file()
     }
 
@@ -108,7 +109,8 @@ pub fn check_synced(db: &Db, torn: &[TornTail]) -> io::Result<()> {
 
 /// Runs the check and returns the content of the row.
 fn check(db: &Db, torn: &[TornTail]) -> io::Result<Synced> {
-    let (rows, file) = (rows(db)?, Synced::read_file(db.path())?);
+    let rows = rows(db)?;
+    let file = Synced::read_file(db.path())?;
     let row = rows.last().cloned().unwrap_or_default();
     if mutant!("shortened_log_unnoticed") {
         return Ok(row);

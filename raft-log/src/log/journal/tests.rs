@@ -199,11 +199,13 @@ proptest! {
         begin_at in 0..15u64,
         segment_bytes in prop::sample::select(vec![1, 500, 100_000]),
     ) {
-        let (dir, model) = (scratch(), MemDisk::new().mount());
+        let dir = scratch();
+        let model = MemDisk::new().mount();
         let (mut device, mut db) = open(dir.path(), segment_bytes).unwrap();
         let key = |group| LogKey { group, replica: 7 };
         for (term, (what, group, count, bytes)) in (1..).zip(steps) {
-            let (log, now) = (key(group), model.recover(key(group)).unwrap());
+            let log = key(group);
+            let now = model.recover(key(group)).unwrap();
             let first = now.purged.map_or(0, |purged| purged.index + 1);
             let end = now.last.map_or(first, |last| last.index + 1);
             let mut ops = Vec::new();
@@ -427,7 +429,8 @@ proptest! {
 #[test]
 fn a_label_that_looks_like_a_record_does_not_make_a_torn_tail_damage() {
     let dir = scratch();
-    let (device, mut framed) = (filled_with(dir.path(), 1), Vec::new());
+    let device = filled_with(dir.path(), 1);
+    let mut framed = Vec::new();
     format::frame(b"a label", 0, &mut framed);
     framed.extend([1; 100]);
     let entry = Record {
@@ -445,8 +448,10 @@ fn a_label_that_looks_like_a_record_does_not_make_a_torn_tail_damage() {
 
 #[test]
 fn segments_of_a_version_that_records_no_lengths_are_taken_over() {
-    let (dir, ahead) = (scratch(), scratch());
-    let (device, written) = (filled_with(dir.path(), 3), filled(ahead.path()));
+    let dir = scratch();
+    let ahead = scratch();
+    let device = filled_with(dir.path(), 3);
+    let written = filled(ahead.path());
     // Simulate that version: it writes up to segment 5 and removes the first, and leaves the row and the file as they
     // are.
     for number in 2..=5 {

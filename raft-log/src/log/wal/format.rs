@@ -138,7 +138,8 @@ pub(in crate::log) fn place_of(begin: u64, offset: usize) -> u64 {
 
 /// Reads `bytes` of a record, starting at the [file offset](place_of) `at`. No checksum is verified.
 pub(in crate::log) fn read_content(file: &File, mut at: u64, bytes: usize) -> io::Result<Vec<u8>> {
-    let (mut content, mut done) = (vec![0; bytes], 0);
+    let mut content = vec![0; bytes];
+    let mut done = 0;
     while done < bytes {
         let piece = room(at).min(bytes - done);
         file.read_exact_at(&mut content[done..done + piece], at)?;
@@ -163,7 +164,9 @@ pub(in crate::log) fn for_each_record(
             ))
         }
     };
-    let (mut blocks, mut record, mut begun) = (Blocks::of(file), Vec::new(), None);
+    let mut blocks = Blocks::of(file);
+    let mut record = Vec::new();
+    let mut begun = None;
     while let Some((block_at, block)) = blocks.next()? {
         let mut from = 0;
         while from < block.len() && from + HEADER <= BLOCK {
@@ -196,7 +199,8 @@ mod tests {
     fn a_record_is_found_wherever_in_a_block_it_begins() {
         let long: Vec<u8> = (0..2 * BLOCK + 9).map(|at| (at % 251) as u8).collect();
         for left in 0..20 {
-            let (file, mut framed) = (tempfile::tempfile().unwrap(), Vec::new());
+            let file = tempfile::tempfile().unwrap();
+            let mut framed = Vec::new();
             let mut written = Vec::new();
             for record in [&long[..BLOCK - HEADER - left], &long] {
                 let length = file.metadata().unwrap().len();

@@ -340,7 +340,8 @@ fn torn_fragment(block: &[u8], from: usize) -> Option<usize> {
 /// Whether some bytes after `from` never reached the disk. Pages, or additions to a page, that were lost read as zeros
 /// up to the end of a sector at least.
 fn lacks_bytes(block: &[u8], from: usize) -> bool {
-    let (before, first) = (from / SECTOR * SECTOR, from % SECTOR);
+    let before = from / SECTOR * SECTOR;
+    let first = from % SECTOR;
     let mut sectors = block.get(before..).unwrap_or_default().chunks(SECTOR);
     let rest_of_first = sectors.next().and_then(|sector| sector.get(first..));
     rest_of_first.into_iter().chain(sectors).any(|sector| {

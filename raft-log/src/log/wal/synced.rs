@@ -37,7 +37,8 @@ impl Synced {
     pub(in crate::log) fn decode(bytes: &[u8]) -> Option<Synced> {
         let (serial, rest) = bytes.get(1..)?.split_first_chunk()?;
         let lengths = rest.as_chunks::<12>().0.iter().filter_map(|pair| {
-            let (segment, length) = (pair.first_chunk()?, pair.last_chunk()?);
+            let segment = pair.first_chunk()?;
+            let length = pair.last_chunk()?;
             Some((u32::from_le_bytes(*segment), u64::from_le_bytes(*length)))
         });
         let synced = Synced {

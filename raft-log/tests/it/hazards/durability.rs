@@ -169,7 +169,8 @@ async fn a_log_that_contradicts_an_installed_snapshot_is_dropped_at_open() {
     cluster.commit("one").await;
     cluster.converge(&[1, 2, 3]).await;
     let status = cluster.group(old).status();
-    let (term, last) = (status.term, status.last_log.unwrap());
+    let term = status.term;
+    let last = status.last_log.unwrap();
     cluster.power_cut(old, 0).await;
     let rest = cluster.others(old);
     let leader = cluster.leader_among(&rest).await;
@@ -237,7 +238,8 @@ async fn a_replica_follows_no_leader_that_lacks_its_committed_entries() {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     let kept = cluster.commit("first").await;
     cluster.converge(&[1, 2, 3]).await;
-    let (restored, away) = (cluster.others(leader)[0], cluster.others(leader)[1]);
+    let restored = cluster.others(leader)[0];
+    let away = cluster.others(leader)[1];
     cluster.power_cut(away, 0).await;
     for lost in ["lost 1", "lost 2", "lost 3"] {
         cluster.commit(lost).await;

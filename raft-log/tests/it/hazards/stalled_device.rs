@@ -23,7 +23,8 @@ async fn with_stall_timeout(nodes: u64, stall_ms: u64, abort_ms: u64) -> (Cluste
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_disk_hangs_hands_over_and_recovers() {
     let (cluster, leader) = with_stall_timeout(3, 400, 600_000).await;
-    let (group, log) = (cluster.group(leader), cluster.log(leader));
+    let group = cluster.group(leader);
+    let log = cluster.log(leader);
     let mut stalled = log.stalled();
     cluster.disk(leader).hold_syncs();
     // This proposal is in flight when the disk hangs. The followers may commit it, but it must not wait forever here.

@@ -66,7 +66,8 @@ impl<R: AsyncRuntime> Cluster<R> {
     /// Adds an empty node with a replica, not started.
     pub fn add(&mut self, node: Node, replica: ReplicaId) {
         self.hub.home(GROUP, replica, node);
-        let (disk, machine_disk) = (MemDisk::new(), MachineDisk::default());
+        let disk = MemDisk::new();
+        let machine_disk = MachineDisk::default();
         self.nodes.insert(
             node,
             NodeState {
@@ -129,7 +130,8 @@ impl<R: AsyncRuntime> Cluster<R> {
     }
 
     async fn start_with(&mut self, node: Node, config: GroupConfig) -> Result<(), OpenError> {
-        let (fatals, group_fatals) = (self.fatals.clone(), self.group_fatals.clone());
+        let fatals = self.fatals.clone();
+        let group_fatals = self.group_fatals.clone();
         let contradicted = self.contradicted.clone();
         let hooks = Hooks {
             on_contradiction: Arc::new(move |_, replica, _| {

@@ -240,13 +240,15 @@ impl<R: AsyncRuntime> Network for Link<R> {
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, NetworkError>>, NetworkError>> {
         self.hub.opened_streams.fetch_add(1, SeqCst);
         self.hub.lanes.lock().insert(lane);
-        let (hub, from) = (self.hub.clone(), self.node);
+        let hub = self.hub.clone();
+        let from = self.node;
         async move {
             let (to, log) = hub.reach(from, target)?;
             let stalled = hub.state.lock().bulk_stalled.subscribe();
             let passing = hub.clone();
             let requests = requests.then(move |request| {
-                let (mut stalled, hub) = (stalled.clone(), passing.clone());
+                let mut stalled = stalled.clone();
+                let hub = passing.clone();
                 async move {
                     let sent = |appends: &mut BTreeMap<_, u64>| *appends.entry((from, to)).or_default() += 1;
                     hub.state.lock().appends.send_modify(sent);
@@ -292,7 +294,8 @@ impl<R: AsyncRuntime> Network for Link<R> {
         payload: Bytes,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, NetworkError>> {
-        let (hub, from) = (self.hub.clone(), self.node);
+        let hub = self.hub.clone();
+        let from = self.node;
         async move {
             hub.state.lock().recorded.push((target, kind, payload.clone()));
             if hub.state.lock().lost.contains(&kind) {
@@ -325,7 +328,8 @@ impl<R: AsyncRuntime> Network for Link<R> {
         header: Bytes,
         frames: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Bytes, NetworkError>> {
-        let (hub, from) = (self.hub.clone(), self.node);
+        let hub = self.hub.clone();
+        let from = self.node;
         async move {
             let (to, log) = hub.reach(from, target)?;
             let gate = hub.state.lock().snapshot_gate.subscribe();

@@ -46,7 +46,8 @@ impl ArchivedDay {
 
     /// Reads what [`Self::encode`] has written.
     pub fn decode(reader: &mut Reader<'_>) -> Option<Self> {
-        let (item, min_ms) = (ItemRef::decode(reader)?, reader.varint_i64()?);
+        let item = ItemRef::decode(reader)?;
+        let min_ms = reader.varint_i64()?;
         Some(Self {
             item,
             min_ms,
@@ -84,7 +85,8 @@ impl Listing {
 
     /// Reads what [`Self::encode`] has written.
     pub fn decode(reader: &mut Reader<'_>) -> Option<Self> {
-        let (day, as_of) = (reader.varint_i64()?, reader.varint()?);
+        let day = reader.varint_i64()?;
+        let as_of = reader.varint()?;
         let flags = reader.u8().filter(|flags| *flags < 4)?;
         Some(Self {
             day,

@@ -96,6 +96,7 @@ fn matcher(reader: &mut Reader<'_>) -> Result<Matcher, EntryError> {
         Some(3) => MatchOp::Nre,
         _ => return Err(malformed("deletion", "it has an unknown matcher")),
     };
-    let (name, value) = (text(reader)?, text(reader)?);
+    let name = text(reader)?;
+    let value = text(reader)?;
     Matcher::new(op, &name, &value).map_err(|_| malformed("deletion", "it has an invalid regular expression"))
 }

@@ -91,8 +91,10 @@ impl DeltaRows {
     /// Returns the rows sorted by time, or `None` if they already are.
     pub(super) fn sorted(&self) -> Option<DeltaRows> {
         let count = self.is_unsorted.then_some(self.count)?;
-        let (mut reader, mut intervals) = (Reader::new(&self.bytes), Reader::new(&self.intervals));
-        let (mut rows, mut timestamp_ms) = (Vec::new(), 0i64);
+        let mut reader = Reader::new(&self.bytes);
+        let mut intervals = Reader::new(&self.intervals);
+        let mut rows = Vec::new();
+        let mut timestamp_ms = 0i64;
         for _ in 0..count {
             let references = [reader.varint()?, reader.varint()?];
             timestamp_ms = timestamp_ms.wrapping_add(reader.varint_i64()?);
@@ -149,9 +151,12 @@ pub(super) fn decode<'a>(reader: &mut Reader<'a>, ordinals: u64) -> Result<Vec<D
         coded if coded & 1 == 1 && coded >> 1 < ordinals => Ok(coded >> 1 | ORDINAL_BIT),
         _ => Err(malformed("part", "a delta names a series that cannot exist")),
     };
-    let (mut rows, mut scratch, mut timestamp_ms) = (Vec::new(), Vec::new(), 0i64);
+    let mut rows = Vec::new();
+    let mut scratch = Vec::new();
+    let mut timestamp_ms = 0i64;
     for _ in 0..reader.varint().ok_or_else(truncated)? {
-        let (series, hidden_series) = (reference(reader)?, reference(reader)?);
+        let series = reference(reader)?;
+        let hidden_series = reference(reader)?;
         timestamp_ms = timestamp_ms.wrapping_add(reader.varint_i64().ok_or_else(truncated)?);
         let value = match reader.bytes().ok_or_else(truncated)? {
             [] => Value::Float(u64::from_le_bytes(reader.array().ok_or_else(truncated)?)),

@@ -58,10 +58,12 @@ pub(super) fn decode<'a>(
     ordinals: u64,
 ) -> Result<ExemplarsAndMetadata<'a>, EntryError> {
     let truncated = || malformed("part", "its exemplars are truncated or malformed");
-    let (mut exemplars, mut metadata) = (Vec::new(), Vec::new());
+    let mut exemplars = Vec::new();
+    let mut metadata = Vec::new();
     for _ in 0..reader.varint().ok_or_else(truncated)? {
         let mut exemplar = StoredExemplar::decode(reader).ok_or_else(truncated)?;
-        let (series, ordinal) = (exemplar.series >> 1, exemplar.series & 1 != 0);
+        let series = exemplar.series >> 1;
+        let ordinal = exemplar.series & 1 != 0;
         let known = if ordinal { series < ordinals } else { series > 0 };
         if !known {
             return Err(malformed("part", "an exemplar names a series that cannot exist"));

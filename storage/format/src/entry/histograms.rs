@@ -109,7 +109,8 @@ pub(super) fn decode<'a>(
     let mut scratch = Vec::new();
     for _ in 0..groups {
         let head = reader.varint().ok_or_else(truncated)?;
-        let (length, ordinal) = (head >> 1, head & 1 != 0);
+        let length = head >> 1;
+        let ordinal = head & 1 != 0;
         let step = reader.varint_i64().ok_or_else(truncated)?;
         let expected = &mut expected[usize::from(ordinal)];
         let series = expected.wrapping_add(step as u64);

@@ -405,7 +405,8 @@ proptest! {
         (0..floats).for_each(|t| part.known(1, t, 3.0));
         let mut expected = Vec::new();
         for (known, series, timestamp, bits, trace) in exemplars {
-            let (value, trace) = (f64::from_bits(bits), Labels::from_pairs([("trace_id", trace)]).unwrap());
+            let value = f64::from_bits(bits);
+            let trace = Labels::from_pairs([("trace_id", trace)]).unwrap();
             let series = if known {
                 part.known_exemplar(series + 1, timestamp, value, &trace);
                 SeriesRef::Id(series + 1)
@@ -416,7 +417,8 @@ proptest! {
             expected.push((series, timestamp, bits, trace));
         }
         for (family, kind, help, unit) in &families {
-            let (help, unit) = (help.clone(), unit.clone());
+            let help = help.clone();
+            let unit = unit.clone();
             part.metadata(family, &Metadata { kind: MetricType::ALL[*kind], help, unit });
         }
         let bytes = part.finish();

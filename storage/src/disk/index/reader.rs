@@ -392,7 +392,8 @@ impl<'a> IndexBlockReader<'a> {
         let mut visit_row = |row: &[u8]| {
             let mut reader = rows::open(row)?;
             while !reader.is_empty() {
-                let (value, postings) = (reader.bytes().ok_or(MALFORMED)?, reader.bytes().ok_or(MALFORMED)?);
+                let value = reader.bytes().ok_or(MALFORMED)?;
+                let postings = reader.bytes().ok_or(MALFORMED)?;
                 if value.starts_with(prefix.as_bytes()) && visit(text(Some(value))?, postings)?.is_break() {
                     return Ok(ControlFlow::Break(()));
                 }

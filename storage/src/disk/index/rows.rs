@@ -271,7 +271,8 @@ pub(crate) fn each_series_of(
     if key.first() != Some(&KIND_SERIES) {
         return Ok(());
     }
-    let ((series, mut labels), mut buffer) = (decode_series(row)?, Vec::new());
+    let (series, mut labels) = decode_series(row)?;
+    let mut buffer = Vec::new();
     for (at, one) in series.iter().enumerate() {
         labels.write(at, &mut buffer).ok_or(MALFORMED)?;
         visit(one.id, &Labels::from_canonical(&buffer).map_err(|_| MALFORMED)?);

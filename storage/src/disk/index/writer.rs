@@ -105,7 +105,9 @@ impl<'l> Pairs<'l> {
     /// Notes the pairs of the series of a series row, and encodes the row.
     fn add_row(&mut self, number: u32, series: &'l [(EndedSeries, Labels)]) -> Vec<u8> {
         let first = number * ROW_SERIES;
-        let (mut of_row, mut lists, mut list) = (Vec::new(), Vec::new(), Vec::new());
+        let mut of_row = Vec::new();
+        let mut lists = Vec::new();
+        let mut list = Vec::new();
         for (position, (_, labels)) in (first..).zip(series) {
             list.clear();
             for label in canonical_pairs(labels.as_bytes()) {
@@ -143,7 +145,8 @@ impl<'l> Pairs<'l> {
         });
         put(&[KIND_NAMES], &names)?;
         by_name.order_by_cached_key(|pairs| rows::postings_key(pairs[0].label.name, b""));
-        let (mut entries, mut postings) = (Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut postings = Vec::new();
         for pairs in by_name {
             let mut close = |first: LabelPair<'_>, entries: &mut Vec<u8>| {
                 let row = rows::row(|out| out.append(entries));

@@ -36,7 +36,8 @@ pub(crate) fn name_of_day(time_ms: i64) -> String {
 
 /// The error for the days from the first time to the second.
 pub(crate) fn unreadable(shard: u32, (first_ms, last_ms): (i64, i64), cause: ArchiveError) -> StorageError {
-    let (first, last) = (name_of_day(first_ms), name_of_day(last_ms));
+    let first = name_of_day(first_ms);
+    let last = name_of_day(last_ms);
     let days = if first == last {
         first
     } else {
@@ -151,7 +152,8 @@ impl<'a> ArchivedCursor<'a> {
             let frame = cursor.load()?.clone();
             let mut rest = &frame.0[..];
             while let Some((_, after)) = take_row(rest).filter(|((key, _), _)| *key <= target) {
-                (cursor.offset, rest) = (frame.0.len() - rest.len(), after);
+                cursor.offset = frame.0.len() - rest.len();
+                rest = after;
             }
         }
         cursor.set_key();
@@ -163,7 +165,8 @@ impl<'a> ArchivedCursor<'a> {
     }
 
     fn load(&mut self) -> Result<&Frame, StorageError> {
-        let (rows, number) = (self.rows, self.number);
+        let rows = self.rows;
+        let number = self.number;
         match &mut self.frame {
             Some(frame) => Ok(frame),
             none => {
@@ -191,7 +194,8 @@ impl<'a> ArchivedCursor<'a> {
     }
 
     pub(super) fn value(&mut self) -> Result<&[u8], StorageError> {
-        let (rows, offset) = (self.rows, self.offset);
+        let rows = self.rows;
+        let offset = self.offset;
         let row = take_row(&self.load()?.0[offset..]);
         let malformed = || rows.failed(ArchiveError::Lost("a frame is malformed".into()));
         row.map(|((_, value), _)| value).ok_or_else(malformed)
@@ -203,7 +207,9 @@ impl<'a> ArchivedCursor<'a> {
         let left = take_row(&frame.0[offset..]).map_or(0, |(_, rest)| rest.len());
         self.offset = frame.0.len() - left;
         if left == 0 {
-            (self.number, self.frame, self.offset) = (self.number + 1, None, 0);
+            self.number = self.number + 1;
+            self.frame = None;
+            self.offset = 0;
         }
         self.set_key();
         Ok(())

@@ -121,7 +121,8 @@ impl RowGroupReader {
         window_ms: RangeInclusive<i64>,
         mut visit: impl FnMut(&Arc<[i64]>, &[u8]) -> Result<(), StorageError>,
     ) -> Result<(), StorageError> {
-        let (start_ms, end_ms) = (*window_ms.start(), *window_ms.end());
+        let start_ms = *window_ms.start();
+        let end_ms = *window_ms.end();
         if kind == RowGroupKind::Histograms && block.histogram_row_groups == 0 {
             return Ok(());
         }

@@ -122,7 +122,8 @@ impl BlockWriter {
         timestamps: &[i64],
         bits: &[u64],
     ) -> Result<(), StorageError> {
-        let (mut timestamps, mut bits) = (timestamps, bits);
+        let mut timestamps = timestamps;
+        let mut bits = bits;
         let window_ms = window_ms(timestamps);
         while !timestamps.is_empty() {
             let end = column_end(timestamps, window_ms);
@@ -138,7 +139,8 @@ impl BlockWriter {
             if self.values.open.is_full() {
                 self.close_values()?;
             }
-            (timestamps, bits) = (&timestamps[end..], &bits[end..]);
+            timestamps = &timestamps[end..];
+            bits = &bits[end..];
         }
         Ok(())
     }
@@ -151,7 +153,8 @@ impl BlockWriter {
         timestamps: &[i64],
         histograms: &[Arc<Histogram>],
     ) -> Result<(), StorageError> {
-        let (mut timestamps, mut histograms) = (timestamps, histograms);
+        let mut timestamps = timestamps;
+        let mut histograms = histograms;
         let window_ms = window_ms(timestamps);
         while !timestamps.is_empty() {
             let end = column_end(timestamps, window_ms).min(column_len(histograms));
@@ -168,7 +171,8 @@ impl BlockWriter {
             if self.histograms.open.is_full() {
                 self.close_histograms()?;
             }
-            (timestamps, histograms) = (&timestamps[end..], &histograms[end..]);
+            timestamps = &timestamps[end..];
+            histograms = &histograms[end..];
         }
         Ok(())
     }

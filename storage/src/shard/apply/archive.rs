@@ -22,7 +22,8 @@ impl State {
     pub(super) fn open_archive(&mut self, before_ms: i64) {
         // A meta row that lists archived days must have a removal time, so ignore the entry without one.
         if self.clock.removal_ms.is_some() {
-            let (index, now_ms) = (self.next_index(), self.clock.expiry_ms());
+            let index = self.next_index();
+            let now_ms = self.clock.expiry_ms();
             Arc::make_mut(&mut self.archived).open(index, before_ms, now_ms);
         }
     }
@@ -85,7 +86,8 @@ impl Shard {
             if !state.archived.is_used() || !Arc::make_mut(&mut state.archived).list(index, listing) {
                 continue;
             }
-            let ((start_ms, end_ms), in_memory) = (window_of(listing.day), durable_index < listing.as_of);
+            let (start_ms, end_ms) = window_of(listing.day);
+            let in_memory = durable_index < listing.as_of;
             match windows
                 .last_mut()
                 .filter(|last| last.1.saturating_add(1) == start_ms)

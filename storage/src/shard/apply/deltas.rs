@@ -203,7 +203,8 @@ impl PartRun<'_> {
 /// The sum of two encoded histograms, if there is one that can be stored.
 fn sum_of(before: &[u8], delta: &[u8]) -> Result<Option<Histogram>, ChunkError> {
     let decode = |bytes| Histogram::decode(bytes).map_err(|_| ChunkError::Malformed);
-    let (mut sum, delta) = (decode(before)?, decode(delta)?);
+    let mut sum = decode(before)?;
+    let delta = decode(delta)?;
     // Adding histograms with different custom bounds would keep only the common bounds, permanently.
     let is_added = sum.sum.is_finite() && sum.custom_values == delta.custom_values && sum.add(&delta).is_ok();
     sum.counter_reset_hint = CounterResetHint::Unknown;

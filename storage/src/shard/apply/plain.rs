@@ -24,7 +24,8 @@ pub(super) fn append_plain(
 ) -> usize {
     // A reference that is an ordinal and not an id finds no head.
     let ids = &columns.refs[..];
-    let (timestamps, values) = (&columns.timestamps[..ids.len()], &columns.values[..ids.len()]);
+    let timestamps = &columns.timestamps[..ids.len()];
+    let values = &columns.values[..ids.len()];
     // A sample at a time that ended series may have must be compared with theirs, so leave it to the slow path.
     let rules = Rules {
         watermark_ms: rules.watermark_ms.max(rules.ended_ms.saturating_add(1)),

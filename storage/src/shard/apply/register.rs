@@ -109,7 +109,8 @@ fn register_any(state: &mut State, part: &PartView<'_>, room: u64) -> Result<Ser
 /// is new or not. One with only old samples doesn't count.
 fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Result<SeriesIds, LabelError> {
     let times = newest_times(part, &state.columns, state.accepted_ms(part.tenant));
-    let (table, activity): (&mut SeriesTable, &mut Activity) = (&mut state.table, &mut state.activity);
+    let table: &mut SeriesTable = &mut state.table;
+    let activity: &mut Activity = &mut state.activity;
     let first_new = table.next_id();
     let mut activated = RoaringBitmap::new();
     let admit = |ordinal: usize, id: u64| {

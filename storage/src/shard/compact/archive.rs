@@ -80,7 +80,8 @@ fn local_days<'a>(
 
 /// The cursors of the days that are due.
 fn due(meta: &ShardMeta, before_ms: Option<i64>) -> BTreeSet<i64> {
-    let (archived, watermarks) = (&meta.archived, Watermarks::of(meta));
+    let archived = &meta.archived;
+    let watermarks = Watermarks::of(meta);
     let is_closed = |day: &i64| window_of(*day).1 < archived.closed_ms;
     let mut due = BTreeSet::from_iter(local_days(meta, &meta.blocks, before_ms).filter(is_closed));
     let blocks = Vec::from_iter(archived.days.values().map(block_of));
@@ -115,8 +116,10 @@ impl Archiver {
         day: i64,
         writer: &mut dyn ItemWriter,
     ) -> Result<Option<Listing>, StorageError> {
-        let (shard, meta) = (&self.0, &begun.meta);
-        let (blocks, old) = (blocks_of(meta, day), meta.archived.days.get(&day));
+        let shard = &self.0;
+        let meta = &begun.meta;
+        let blocks = blocks_of(meta, day);
+        let old = meta.archived.days.get(&day);
         let rows = ArchivedRows::open(&shard.archive, shard.key.shard, old.copied().as_slice())?;
         // Dropping `merged` deletes the merged rows.
         let merged = shard.replacement(begun, blocks);

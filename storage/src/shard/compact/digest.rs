@@ -15,7 +15,8 @@ use crate::head::histogram_head::encoded;
 /// Returns a hash of everything that may have changed the day since the last opening entry. `retired` are the day's
 /// series whose tenant the replica has forgotten, which means that it counts their expired samples too.
 fn basis(inputs: &Inputs<'_>, day: i64, retired: &RoaringBitmap) -> u64 {
-    let (meta, window_ms) = (inputs.meta, window_of(day));
+    let meta = inputs.meta;
+    let window_ms = window_of(day);
     let archived = &meta.archived;
     let watermarks = meta
         .retentions
@@ -49,9 +50,11 @@ pub(super) fn of_day(
     retired: &RoaringBitmap,
     stop: &dyn Fn() -> bool,
 ) -> Result<Option<Digest>, StorageError> {
-    let (shard, mut sum) = (inputs.shard, 0_u64);
+    let shard = inputs.shard;
+    let mut sum = 0_u64;
     let mut retired_here = RoaringBitmap::new();
-    let (mut floats, mut histograms) = (SampleColumns::new(), Vec::new());
+    let mut floats = SampleColumns::new();
+    let mut histograms = Vec::new();
     for (block, kind) in inputs
         .blocks
         .iter()

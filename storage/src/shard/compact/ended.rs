@@ -25,10 +25,8 @@ impl Shard {
         let (Some(meta), Some(first_ms), Some(last_ms)) = (&flushed.meta, first_ms, last_ms) else {
             return Ok(all);
         };
-        let (index, metrics) = (
-            self.disk_index(flushed).uncached(),
-            Arc::make_mut(&mut all.metrics),
-        );
+        let index = self.disk_index(flushed).uncached();
+        let metrics = Arc::make_mut(&mut all.metrics);
         for tenant in index.tenants() {
             let watermark_ms = meta.retentions.watermark_ms(tenant, &meta.clock);
             let selection = Selection::within((first_ms.max(watermark_ms), last_ms), &meta.ended.deleted);

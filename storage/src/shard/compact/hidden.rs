@@ -146,7 +146,8 @@ impl Shard {
 
     /// The blocks that may hold hidden samples.
     fn candidates(&self, meta: &ShardMeta, tombstones: &Tombstones, urgency: Urgency) -> Vec<Block> {
-        let (watermarks, affected) = (Watermarks::of(meta), tombstones.affect(&meta.blocks));
+        let watermarks = Watermarks::of(meta);
+        let affected = tombstones.affect(&meta.blocks);
         let expiries = self.expiries.lock();
         let has_expired = |g: &Block| {
             let known = expiries.0.get(&g.number);
@@ -238,7 +239,8 @@ fn find_hidden(
             if inputs.flushed.series_key(series).is_none() {
                 return Ok(ScanOutcome::Hidden);
             }
-            let (mask, watermark_ms) = (inputs.mask(series), inputs.watermark_ms(series));
+            let mask = inputs.mask(series);
+            let watermark_ms = inputs.watermark_ms(series);
             while scan.peek().is_some_and(|column| column.series == series) {
                 let (times, bytes) = scan.take_times()?;
                 let is_deleted = !mask.is_empty() && times.iter().any(|t| mask.hides(block.number, *t));

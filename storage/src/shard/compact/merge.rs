@@ -54,10 +54,8 @@ impl<'a> Inputs<'a> {
 
     /// All inputs, the oldest first.
     fn sources(&self) -> impl Iterator<Item = (Source<'a>, &'a Block)> + use<'a> {
-        let (archived, db) = (
-            self.archived.map(|rows| (Source::Archived(rows), &rows.block)),
-            &*self.shard.db,
-        );
+        let archived = self.archived.map(|rows| (Source::Archived(rows), &rows.block));
+        let db = &*self.shard.db;
         archived
             .into_iter()
             .chain(self.blocks.iter().map(move |block| (Source::Local(db), block)))
@@ -143,7 +141,8 @@ fn merge_histograms(
     pace: &mut dyn FnMut(u64) -> ControlFlow<()>,
 ) -> Result<ControlFlow<()>, StorageError> {
     let mut scans = scans(inputs, RowGroupKind::Histograms)?;
-    let (mut merged, mut one): (Vec<HistogramSample>, Vec<HistogramSample>) = (Vec::new(), Vec::new());
+    let mut merged: Vec<HistogramSample> = Vec::new();
+    let mut one: Vec<HistogramSample> = Vec::new();
     while let Some(key) = next_series(inputs, &mut scans)? {
         let watermark_ms = inputs.watermark_ms(key.series);
         let masks = inputs.masks(key.series);

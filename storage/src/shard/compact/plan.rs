@@ -150,8 +150,11 @@ mod tests {
     /// Makes backups during one day, each after four flushes. Returns the bytes uploaded for each byte flushed, and the
     /// most blocks that there were.
     fn day_of_backups(count: u64) -> (f64, usize) {
-        let (mut all, mut numbers, mut backups) = (Vec::new(), 0.., Backups::default());
-        let (mut uploaded, mut max) = (0, 0);
+        let mut all = Vec::new();
+        let mut numbers = 0..;
+        let mut backups = Backups::default();
+        let mut uploaded = 0;
+        let mut max = 0;
         for flush in 1..=4 * count {
             all.push(block(numbers.next().unwrap(), Level::Flush, 0, 1));
             max = max.max(all.len());

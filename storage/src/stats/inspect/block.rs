@@ -71,7 +71,8 @@ pub(super) fn check(
 
 impl Pass<'_> {
     fn read_times(&mut self, problems: &mut Problems<'_>) -> Result<(), StorageError> {
-        let (known, number) = (self.known, self.block.number);
+        let known = self.known;
+        let number = self.block.number;
         let mut range = chunk_range(known.key, number);
         range.from.push(KIND_TIMES);
         scan(known.db, known.key.shard, &range, |key, value| {
@@ -102,7 +103,8 @@ impl Pass<'_> {
         kind: RowGroupKind,
         problems: &mut Problems<'_>,
     ) -> Result<(), StorageError> {
-        let (known, number) = (self.known, self.block.number);
+        let known = self.known;
+        let number = self.block.number;
         let range = row_group_range(known.key, number, kind);
         scan(known.db, known.key.shard, &range, |key, value| {
             match kind {

@@ -91,7 +91,8 @@ fn check_index(
     }) {
         let read = index_block.check_rows().and_then(|()| {
             index_block.each(Selection::within(ALL_TIME, &none), |mut found| {
-                let (series, id) = (found.series, u64::from(found.series.id));
+                let series = found.series;
+                let id = u64::from(found.series.id);
                 let state = SeriesState {
                     oldest_ms: series.oldest_ms,
                     newest_ms: series.newest_ms,

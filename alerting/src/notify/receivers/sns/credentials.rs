@@ -26,7 +26,8 @@ pub(super) struct SigV4 {
 
 impl SigV4 {
     pub(super) fn read(keys: &mut Keys<'_>) -> SigV4 {
-        let (access_key, secret_key) = (keys.string("access_key"), keys.secret("secret_key"));
+        let access_key = keys.string("access_key");
+        let secret_key = keys.secret("secret_key");
         if access_key.is_some() != secret_key.is_some() {
             keys.error("give both access_key and secret_key, or neither");
         }

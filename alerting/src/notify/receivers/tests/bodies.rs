@@ -364,7 +364,8 @@ fn requests_are_signed_anew_in_each_attempt() {
             "http://h/send?access_token=hush-hush&timestamp=1700000000000&sign=%2B4iV1eJzD5GbFKxSyK6Vf5kl7hvIvbTzyJz2jLWqfrs%3D"
         ]
     );
-    let (config, service) = (read(&usual_file("aliyun_sms", "")), Service::default());
+    let config = read(&usual_file("aliyun_sms", ""));
+    let service = Service::default();
     let [first, second] =
         [START, START + 1_000].map(|now_ms| service.attempt_at(&config, &of_team("db"), now_ms));
     assert_ne!(

@@ -249,7 +249,8 @@ fn a_route_has_at_most_100_labels() {
 
 #[test]
 fn what_is_inherited_is_bounded() {
-    let (large, many) = ("x".repeat(500_000), "{},".repeat(600));
+    let large = "x".repeat(500_000);
+    let many = "{},".repeat(600);
     let integrations = format!(
         "global: {{slack_api_url: 'http://h/{large}'}}\nroute: {{receiver: r}}\nreceivers: [{{name: r, slack_configs: [{many}]}}]"
     );

@@ -93,10 +93,8 @@ fn an_error_is_short_and_quotes_no_secret() {
 
 #[test]
 fn wechat_replaces_an_old_token_within_the_attempt() {
-    let (config, service) = (
-        read(&usual_file("wechat", "api_url: 'http://h'")),
-        Service::default(),
-    );
+    let config = read(&usual_file("wechat", "api_url: 'http://h'"));
+    let service = Service::default();
     let ask = "http://h/gettoken?corpid=c&corpsecret=hush-hush";
     let with = |token| format!("http://h/message/send?access_token={token}");
     assert_eq!(service.attempt(&config, &of_team("db")).urls(), [ask, &with("T")]);

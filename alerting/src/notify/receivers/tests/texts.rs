@@ -62,7 +62,8 @@ fn a_long_text_says_how_many_alerts_it_leaves_out() {
         ("opsgenie", "/description", 25_000),
     ] {
         let sent = send(&usual_file(kind, ""), &notification);
-        let (text, bytes) = (sent.text(pointer), sent.last().body.len());
+        let text = sent.text(pointer);
+        let bytes = sent.last().body.len();
         let shown = text.matches("pod-").count();
         assert!(
             (max_body_bytes * 2 / 3..=max_body_bytes).contains(&bytes),

@@ -76,7 +76,8 @@ impl<'a> Chain<'a> {
         }
         for node in items {
             let mut plugin = Fields::of(node, fields.diagnostics());
-            let (id, mut config) = (plugin.text("id"), section(&mut plugin, "config"));
+            let id = plugin.text("id");
+            let mut config = section(&mut plugin, "config");
             let priority = plugin.read("priority", str::parse).unwrap_or_default();
             match read_step(&id, &mut config) {
                 Some(Step::Nothing) => {}

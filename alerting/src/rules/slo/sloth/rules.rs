@@ -35,7 +35,8 @@ impl Objective {
     pub(super) fn ratio_rules(&self, averages_window: bool, is_corrected: bool) -> Vec<Rule> {
         let ranges = Conditions::of_sloth(self.window_ms).ranges().into_iter();
         let rule = |range_ms: i64| {
-            let (range, is_window) = (format_duration(range_ms), range_ms == self.window_ms);
+            let range = format_duration(range_ms);
+            let is_window = range_ms == self.window_ms;
             let expr = match &self.indicator {
                 _ if is_window && averages_window => {
                     let ratios = format!("{}[{range}]", self.selector(&error_ratio(SHORTEST_MS)));
@@ -43,7 +44,8 @@ impl Objective {
                 }
                 Indicator::Events { errors, total } if is_corrected && !is_window => {
                     let correction = self.selector(&format!("{CORRECTION}{range}"));
-                    let (errors, total) = (&errors[&range_ms], &total[&range_ms]);
+                    let errors = &errors[&range_ms];
+                    let total = &total[&range_ms];
                     format!("(\n{correction}\n* on()\n{errors}\n)\n/\n({total})\n")
                 }
                 Indicator::Events { errors, total } => {
@@ -72,13 +74,12 @@ impl Objective {
     }
 
     pub(super) fn metadata_rules(&self) -> Vec<Rule> {
-        let (labels, target) = (self.series_labels(), self.percent / 100.0);
+        let labels = self.series_labels();
+        let target = self.percent / 100.0;
         let plain = |name, expr| record(name, expr, labels.clone());
         let burn_rate = |range_ms| {
-            let (ratio, budget) = (
-                self.selector(&error_ratio(range_ms)),
-                self.selector(series::ERROR_BUDGET),
-            );
+            let ratio = self.selector(&error_ratio(range_ms));
+            let budget = self.selector(series::ERROR_BUDGET);
             format!("{ratio}\n/ on({ID}, {NAME}, {SERVICE}) group_left\n{budget}\n")
         };
         vec![
@@ -107,7 +108,8 @@ impl Objective {
         let budget = (100.0 - self.percent) / 100.0;
         let holds = |condition: Condition| {
             let [short, long] = [condition.short_ms, condition.long_ms].map(|range_ms| {
-                let (ratio, rate) = (self.selector(&error_ratio(range_ms)), condition.rate);
+                let ratio = self.selector(&error_ratio(range_ms));
+                let rate = condition.rate;
                 format!("max({ratio} > ({rate} * {budget})) without ({WINDOW})")
             });
             format!("(\n    {short}\n    and\n    {long}\n)\n")

@@ -66,7 +66,8 @@ impl Selection<'_> {
 
     /// Like `share`, but the query gives 0 if no events match.
     fn share_or_zero(&self, counter: &str, matcher: &str) -> String {
-        let (part, all) = (self.rate(counter, matcher), self.rate(counter, ""));
+        let part = self.rate(counter, matcher);
+        let all = self.rate(counter, "");
         format!("({part} / ({all} > 0)) or on() vector(0)")
     }
 
@@ -135,7 +136,8 @@ pub(super) fn error_ratio_query(id: &str, options: &Texts) -> Result<String, Plu
         }
         "kubernetes/kooper/availability" => {
             let counter = "kooper_controller_processed_event_duration_seconds_count";
-            let (errors, all) = (of.rate(counter, r#"success="false""#), of.rate(counter, ""));
+            let errors = of.rate(counter, r#"success="false""#);
+            let all = of.rate(counter, "");
             let retries = of.rate("kooper_controller_queued_events_total", r#"requeue="true""#);
             format!("({errors} / (({all} - ({retries} or on() vector(0))) > 0)) or on() vector(0)")
         }

@@ -176,7 +176,8 @@ fn read_indicator(
 /// The page and the ticket, unless they are disabled.
 fn read_alerts(mut fields: Fields<'_>, dialect: &Dialect, reader: &mut SloReader<'_>) -> [Option<Alert>; 2] {
     let name = fields.text("name");
-    let (labels, annotations) = (fields.map("labels"), fields.map("annotations"));
+    let labels = fields.map("labels");
+    let annotations = fields.map("annotations");
     let alerts = dialect.alerts.map(|key| {
         let mut own = section(&mut fields, key);
         let alert = Alert {

@@ -55,7 +55,8 @@ pub(super) fn read<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Re
 pub(super) fn is_prefix(part: &File, whole: &File) -> io::Result<bool> {
     let size = part.metadata()?.len();
     let length = size.min(HEAD_BYTES as u64);
-    let (mut one, mut other) = (vec![0; length as usize], vec![0; length as usize]);
+    let mut one = vec![0; length as usize];
+    let mut other = vec![0; length as usize];
     for offset in [0, size - length] {
         if read(part, offset, &mut one)? != read(whole, offset, &mut other)? {
             return Ok(false);
@@ -81,7 +82,8 @@ impl Mark {
 impl Position {
     /// Returns the position at the current end of `file`.
     pub(super) fn at_end(file: &File) -> io::Result<Position> {
-        let (size, mut buffer) = (file.metadata()?.len(), [0; HEAD_BYTES]);
+        let size = file.metadata()?.len();
+        let mut buffer = [0; HEAD_BYTES];
         let mut mark = |offset, length: u64| read(file, offset, &mut buffer[..length as usize]).map(Mark::of);
         let tail_bytes = size.min(TAIL_BYTES as u64);
         Ok(Position {

@@ -52,10 +52,13 @@ pub(super) fn verify(original: &mut Followed, now: Instant) -> io::Result<()> {
 
 /// Whether `met` is the continuation of `lost` in the way that `how` describes.
 pub(super) fn succeeds(met: &Met, lost: &Followed, how: Succession) -> io::Result<bool> {
-    let (position, key) = (&lost.place.position, key_of(&met.metadata));
+    let position = &lost.place.position;
+    let key = key_of(&met.metadata);
     // Device numbers can change at a reboot.
-    let is_same_inode =
-        (lost.place.key).is_some_and(|old| (old.inode, old.born_ns) == (key.inode, key.born_ns));
+    let is_same_inode = lost
+        .place
+        .key
+        .is_some_and(|old| (old.inode, old.born_ns) == (key.inode, key.born_ns));
     let has_evidence = position.head.bytes > 0 || !lost.held.is_empty();
     let is_plausible = if met.path == lost.place.origin {
         // A new file may well begin with the same header as the old one.

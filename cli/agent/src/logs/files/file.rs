@@ -133,7 +133,8 @@ impl Followed {
         if self.place.is_rotated {
             self.place.position.size = self.place.position.size.max(metadata.len());
         }
-        (self.location, self.lost) = (path, None);
+        self.location = path;
+        self.lost = None;
     }
 
     /// Records that the content was verified to be at `location`. Only then does a renamed file count as rotated,
@@ -141,14 +142,18 @@ impl Followed {
     fn confirm(&mut self) {
         let is_rotated = self.location.as_os_str() != self.place.origin.as_os_str();
         if is_rotated != self.place.is_rotated {
-            (self.place.is_rotated, self.unsaved) = (is_rotated, Unsaved::Place);
+            self.place.is_rotated = is_rotated;
+            self.unsaved = Unsaved::Place;
         }
     }
 
     /// Continues reading in the file at `path`, which is known to have the content up to the current position.
     pub(super) fn continue_in(&mut self, path: PathBuf, metadata: &Metadata, now: Instant) {
-        (self.place.key, self.place.position.size) = (Some(key_of(metadata)), 0);
-        (self.handle, self.seen, self.unsaved) = (None, None, Unsaved::Place);
+        self.place.key = Some(key_of(metadata));
+        self.place.position.size = 0;
+        self.handle = None;
+        self.seen = None;
+        self.unsaved = Unsaved::Place;
         self.held.clear();
         self.place.is_rotated = path != self.place.origin;
         self.found(path, metadata, now);
@@ -156,7 +161,7 @@ impl Followed {
 
     /// Returns how long the file has been unchanged.
     pub(super) fn idle(&self, now: Instant) -> Duration {
-        (self.seen).map_or(Duration::ZERO, |(_, since, age)| {
+        self.seen.map_or(Duration::ZERO, |(_, since, age)| {
             now.saturating_duration_since(since) + age
         })
     }
@@ -194,7 +199,9 @@ impl Followed {
     }
 
     fn truncated(&mut self, now: Instant) -> Polled {
-        (self.place.key, self.handle, self.unsaved) = (None, None, Unsaved::Place);
+        self.place.key = None;
+        self.handle = None;
+        self.unsaved = Unsaved::Place;
         self.lost = Some((now, 0));
         Polled::Lost
     }
@@ -223,7 +230,8 @@ impl Followed {
         let polled = match self.try_poll(reading, shared, batch, now) {
             Ok(polled) => polled,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                (self.lost, self.handle) = (Some((now, 0)), None);
+                self.lost = Some((now, 0));
+                self.handle = None;
                 Polled::Lost
             }
             Err(error) => {
@@ -234,7 +242,8 @@ impl Followed {
             }
         };
         self.is_behind = polled == Polled::More;
-        let (idle, is_rotated) = (self.idle(now), self.place.is_rotated);
+        let idle = self.idle(now);
+        let is_rotated = self.place.is_rotated;
         let longest = if is_rotated { IDLE_ROTATED_POLL } else { IDLE_POLL };
         self.due = match polled {
             Polled::More => now,
@@ -253,7 +262,10 @@ impl Followed {
         batch: &mut Batch,
         now: Instant,
     ) -> io::Result<Polled> {
-        let metadata = (self.handle.as_ref()).map_or_else(|| fs::metadata(&self.location), File::metadata)?;
+        let metadata = self
+            .handle
+            .as_ref()
+            .map_or_else(|| fs::metadata(&self.location), File::metadata)?;
         let key = key_of(&metadata);
         if self.handle.is_none() && Some(key) != self.place.key {
             return Err(io::ErrorKind::NotFound.into());
@@ -263,7 +275,8 @@ impl Followed {
             // The modification time is used only when the file is first seen, because the clock of a file server may be
             // wrong.
             let age = self.seen.map_or_else(|| age(&metadata), |_| Duration::ZERO);
-            (self.seen, self.finished) = (Some((stamp, now, age)), None);
+            self.seen = Some((stamp, now, age));
+            self.finished = None;
         }
         let flush = if shared.is_final {
             Flush::All
@@ -337,7 +350,8 @@ impl Followed {
         shared: &mut Shared,
         batch: &mut Batch,
     ) -> io::Result<Option<Polled>> {
-        let (position, is_at_end) = (self.place.position, self.unread_bytes() <= max_bytes);
+        let position = self.place.position;
+        let is_at_end = self.unread_bytes() <= max_bytes;
         let wanted = position.tail.bytes as usize + self.unread_bytes().min(max_bytes) as usize;
         shared.buffer.resize(shared.buffer.len().max(wanted), 0);
         let bytes = content::read(file, position.tail_offset(), &mut shared.buffer[..wanted])?;
@@ -371,11 +385,13 @@ impl Followed {
             Ok(encoding) => encoding,
             Err(why) => {
                 self.refuse(why.to_string());
-                (self.place.position.size, self.finished) = (position.offset, Some(Flush::All));
+                self.place.position.size = position.offset;
+                self.finished = Some(Flush::All);
                 return Ok(Some(Polled::Done));
             }
         };
-        (self.encoding, self.refusal) = (Some(encoding), None);
+        self.encoding = Some(encoding);
+        self.refusal = None;
         let mut chunk = Chunk {
             bytes: new,
             encoding,
@@ -444,7 +460,8 @@ impl Followed {
         parser: &mut Parser,
         batch: &mut Batch,
     ) -> usize {
-        let (labels, mut clock) = (self.stream.labels.borrow(), self.stream.clock.get());
+        let labels = self.stream.labels.borrow();
+        let mut clock = self.stream.clock.get();
         let consumed = parser.parse(chunk, reading, &mut self.past, |stream, time, text| {
             let mut metadata = Vec::new();
             let time_ns = match time {

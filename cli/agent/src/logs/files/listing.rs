@@ -123,7 +123,7 @@ impl Listing {
         let Some(Ok(last)) = parts.pop().map(Pattern::new) else {
             return Vec::new();
         };
-        let directories = (parts.iter()).fold(vec![PathBuf::from("/")], |parents, part| {
+        let directories = parts.iter().fold(vec![PathBuf::from("/")], |parents, part| {
             self.below(parents, part)
         });
         let mut found = Vec::new();

@@ -67,9 +67,9 @@ pub(super) fn labels(path: &Path) -> BTreeMap<String, String> {
             _ => None,
         },
         [.., "containers", name] => match Vec::from_iter(name.split('_'))[..] {
-            [pod, namespace, rest] => {
-                (rest.rsplit_once('-')).map(|(container, _id)| of_pod(namespace, pod, container))
-            }
+            [pod, namespace, rest] => rest
+                .rsplit_once('-')
+                .map(|(container, _id)| of_pod(namespace, pod, container)),
             _ => None,
         },
         [.., "containers", id, name] if name.starts_with(id) && name.contains("-json.log") => Some(vec![
@@ -81,7 +81,8 @@ pub(super) fn labels(path: &Path) -> BTreeMap<String, String> {
     let name = parts.last().copied().unwrap_or_default();
     let mut labels = known.unwrap_or_else(|| vec![("job", job_of(name))]);
     labels.push(("filename", &path));
-    (labels.into_iter())
+    labels
+        .into_iter()
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect()
 }

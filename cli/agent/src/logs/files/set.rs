@@ -110,7 +110,8 @@ impl<'a> Files<'a> {
             let stream = files.stream(&place.path, source);
             stream.clock.set(stream.clock.get().merged(place.position.clock));
             let mut file = Followed::new(place.clone(), stream, now);
-            (file.unsaved, file.lost) = (Unsaved::Nothing, Some((now, 0)));
+            file.unsaved = Unsaved::Nothing;
+            file.lost = Some((now, 0));
             files.files.insert(*id, file);
         }
         files
@@ -266,7 +267,8 @@ impl<'a> Files<'a> {
                 report_unreadable(path, why);
             }
         }
-        (self.watched, self.failures) = (survey.listing.watched, survey.listing.failures);
+        self.watched = survey.listing.watched;
+        self.failures = survey.listing.failures;
         let globs = self.sources.iter().flat_map(|source| &source.paths);
         let globs = BTreeSet::from_iter(globs.map(|glob| glob.as_str().to_owned()));
         if globs != self.expanded {
@@ -293,7 +295,8 @@ impl<'a> Files<'a> {
         let ids: HashMap<_, _> = ids.collect();
         // If there are several links to one file, prefer one that a glob matches.
         all.order_by_key(|met| (met.own.is_none(), met.relative.is_some()));
-        let (mut seen, mut unknown) = (HashSet::new(), Vec::new());
+        let mut seen = HashSet::new();
+        let mut unknown = Vec::new();
         for met in all.into_iter().filter(|met| seen.insert(key_of(&met.metadata))) {
             let Some(id) = ids.get(&key_of(&met.metadata)) else {
                 unknown.push(met);
@@ -306,8 +309,10 @@ impl<'a> Files<'a> {
             let root = root.map(|root| (self.stream(&root.path, root.source), root));
             if let Some(file) = self.files.get_mut(id) {
                 if let Some((stream, root)) = root {
-                    (file.place.path, file.place.origin) = (root.path.clone(), root.origin.clone());
-                    (file.stream, file.unsaved) = (stream, Unsaved::Place);
+                    file.place.path = root.path.clone();
+                    file.place.origin = root.origin.clone();
+                    file.stream = stream;
+                    file.unsaved = Unsaved::Place;
                 }
                 file.found(met.path, &met.metadata, now);
             }
@@ -416,7 +421,8 @@ impl<'a> Files<'a> {
             return Ok(false);
         }
         let copy = copies::open(met)?;
-        let (metadata, end) = (copy.metadata()?, Position::at_end(&copy)?);
+        let metadata = copy.metadata()?;
+        let end = Position::at_end(&copy)?;
         let kept = metadata
             .len()
             .max(file.place.position.offset + file.held.len() as u64);
@@ -462,7 +468,8 @@ impl<'a> Files<'a> {
         let starts_at_end = self.sources[root.source].start == Start::End && !self.shared.is_final;
         let mut position = Position::default();
         if is_first && (starts_at_end || met.own.is_none()) {
-            (position.offset, position.start) = (met.metadata.len(), met.metadata.len());
+            position.offset = met.metadata.len();
+            position.start = met.metadata.len();
             position = copies::open(&met)
                 .and_then(|file| Position::at_end(&file))
                 .unwrap_or(position);

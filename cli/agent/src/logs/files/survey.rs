@@ -53,16 +53,20 @@ impl Survey {
         known: impl Iterator<Item = Root>,
         inodes: &HashSet<u64>,
     ) -> Survey {
-        let (mut survey, mut directories) = (Survey::default(), BTreeMap::<PathBuf, Roots>::new());
+        let mut survey = Survey::default();
+        let mut directories = BTreeMap::<PathBuf, Roots>::new();
         let mut add = |root: Root, is_matched| {
             if let (Some(directory), Some(name)) = (root.origin.parent(), root.origin.file_name()) {
                 let roots = directories.entry(directory.to_owned()).or_default();
-                (roots.entry(name.as_bytes().to_owned())).or_insert_with(|| (Rc::new(root), is_matched));
+                roots
+                    .entry(name.as_bytes().to_owned())
+                    .or_insert_with(|| (Rc::new(root), is_matched));
             }
         };
         for (number, source) in sources.iter().enumerate() {
             for glob in &source.paths {
-                let (found, is_first) = (survey.listing.expand(glob), !expanded.contains(glob.as_str()));
+                let found = survey.listing.expand(glob);
+                let is_first = !expanded.contains(glob.as_str());
                 if is_first && found.is_empty() {
                     tracing::warn!(glob = glob.as_str(), "no file matches yet");
                 }
@@ -90,7 +94,8 @@ impl Survey {
             .map(|(name, (root, _))| (names::stem(name), root))
             .collect();
         for entry in self.listing.entries(directory).iter() {
-            let (name, path) = (entry.name.as_bytes(), || directory.join(&entry.name));
+            let name = entry.name.as_bytes();
+            let path = || directory.join(&entry.name);
             let root = roots.get(name);
             let own = root.filter(|(_, is_matched)| *is_matched).map(|(root, _)| root);
             let decompressed = names::decompressed(name);

@@ -32,9 +32,11 @@ static NO_LABELS: BTreeMap<String, String> = BTreeMap::new();
 impl Host {
     /// Sets up the directory and the agent's files. Nothing is read before the first round.
     fn new(source: &str, max_open: usize) -> Host {
-        let (folder, now) = (tempfile::tempdir().unwrap(), Instant::now());
+        let folder = tempfile::tempdir().unwrap();
+        let now = Instant::now();
         let config = LogsConfig::read(&format!("files: [{{{source}}}]"), folder.path()).unwrap();
-        let (config, stats): (&LogsConfig, &Stats) = (Box::leak(Box::new(config)), Box::leak(Box::default()));
+        let config: &LogsConfig = Box::leak(Box::new(config));
+        let stats: &Stats = Box::leak(Box::default());
         Host {
             files: Files::new(&config.files, &NO_LABELS, stats, max_open, &State::default(), now),
             folder,
@@ -120,7 +122,8 @@ fn the_lines_of_a_pod_get_its_labels_once_it_is_known_and_keep_them() {
     use quorate_scrape_discovery::kubernetes::Update;
 
     let pods: &crate::Pods = Box::leak(Box::default());
-    let (mut host, file) = (Host::started("pods/*/*/*.log"), "pods/shop_cart-1_uid/web/0.log");
+    let mut host = Host::started("pods/*/*/*.log");
+    let file = "pods/shop_cart-1_uid/web/0.log";
     host.files.label_by(Some(pods));
     fs::create_dir_all(host.path(file).parent().unwrap()).unwrap();
     let mut next_labels = || {
@@ -199,7 +202,8 @@ fn rotated_files_are_read_to_their_end_before_later_ones() {
 
 #[test]
 fn half_a_line_waits_for_the_rest_of_its_writers_buffer() {
-    let (mut host, half) = (Host::started("*.log"), "x".repeat(4_094));
+    let mut host = Host::started("*.log");
+    let half = "x".repeat(4_094);
     host.append("a.log", format!("1\n{half}"));
     host.expect("1", 0);
     host.append("a.log", format!("y\n{half}"));
@@ -214,7 +218,8 @@ fn half_a_line_waits_for_the_rest_of_its_writers_buffer() {
 
 #[test]
 fn half_a_line_also_waits_if_its_writer_appends_to_an_earlier_run() {
-    let (mut host, half) = (Host::started("*.log"), "x".repeat(4_096));
+    let mut host = Host::started("*.log");
+    let half = "x".repeat(4_096);
     host.append("a.log", "1\n");
     host.expect("1", 0);
     host.append("a.log", &half);
@@ -419,7 +424,8 @@ fn nuls_after_a_truncation_are_skipped() {
 #[test]
 fn an_overlong_line_arrives_in_pieces() {
     let mut host = Host::started("*.log");
-    let (longest, long) = ("x".repeat(MAX_LINE_BYTES), "€".repeat(1 << 20));
+    let longest = "x".repeat(MAX_LINE_BYTES);
+    let long = "€".repeat(1 << 20);
     host.append("a.log", format!("{longest}\n{long}\nlast\n"));
     let texts = Vec::from_iter(host.settled().into_iter().map(|line| line.text));
     assert!(texts[0] == longest && texts[1..].concat() == long + "last");
@@ -467,7 +473,9 @@ proptest! {
         let mut host = Host::new(&format!("paths: '{glob}'"), max_open);
         host.append("a.log", "");
         host.round();
-        let (mut written, mut rotated, mut is_copied) = (Vec::new(), 0, false);
+        let mut written = Vec::new();
+        let mut rotated = 0;
+        let mut is_copied = false;
         for (number, step) in steps.into_iter().chain([5]).enumerate() {
             match step {
                 // Lines between a copy and its truncation are lost by design.
@@ -479,7 +487,8 @@ proptest! {
                     for old in (1..=rotated).rev() {
                         host.rename(&format!("a.log.{old}"), &format!("a.log.{}", old + 1));
                     }
-                    (rotated, is_copied) = (rotated + 1, step == 3);
+                    rotated = rotated + 1;
+                    is_copied = step == 3;
                     if is_copied {
                         host.copy("a.log", "a.log.1");
                     } else {

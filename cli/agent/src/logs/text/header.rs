@@ -80,7 +80,8 @@ fn is_header(before: &[u8]) -> bool {
 /// line from a continuation of a message.
 fn is_indented_header(before: &[u8], date: &[u8]) -> bool {
     let mut parts = date.split(|byte| matches!(byte, b'[' | b']'));
-    let (time, level) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let time = parts.next().unwrap_or_default();
+    let level = parts.next().unwrap_or_default();
     before.trim_ascii().is_empty() && !time.iter().any(u8::is_ascii_lowercase) && is_level_name(level)
 }
 

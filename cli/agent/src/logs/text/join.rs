@@ -158,7 +158,8 @@ impl Parser {
 
     /// Splits the chunk into records and adds them to their streams. Returns the offset at which the last record ends.
     fn read_records(&mut self, chunk: &Chunk<'_>, reading: &Reading, times: &mut Times<'_>) -> usize {
-        let (bytes, encoding) = (chunk.bytes, chunk.encoding);
+        let bytes = chunk.bytes;
+        let encoding = chunk.encoding;
         let format = match reading.format {
             Format::Auto => container::detect(bytes),
             format => format,
@@ -290,7 +291,8 @@ impl Stream {
             }
         });
         self.text.extend_from_slice(record.text);
-        (line.records.end, line.text.end) = (at.end, self.text.len());
+        line.records.end = at.end;
+        line.text.end = self.text.len();
         line.first_line_bytes = line.text.len();
         if record.is_partial {
             self.partial = Some(line);
@@ -308,8 +310,11 @@ impl Stream {
             && let Some(trace) = continued(open.trace, text, &reading.multiline)
         {
             if open.count < reading.max_lines && line.text.end - open.text.start <= MAX_LINE_BYTES {
-                (open.records.end, open.text.end, open.times_ns.1) = (at.end, line.text.end, time_ns);
-                (open.count, open.trace) = (open.count + 1, trace);
+                open.records.end = at.end;
+                open.text.end = line.text.end;
+                open.times_ns.1 = time_ns;
+                open.count = open.count + 1;
+                open.trace = trace;
                 return;
             }
             line.trace = trace;

@@ -24,7 +24,8 @@ impl<'a> Nesting<'a> {
             return false;
         }
         while self.at < position {
-            let (byte, mut rest) = (self.line[self.at], &self.line[self.at + 1..]);
+            let byte = self.line[self.at];
+            let mut rest = &self.line[self.at + 1..];
             match byte {
                 b'"' => rest = quoted::split(rest, b'"').unwrap_or_default().1,
                 b'{' => self.depth += 1,

@@ -101,8 +101,9 @@ impl Past {
     pub(super) fn judge(&mut self, guess: Guess, now_ns: u64) -> LineTime {
         // Old lines that are being copied into the file are not recent either, but their times continue from the last
         // stated time.
-        let latest_ns =
-            (self.caught_up_ns).map(|caught_up_ns| caught_up_ns.min(self.stated_ns.unwrap_or(u64::MAX)));
+        let latest_ns = self
+            .caught_up_ns
+            .map(|caught_up_ns| caught_up_ns.min(self.stated_ns.unwrap_or(u64::MAX)));
         let earliest_ns = latest_ns.unwrap_or(0).saturating_sub(MAX_DISORDER_NS);
         // After a rotation or a restart, the lines that were stored before show that the writer is live.
         let goes_back = self

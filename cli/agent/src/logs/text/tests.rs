@@ -28,7 +28,9 @@ type Lines = Vec<(&'static str, String)>;
 
 /// Reads `bytes` as if the file grew to each of these sizes.
 fn read(bytes: &[u8], sizes: &[usize], reading: &Reading) -> (Lines, Vec<Notice>) {
-    let (mut parser, mut lines, mut offset) = (Parser::default(), Vec::new(), 0);
+    let mut parser = Parser::default();
+    let mut lines = Vec::new();
+    let mut offset = 0;
     let growing = sizes.iter().map(|size| (*size, Flush::Nothing));
     for (size, flush) in growing.chain([(bytes.len(), Flush::All)]) {
         let chunk = Chunk {
@@ -208,7 +210,8 @@ fn an_appended_line_with_an_implausible_time_gets_that_of_reading() {
 #[test]
 fn a_line_of_a_backlog_is_marked_if_its_own_time_is_not_read() {
     use LineTime::{At, Missing, Unread};
-    let (known, known_ns) = ("2027-01-01T00:00:00Z a", 1_798_761_600_000_000_000);
+    let known = "2027-01-01T00:00:00Z a";
+    let known_ns = 1_798_761_600_000_000_000;
     for unread in [
         "20270101-1:2:35:789|a",
         "732:signal-handler (1798761999) a",
@@ -263,7 +266,8 @@ fn the_time_of_a_runtime_that_is_ahead_is_kept_as_the_stated_time() {
         flush: Flush::All,
         now_ns: NOW_NS,
     };
-    let (mut parser, mut times) = (Parser::default(), Vec::new());
+    let mut parser = Parser::default();
+    let mut times = Vec::new();
     parser.parse(&chunk, &Reading::default(), &mut Past::default(), |_, time, _| {
         times.push(time)
     });
@@ -273,7 +277,8 @@ fn the_time_of_a_runtime_that_is_ahead_is_kept_as_the_stated_time() {
 
 #[test]
 fn another_zone_is_recognized_from_the_first_append_on() {
-    let (mut past, in_new_york) = (Past::default(), ["2027-01-15 03:00:00 a"]);
+    let mut past = Past::default();
+    let in_new_york = ["2027-01-15 03:00:00 a"];
     assert_eq!(kept(&mut past, &in_new_york), [true]);
     assert_eq!(kept(&mut past, &in_new_york), [false]);
 }
@@ -314,7 +319,8 @@ proptest! {
         step in 1..200_usize,
     ) {
         let record = |(number, (stream, kind, second)): (usize, &(usize, usize, u8))| {
-            let (stream, start) = (STREAMS[*stream], ["F ", "P ", "F \tat "][*kind]);
+            let stream = STREAMS[*stream];
+            let start = ["F ", "P ", "F \tat "][*kind];
             format!("2024-03-05T14:07:0{second}Z {stream} {start}<{number}>\n")
         };
         let file = String::from_iter(records.iter().enumerate().map(record));

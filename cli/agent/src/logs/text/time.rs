@@ -75,7 +75,9 @@ impl<'a> Times<'a> {
             return self.written(line);
         }
         // Some locales put no-break spaces into dates, and Java puts one before `PM`.
-        let (mut plain, mut length, mut rest) = ([0; EXAMINED_BYTES], 0, line);
+        let mut plain = [0; EXAMINED_BYTES];
+        let mut length = 0;
+        let mut rest = line;
         while let [byte, after @ ..] = rest {
             (plain[length], rest) = match rest {
                 [0xc2, 0xa0, after @ ..] | [0xe2, 0x80, 0xaf, after @ ..] => (b' ', after),
@@ -103,10 +105,8 @@ impl<'a> Times<'a> {
             if let Some(exact) = time.timestamp() {
                 return Some((exact.as_second(), exact.subsec_nanosecond(), true));
             }
-            let (date, clock) = (
-                (time.year().unwrap_or(0), time.month()?, time.day()?),
-                time.to_time().ok()?,
-            );
+            let date = (time.year().unwrap_or(0), time.month()?, time.day()?);
+            let clock = time.to_time().ok()?;
             let minute = (
                 date,
                 clock.hour(),
@@ -156,15 +156,19 @@ impl<'a> Times<'a> {
     /// Reads the time whose hour ends at `colon`. `None` means that the time of the line is not there.
     #[inline]
     fn around(&mut self, text: &[u8], colon: usize) -> Option<Result<Guess, NoTime>> {
-        let (minute, rest) = (two_digits(&text[colon + 1..])?, &text[colon + 3..]);
+        let minute = two_digits(&text[colon + 1..])?;
+        let rest = &text[colon + 3..];
         if is_cut_off(rest) {
             return None;
         }
-        let (mut before, mut rest) = (Backwards(&text[..colon]), rest);
+        let mut before = Backwards(&text[..colon]);
+        let mut rest = rest;
         let mut hour = before.number(1, 2)? as i8;
-        let (mut second, mut nanos) = (0, 0);
+        let mut second = 0;
+        let mut nanos = 0;
         if let Some(seconds) = rest.strip_prefix(b":") {
-            (second, rest) = (two_digits(seconds)?, &seconds[2..]);
+            second = two_digits(seconds)?;
+            rest = &seconds[2..];
             if let [separator @ (b'.' | b',' | b':'), digits @ ..] = rest {
                 let (value, length) = fraction(digits);
                 nanos = match (separator, length) {
@@ -177,7 +181,8 @@ impl<'a> Times<'a> {
             }
         }
         if let [b' ', half @ (b'A' | b'P'), b'M', after @ ..] = rest {
-            (hour, rest) = (hour % 12 + if *half == b'P' { 12 } else { 0 }, after);
+            hour = hour % 12 + if *half == b'P' { 12 } else { 0 };
+            rest = after;
         }
         let date = before.date()?;
         if second > 60 || !is_place_of_time(before.0, &text[before.0.len()..]) {
@@ -241,10 +246,8 @@ impl<'a> Times<'a> {
             }
             // An hour is repeated when summer time ends. Use its second occurrence unless that is still in the future.
             let either = self.zone.to_ambiguous_timestamp(time);
-            let (earlier, later) = (
-                either.earlier().ok()?.as_second(),
-                either.later().ok()?.as_second(),
-            );
+            let earlier = either.earlier().ok()?.as_second();
+            let later = either.later().ok()?.as_second();
             Some(if later <= self.now_s + MAX_AHEAD_S {
                 later
             } else {
@@ -301,7 +304,9 @@ fn number(text: &[u8]) -> Result<Guess, NoTime> {
         [b'.', rest @ ..] => fraction(rest).0,
         rest => fraction(rest).0,
     };
-    let seconds = (text[..10].iter()).fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'));
+    let seconds = text[..10]
+        .iter()
+        .fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'));
     guess(seconds, nanos, true)
 }
 

@@ -213,7 +213,8 @@ fn read_all(site: &Site) -> Vec<(Kind, Result<Found>)> {
 /// Changes of the data.
 impl Player<'_> {
     fn write(&mut self) -> Result<()> {
-        let (http, at_ms) = (self.site.http(), now_ms() - 1_000);
+        let http = self.site.http();
+        let at_ms = now_ms() - 1_000;
         for _ in 0..BATCHES_PER_WRITE {
             self.last_batch += 1;
             for kind in Kind::ALL {
@@ -398,7 +399,8 @@ impl Player<'_> {
     /// Lets days pass, with a backup in each. The collector runs after each backup, even a failed one, and the next
     /// backup begins when it is done.
     fn pass_days(&mut self, request: Request) -> Result<bool> {
-        let (url, mut is_made) = (self.site.url(self.site.own), false);
+        let url = self.site.url(self.site.own);
+        let mut is_made = false;
         for _ in 0..=COLLECTING_DAYS {
             self.site.runtime.block_on(self.site.store.pass_day(&url))?;
             is_made = self.back_up(request);
@@ -415,7 +417,8 @@ impl Player<'_> {
         overruling: Option<Overruling>,
         goes_back: bool,
     ) -> Result<bool> {
-        let (former, stores) = (self.site.own, self.stores);
+        let former = self.site.own;
+        let stores = self.stores;
         let new = self.other_store(to)?;
         let request = Request {
             overruling,
@@ -473,7 +476,8 @@ impl Player<'_> {
         let chosen = listed.iter().rev().take(age + 1).next_back();
         let name = &chosen.context("no backup is left")?.backup;
         let content = self.backups.get(name).context("nobody has made that backup")?;
-        (self.content, self.site.own) = (content.clone(), store);
+        self.content = content.clone();
+        self.site.own = store;
         let mut flags = vec![
             format!("--restore-from={}", self.site.url(store)),
             format!("--at={name}"),

@@ -11,7 +11,8 @@ fn ends(rules: &mut Rules, evaluation: &RuleAlerts, now_s: i64) -> Vec<i64> {
 
 #[test]
 fn an_alert_is_sent_when_it_fires_and_ends_and_then_every_minute() {
-    let (mut rules, mut sent) = (Rules::default(), Vec::new());
+    let mut rules = Rules::default();
+    let mut sent = Vec::new();
     for tick_s in (0..1_500).step_by(15) {
         let mut alert = firing("a", 30_000);
         if tick_s < 30 {
@@ -72,7 +73,9 @@ fn the_end_is_four_long_intervals_ahead_and_never_overflows() {
 
 #[test]
 fn catching_up_resolves_only_what_has_ended_for_good() {
-    let (mut rules, now_ms, mut resolved) = (Rules::default(), 1_800_000, Vec::new());
+    let mut rules = Rules::default();
+    let now_ms = 1_800_000;
+    let mut resolved = Vec::new();
     for tick_ms in (0..=now_ms).step_by(15_000) {
         let alerts = [
             Some(firing("steady", 0)),

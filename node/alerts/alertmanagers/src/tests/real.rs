@@ -141,7 +141,8 @@ fn file(targets: &[&str], keys: &str) -> String {
 }
 
 fn has_metric(all: &Alertmanagers, name: &str, url: &str, value: u64) -> bool {
-    let (mut registry, mut text) = (Registry::default(), String::new());
+    let mut registry = Registry::default();
+    let mut text = String::new();
     all.register(&mut registry);
     prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
     text.contains(&format!(
@@ -213,7 +214,8 @@ async fn a_storm_arrives_while_another_alertmanager_hangs() {
     if is_missing() {
         return;
     }
-    let (address, hanging) = (free_address(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let address = free_address();
+    let hanging = TcpListener::bind("127.0.0.1:0").unwrap();
     let alertmanager = Alertmanager::start(&address);
     let targets = [&*address, &hanging.local_addr().unwrap().to_string()];
     let all = start(100_000, &file(&targets, "path_prefix: /am, timeout: 1h"));

@@ -169,7 +169,8 @@ fn as_text(value: &Json) -> String {
             .collect()
     };
     let alert = |alert: &Json| {
-        let (labels, annotations) = (pairs(&alert["labels"]), pairs(&alert["annotations"]));
+        let labels = pairs(&alert["labels"]);
+        let annotations = pairs(&alert["annotations"]);
         format!(
             "Labels:\n{labels}Annotations:\n{annotations}Source: {}\n",
             as_text(&alert["generatorURL"])

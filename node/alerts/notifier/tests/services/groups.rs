@@ -55,8 +55,10 @@ fn text(random: &mut StdRng) -> String {
 
 impl Group {
     fn random(number: usize, random: &mut StdRng) -> Group {
-        let (name, receiver) = (format!("Group{number:04}"), ["defaults", "keys"][number % 2]);
-        let (team, summary) = (text(random), text(random));
+        let name = format!("Group{number:04}");
+        let receiver = ["defaults", "keys"][number % 2];
+        let team = text(random);
+        let summary = text(random);
         let severity = *["critical", "warning", "info"].choose(random).unwrap();
         let mut alerts = Vec::new();
         for number in 0..random.random_range(1..=4) {

@@ -25,7 +25,8 @@ pub fn read_notify_file(file: &Path) -> anyhow::Result<NotifyFile> {
     let config =
         NotifyConfig::read_stored(&text, &[]).map_err(|diagnostics| file_errors(file, &diagnostics))?;
     let folder = file.parent().unwrap_or(Path::new("."));
-    let (mut paths, mut warnings) = (Vec::new(), Vec::new());
+    let mut paths = Vec::new();
+    let mut warnings = Vec::new();
     for pattern in &config.template_patterns {
         let mut found = matching(folder, Path::new(pattern))?;
         found.retain(|path| path.exists() && !path.is_dir());

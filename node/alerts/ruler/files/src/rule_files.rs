@@ -120,7 +120,8 @@ impl RuleSet {
             }
         }
         self.warnings.extend(pairs.into_iter().map(|((one, other), id)| {
-            let (one, other) = (one.display(), other.display());
+            let one = one.display();
+            let other = other.display();
             format!("{one} and {other} both have the rules of the SLO {id}; give a tenant only one of them")
         }));
     }
@@ -180,7 +181,8 @@ impl RuleSet {
         }
         let mut text = file.is_plain.then_some(text);
         for (name, groups) in own {
-            let (file, text) = (path.clone(), text.take());
+            let file = path.clone();
+            let text = text.take();
             self.add_namespace(name, Namespace { file, groups, text });
         }
         self.files.push((found.path, all));

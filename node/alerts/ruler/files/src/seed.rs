@@ -23,7 +23,8 @@ pub fn seed(config: &Config) -> anyhow::Result<Vec<RulerRequest>> {
 
 /// Like [`seed`], but returns the warnings instead of logging them.
 pub fn read_seed(config: &Config) -> anyhow::Result<(Vec<RulerRequest>, Vec<String>)> {
-    let (mut seed, mut warnings) = (Vec::new(), Vec::new());
+    let mut seed = Vec::new();
+    let mut warnings = Vec::new();
     if let Some(file) = &config.alerting.notify_file {
         let file = read_notify_file(file)?;
         seed.push(RulerRequest::PutConfig(file.source));

@@ -54,7 +54,8 @@ impl Worker {
         self.count_alerts();
         self.count_routed(self.tenant.notifications.routed().bytes);
         self.accounts.silences.set_used(self.silence_bytes());
-        let (history, notifications) = (&self.accounts.history, &mut self.tenant.notifications);
+        let history = &self.accounts.history;
+        let notifications = &mut self.tenant.notifications;
         notifications.trim_history(usize::MAX, history.limit_bytes());
         history.set_used(notifications.history_bytes());
     }

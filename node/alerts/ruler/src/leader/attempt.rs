@@ -74,7 +74,9 @@ pub(super) fn begin_all(
     let confirming = leadership.clone();
     let confirmed = async move { confirm(&confirming).await }.shared();
     for sending in attempts {
-        let (leadership, confirmed, results) = (leadership.clone(), confirmed.clone(), results.clone());
+        let leadership = leadership.clone();
+        let confirmed = confirmed.clone();
+        let results = results.clone();
         tokio::spawn(async move {
             let outcome = match confirmed.await {
                 Some(at) => sending.attempt(&leadership, at).await,
@@ -125,7 +127,8 @@ impl Sending {
         let usual = Duration::from_millis(interval_ms.unsigned_abs()).clamp(ATTEMPT.0, ATTEMPT.1);
         let timeout = integration.timeout().unwrap_or(usual);
         let attempt = async {
-            let (ruler, tenant) = (&leadership.ruler, &self.turn.key.0);
+            let ruler = &leadership.ruler;
+            let tenant = &self.turn.key.0;
             let diagnosed = ruler
                 .diagnoses
                 .fill_in(tenant, &self.notification, &ruler.metrics)

@@ -261,7 +261,8 @@ impl Worker {
     /// Reserves the memory for a change of rule groups. Fails if the tenant has no room for it.
     fn account_for_rules(&mut self, groups: &NewGroups) -> Result<(), ApiError> {
         let mut sizes = Vec::new();
-        let (mut before_bytes, mut after_bytes) = (0, 0);
+        let mut before_bytes = 0;
+        let mut after_bytes = 0;
         for (name, group) in groups {
             let bytes = group.as_ref().map(|group| group_bytes(name, group));
             before_bytes += self.accounts.group_bytes(name);
@@ -321,8 +322,8 @@ impl Worker {
             alerts.retain_mut(|alert| {
                 let known = self.tenant.notifications.alerts.get(&alert.labels);
                 if let Some(known) = known.filter(|known| known.bytes() < alert.bytes()) {
-                    (alert.annotations, alert.generator_url) =
-                        (known.annotations.clone(), known.generator_url.clone());
+                    alert.annotations = known.annotations.clone();
+                    alert.generator_url = known.generator_url.clone();
                 }
                 known.is_some()
             });
@@ -339,12 +340,11 @@ impl Worker {
     /// Checks posted alerts against the limits. Only what is new counts, so that a sender at the limit can repeat and
     /// resolve its alerts.
     fn check_alerts(&self, alerts: &[Alert]) -> Result<(), ApiError> {
-        let (options, notifications, now_ms) = (
-            &self.leadership.ruler.options,
-            &self.tenant.notifications,
-            self.now_ms(),
-        );
-        let (mut new, mut more_bytes) = (HashSet::new(), 0);
+        let options = &self.leadership.ruler.options;
+        let notifications = &self.tenant.notifications;
+        let now_ms = self.now_ms();
+        let mut new = HashSet::new();
+        let mut more_bytes = 0;
         for alert in alerts {
             match notifications.alerts.get(&alert.labels) {
                 Some(known) => more_bytes += alert.bytes().saturating_sub(known.bytes()),

@@ -90,7 +90,9 @@ impl Committer {
     /// Commits a large change entry by entry, which is needed during an upgrade. A new leader repairs a change that is
     /// half done.
     async fn commit_in_turn(&self, rows: Vec<Row>) -> Result<(), ApiError> {
-        let (max, mut entry, mut bytes) = (self.log.max_entry_bytes() - FRAME_BYTES, Vec::new(), 0);
+        let max = self.log.max_entry_bytes() - FRAME_BYTES;
+        let mut entry = Vec::new();
+        let mut bytes = 0;
         for mut row in rows {
             if row.bytes() > max {
                 tracing::warn!(

@@ -26,7 +26,8 @@ impl Worker {
         mut changes: BTreeMap<String, Option<String>>,
     ) -> RulerResponse {
         changes.retain(|name, text| self.tenant.fragments.get(name) != text.as_ref());
-        let (mut new, mut has_changed) = (Vec::new(), false);
+        let mut new = Vec::new();
+        let mut has_changed = false;
         for (name, text) in changes {
             match text {
                 Some(text) => new.push((name, text)),
@@ -51,7 +52,8 @@ impl Worker {
                 let why = if after.0 > MAX_FRAGMENTS {
                     format!("the tenant has {MAX_FRAGMENTS} of them already, which is the limit")
                 } else {
-                    let (bytes, mib) = (after.1, MAX_FRAGMENTS_BYTES >> 20);
+                    let bytes = after.1;
+                    let mib = MAX_FRAGMENTS_BYTES >> 20;
                     format!("those of the tenant would have {bytes} bytes in all, and the limit is {mib} MiB")
                 };
                 problems.insert(name, FragmentProblems::refusal(why));
@@ -63,7 +65,8 @@ impl Worker {
                 problems.insert(name, FragmentProblems::refusal(refusal.message));
             } else {
                 self.tenant.fragments.put(name, text);
-                ((count, bytes), has_changed) = (after, true);
+                (count, bytes) = after;
+                has_changed = true;
             }
         }
         if has_changed {

@@ -65,9 +65,11 @@ impl Worker {
         }
         let opened = self.tenant.notifications.take_opened();
         self.enqueue(opened);
-        let (ruler, tenant) = (&self.leadership.ruler, &mut self.tenant);
+        let ruler = &self.leadership.ruler;
+        let tenant = &mut self.tenant;
         let context = ruler.context(&tenant.config, &self.url);
-        let (mut claimed, mut taken) = (Vec::new(), Vec::new());
+        let mut claimed = Vec::new();
+        let mut taken = Vec::new();
         self.outbox.take_due(context.now_ms, |ticket, threads| {
             let Some(turn) = SendGuard::take(ruler, &self.name, &ticket.id) else {
                 taken.push(ticket);
@@ -114,16 +116,19 @@ impl Worker {
     ) {
         self.uncommitted.noted.push(noted);
         self.outbox.claimed.remove(&old.id);
-        let (now_ms, id) = (self.now_ms(), &old.id);
+        let now_ms = self.now_ms();
+        let id = &old.id;
         let attempts = old.attempts + u32::from(outcome.is_some());
-        let (mut is_up, mut pause) = (true, Duration::ZERO);
+        let mut is_up = true;
+        let mut pause = Duration::ZERO;
         self.with_notifications(|notifications, context| {
             let Some(outcome) = outcome else {
                 return notifications.unclaim(id);
             };
             let (state, may_have_arrived, why) = match outcome.verdict {
                 Verdict::Delivered => {
-                    let (receipt, warning) = (outcome.receipt, outcome.warning);
+                    let receipt = outcome.receipt;
+                    let warning = outcome.warning;
                     return notifications.delivered(
                         id,
                         attempts,

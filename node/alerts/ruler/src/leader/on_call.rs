@@ -75,7 +75,8 @@ impl Worker {
     }
 
     fn end_override(&mut self, id: String) -> Result<(), ApiError> {
-        let (now_ms, known) = (self.now_ms(), self.tenant.notifications.overrides.get(&id));
+        let now_ms = self.now_ms();
+        let known = self.tenant.notifications.overrides.get(&id);
         let mut known = known
             .cloned()
             .ok_or_else(|| not_found(format!("there is no override {id:.100}")))?;
@@ -108,10 +109,8 @@ impl Worker {
     /// Deletes the calendar links of people who are no longer configured. Somebody who has left must not see the shifts
     /// of a later person with the same name.
     pub(super) fn revoke_links_of_former_people(&mut self) {
-        let (links, people) = (
-            &mut self.tenant.calendar_links,
-            &self.tenant.config.on_call.people,
-        );
+        let links = &mut self.tenant.calendar_links;
+        let people = &self.tenant.config.on_call.people;
         let former = links
             .iter()
             .map(|(person, _)| person)

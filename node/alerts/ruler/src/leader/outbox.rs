@@ -279,7 +279,8 @@ mod tests {
 
     #[test]
     fn a_receiver_that_is_down_is_tried_slowly_until_it_answers() {
-        let (mut outbox, place) = (Outbox::new(Vec::new()), ("a".into(), 0));
+        let mut outbox = Outbox::new(Vec::new());
+        let place = ("a".into(), 0);
         push(&mut outbox, "a", "Storm", 1_000);
         for _ in due(&mut outbox, 0) {
             outbox.ended(&place, false, 0, 0);

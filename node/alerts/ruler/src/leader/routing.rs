@@ -12,7 +12,8 @@ use crate::transition::Transition;
 impl Worker {
     /// Begins to make the notifications agree with the alerts that the rules have.
     pub(super) fn reconcile(&mut self) {
-        let (now_ms, tenant) = (self.now_ms(), &self.tenant);
+        let now_ms = self.now_ms();
+        let tenant = &self.tenant;
         let of_rules = tenant
             .notifications
             .alerts

@@ -85,7 +85,8 @@ impl Worker {
         }
         let tenant = &self.tenant;
         for (name, group) in tenant.rules.iter() {
-            let (ruler, identities) = (&self.leadership.ruler, identities(name, group));
+            let ruler = &self.leadership.ruler;
+            let identities = identities(name, group);
             // The tenant's own Alertmanagers must be notified when alerts that the previous leader sent them are
             // resolved.
             for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
@@ -124,7 +125,8 @@ impl Worker {
         for (samples, problem) in self.evaluations.deferred.drain(..) {
             drop(self.evaluations.series.write(samples, problem));
         }
-        let (mut bundles, leadership) = (Vec::new(), self.leadership.clone());
+        let mut bundles = Vec::new();
+        let leadership = self.leadership.clone();
         for mut jobs in self.evaluations.schedule.take_due(
             &leadership.ruler,
             &self.tenant,
@@ -158,7 +160,8 @@ impl Worker {
 
     /// Runs a group alone if it has one attempt left, and suspends it otherwise.
     fn alone(&mut self, job: Job) -> Option<Bundle> {
-        let (ruler, name) = (self.leadership.ruler.clone(), &job.version.name);
+        let ruler = self.leadership.ruler.clone();
+        let name = &job.version.name;
         let why = if !ruler.options.evaluates_rules {
             let node = ruler.client.network().own();
             format!("{NOT_EVALUATED}node {node} leads, and was started with alerting.evaluate_rules: false")
@@ -363,7 +366,8 @@ impl Worker {
             self.tenant.progress.change(name, |progress| {
                 progress.rules.iter_mut().for_each(|rule| rule.0.clear())
             });
-            let (ruler, tenant) = (&self.leadership.ruler, (&*self.name, &self.tenant));
+            let ruler = &self.leadership.ruler;
+            let tenant = (&*self.name, &self.tenant);
             self.evaluations
                 .schedule
                 .add(ruler, tenant, (name, &group), identities, carried);
@@ -385,7 +389,8 @@ impl Worker {
 
     fn deleted(&mut self, identity: Arc<str>, group: &RuleGroup, rule: &Rule, alerts: &[ActiveAlert]) {
         if rule.kind == RuleKind::Alerting {
-            let (now_ms, generator_url) = (self.now_ms(), self.link(group, rule));
+            let now_ms = self.now_ms();
+            let generator_url = self.link(group, rule);
             self.backlog
                 .push(changes(alerts, &[]), now_ms, generator_url.clone());
             self.uncommitted.rule_alerts.push(RuleAlerts {
@@ -431,7 +436,8 @@ impl Drop for Worker {
             && self.leadership.log.formats() >= Formats::Level6
             && let Ok(runtime) = tokio::runtime::Handle::try_current()
         {
-            let (ruler, tenant) = (self.leadership.ruler.clone(), self.name.to_string());
+            let ruler = self.leadership.ruler.clone();
+            let tenant = self.name.to_string();
             runtime.spawn(async move { ruler.report(Message::Survived { tenant, groups }).await });
         }
     }

@@ -157,7 +157,8 @@ impl Worker {
     }
 
     pub(super) fn expire_silence(&mut self, id: String) -> Result<RulerResponse, ApiError> {
-        let (now_ms, silences) = (self.now_ms(), &mut self.tenant.notifications.silences);
+        let now_ms = self.now_ms();
+        let silences = &mut self.tenant.notifications.silences;
         let mut silence = silences.rows().get(&id).cloned().ok_or_else(|| not_found(&id))?;
         silence.ends_at_ms = silence.ends_at_ms.min(now_ms);
         silence.starts_at_ms = silence.starts_at_ms.min(silence.ends_at_ms);
@@ -187,7 +188,8 @@ impl Worker {
 
     /// Forgets the ended silences that are old, or take too much memory.
     pub(super) fn sweep_silences_if_due(&mut self) {
-        let (now_ms, ruler) = (self.now_ms(), &self.leadership.ruler);
+        let now_ms = self.now_ms();
+        let ruler = &self.leadership.ruler;
         // A restored cluster keeps all that its backup had until it is resumed.
         if now_ms.abs_diff(self.silences_swept_ms) < SWEEP_EVERY_MS.unsigned_abs() || ruler.is_quiet() {
             return;
@@ -206,10 +208,8 @@ impl Worker {
         let Err(refusal) = self.take_room(count, bytes) else {
             return Ok(());
         };
-        let (account, max_silences) = (
-            &self.accounts.silences,
-            self.leadership.ruler.options.max_silences,
-        );
+        let account = &self.accounts.silences;
+        let max_silences = self.leadership.ruler.options.max_silences;
         let max_bytes = account.limit_bytes();
         let mut held_count = self.tenant.notifications.silences.rows().len() + count;
         let mut held_bytes = account.used_bytes() + bytes;

@@ -183,7 +183,8 @@ impl Worker {
 
     /// Whether the tenant has nothing stored, and nothing under way.
     fn is_unused(&self) -> bool {
-        let (tenant, notifications) = (&self.tenant, &self.tenant.notifications);
+        let tenant = &self.tenant;
+        let notifications = &self.tenant.notifications;
         tenant.rules.is_empty()
             && tenant.source.is_empty()
             && tenant.fragments.is_empty()
@@ -218,9 +219,11 @@ impl Worker {
         let is_large = std::mem::take(&mut self.uncommitted.is_large)
             || self.backlog.len() > FEW
             || (is_flush_due && notifications.alerts.len() > FEW);
-        let (formats, is_quiet) = (self.leadership.log.formats(), self.leadership.ruler.is_quiet());
+        let formats = self.leadership.log.formats();
+        let is_quiet = self.leadership.ruler.is_quiet();
         let (bundles, mut attempts, rows) = off_worker(is_large, || {
-            let (slice, began) = (self.slice, Instant::now());
+            let slice = self.slice;
+            let began = Instant::now();
             self.route_backlog(slice);
             self.follow_catch_up(is_quiet);
             // The alerts of one evaluation go out together.

@@ -59,7 +59,8 @@ fn a_tenant_above_its_limit_keeps_what_it_has_and_may_shrink() {
 fn reservations_count_until_they_are_dropped() {
     let pools = pools();
     let account = Arc::new(account(&pools, "a").at_most(MIB));
-    let (mut first, mut second) = (account.reservation(), account.reservation());
+    let mut first = account.reservation();
+    let mut second = account.reservation();
     assert!(first.grow_to(MIB) && !second.grow_to(1));
     assert!(second.grow_beyond_limit_to(1) && !second.grow_beyond_limit_to(12 * MIB));
     drop(first);
@@ -96,7 +97,8 @@ proptest! {
         let pools = pools();
         let accounts: Vec<Account> = (0..100).map(|number| account(&pools, &number.to_string())).collect();
         for (tenant, bytes, shift, grows) in changes {
-            let (account, bytes) = (&accounts[tenant], bytes >> shift);
+            let account = &accounts[tenant];
+            let bytes = bytes >> shift;
             if grows {
                 let _ = account.grow(bytes);
             } else {

@@ -89,7 +89,8 @@ async fn write_all(
     mut waiting: mpsc::UnboundedReceiver<Write>,
 ) {
     while let Some(first) = waiting.recv().await {
-        let (mut count, mut writes) = (first.samples.len(), vec![first]);
+        let mut count = first.samples.len();
+        let mut writes = vec![first];
         while count < JOINED
             && let Ok(write) = waiting.try_recv()
         {

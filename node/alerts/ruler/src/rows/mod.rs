@@ -172,7 +172,8 @@ fn prefix(tenant: &str) -> Vec<u8> {
 
 /// The rows of each tenant without its dashboards, and the keys of parts that a leader has staged without completing them.
 pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Bytes>) {
-    let (mut tenants, mut staged) = (BTreeMap::<String, Vec<_>>::new(), Vec::new());
+    let mut tenants = BTreeMap::<String, Vec<_>>::new();
+    let mut staged = Vec::new();
     for (key, value) in rows {
         if key.starts_with(STAGED) {
             staged.push(key);
@@ -222,7 +223,8 @@ impl Shared {
         if let Some((labels, annotations)) =
             known.filter(|(_, annotations)| **annotations == alert.annotations)
         {
-            (alert.labels, alert.annotations) = (labels.clone(), annotations.clone());
+            alert.labels = labels.clone();
+            alert.annotations = annotations.clone();
         }
         if self.last_url != alert.generator_url {
             self.last_url = alert.generator_url;
@@ -241,11 +243,22 @@ impl Shared {
 
 /// Decodes the state of a tenant from its rows.
 pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
-    let (mut rules, mut progress, mut active, mut source) = (vec![], vec![], vec![], vec![]);
-    let (mut alerts, mut groups, mut silences) = (vec![], vec![], vec![]);
-    let (mut intents, mut events, mut unfinished) = (vec![], vec![], vec![]);
-    let (mut shared, mut episodes, mut source_nonce) = (Shared::default(), vec![], vec![]);
-    let (mut overrides, mut calendar_links, mut fragments) = (vec![], vec![], vec![]);
+    let mut rules = vec![];
+    let mut progress = vec![];
+    let mut active = vec![];
+    let mut source = vec![];
+    let mut alerts = vec![];
+    let mut groups = vec![];
+    let mut silences = vec![];
+    let mut intents = vec![];
+    let mut events = vec![];
+    let mut unfinished = vec![];
+    let mut shared = Shared::default();
+    let mut episodes = vec![];
+    let mut source_nonce = vec![];
+    let mut overrides = vec![];
+    let mut calendar_links = vec![];
+    let mut fragments = vec![];
     for (key, value) in &rows {
         let (_, about): (&str, RowKey) = postcard::from_bytes(key).map_err(LoadError::Key)?;
         match about {
@@ -296,7 +309,8 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
             }
         }
     }
-    let (source, silences) = (Rows::stored(source), Silences::stored(silences, now_ms));
+    let source = Rows::stored(source);
+    let silences = Silences::stored(silences, now_ms);
     let mut notifications = Notifications::stored(alerts, episodes, groups, silences, intents, events);
     notifications.overrides = Rows::stored(overrides);
     let fragments = Rows::stored(fragments);

@@ -228,7 +228,8 @@ fn rows_of_level_6_have_the_same_bytes_for_ever() {
         row(b"\x08\x04", &[1, 1, 2, 1, b's', 0, 0]),
     ];
     assert_eq!(rows, golden);
-    let (loaded, expected) = (load(rows, 0).unwrap(), notified_tenant());
+    let loaded = load(rows, 0).unwrap();
+    let expected = notified_tenant();
     assert!(loaded.unfinished.iter().eq(expected.unfinished.iter()));
     assert!(
         loaded
@@ -248,7 +249,8 @@ fn rows_of_level_6_have_the_same_bytes_for_ever() {
 
 fn acknowledged_tenant() -> Tenant {
     let mut tenant = Tenant::default();
-    let (by, comment) = ("b".into(), "c".into());
+    let by = "b".into();
+    let comment = "c".into();
     let episode = Episode {
         acknowledgement: Some(Arc::new(Acknowledgement {
             by,
@@ -279,7 +281,8 @@ fn an_episode_has_the_same_bytes_for_ever() {
     let rows = saved(&mut acknowledged_tenant(), Formats::Level6);
     let value = b"\x01\x01\x01b\x02\x01c\x04\x01\x01k\x01r\x06\x01\x08\x01\x01k\x01r\x01\x0a\x01";
     assert_eq!(rows, [row(b"\x0a\0", value)]);
-    let (loaded, expected) = (load(rows, 0).unwrap(), acknowledged_tenant());
+    let loaded = load(rows, 0).unwrap();
+    let expected = acknowledged_tenant();
     assert!(
         loaded
             .notifications

@@ -17,7 +17,8 @@ fn rules_and_notifications_follow_a_clock_that_is_set_back() {
             world.set_up("default", CONFIG, RULES).await;
             sleep(Duration::from_secs(3_800)).await;
             world.set_clock_error(error_ms);
-            let (before, wrong_ms) = (world.deliveries().len(), world.now_ms());
+            let before = world.deliveries().len();
+            let wrong_ms = world.now_ms();
             sleep(Duration::from_secs(480)).await;
             assert!(
                 world.deliveries().len() > before + 4,

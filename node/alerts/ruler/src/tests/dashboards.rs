@@ -47,7 +47,8 @@ async fn ask(world: &World, request: Request, dice: &mut StdRng) -> Option<Respo
 /// Saves a dashboard, and perhaps replaces or deletes it. Returns the versions that must be stored then, newest first, or `None`
 /// if that is unknown.
 async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Vec<Response>> {
-    let (mut revision, mut stored) = (0, Vec::new());
+    let mut revision = 0;
+    let mut stored = Vec::new();
     for _ in 0..dice.random_range(1..=2) {
         // Most of these dashboards take several log entries.
         let draft = save(uid, dice.random_range(1..4_000), revision, dice);
@@ -95,7 +96,8 @@ const ANY_TROUBLE: Setting = Setting {
 fn no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do() {
     for seed in 1..=3 {
         let world = World::with(seed, ANY_TROUBLE, async |world| {
-            let (mut dice, mut acknowledged) = (StdRng::seed_from_u64(seed), BTreeMap::new());
+            let mut dice = StdRng::seed_from_u64(seed);
+            let mut acknowledged = BTreeMap::new();
             while_leaders_fail(world, Limits::STANDARD.tenant_dashboards, async |number| {
                 let uid = number.to_string();
                 let stored = edit(world, &uid, &mut dice).await;
@@ -105,7 +107,8 @@ fn no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do() {
             .await;
             assert!(acknowledged.len() > 100);
             for (uid, expected) in acknowledged {
-                let (ruler, mut found) = (world.any_ruler(dice.random_range(0..6)), Vec::new());
+                let ruler = world.any_ruler(dice.random_range(0..6));
+                let mut found = Vec::new();
                 if let Ok(Response::List(versions)) =
                     ruler.ask(&Request::Versions(TENANT.into(), uid.clone())).await
                 {
@@ -129,7 +132,8 @@ fn no_acknowledged_save_or_deletion_is_lost_whatever_leaders_do() {
 fn each_acknowledged_annotation_is_stored_once_whatever_leaders_do() {
     let seed = 1;
     let world = World::with(seed, ANY_TROUBLE, async |world| {
-        let (mut dice, mut acknowledged) = (StdRng::seed_from_u64(seed), BTreeMap::new());
+        let mut dice = StdRng::seed_from_u64(seed);
+        let mut acknowledged = BTreeMap::new();
         while_leaders_fail(world, Limits::STANDARD.annotations, async |number| {
             let annotation = Annotation {
                 text: number.to_string(),
@@ -188,7 +192,8 @@ fn alerts_are_on_time_while_their_tenant_saves_large_dashboards_without_a_pause(
         };
         timeout(Duration::from_secs(330), saving).await.unwrap_err();
     });
-    let (delivered, outages) = (world.deliveries(), world.outages());
+    let delivered = world.deliveries();
+    let outages = world.outages();
     assert!(!outages.is_empty());
     for (instance, tick_ms) in outages {
         let event = (instance, show_time(tick_ms), false);
@@ -203,7 +208,8 @@ fn alerts_are_on_time_while_their_tenant_saves_large_dashboards_without_a_pause(
 #[ignore = "a measurement"]
 fn manual_cost_of_a_full_budget_of_dashboards() {
     fn timed<T>(what: &str, work: impl FnOnce() -> T) -> T {
-        let (began, done) = (Instant::now(), work());
+        let began = Instant::now();
+        let done = work();
         println!("{what}: {:.1?}", began.elapsed());
         done
     }
@@ -221,7 +227,8 @@ fn manual_cost_of_a_full_budget_of_dashboards() {
             .collect(),
         ..table::Change::default()
     };
-    let (table, entry) = (open(), change.encode().unwrap());
+    let table = open();
+    let entry = change.encode().unwrap();
     table
         .apply(LogPosition::new(1, 1), Payload::Command(&entry), false)
         .unwrap();

@@ -165,7 +165,8 @@ async fn acknowledge_at_random(world: &World, seed: u64, all: &mut Vec<Attempt>)
 
 #[test]
 fn alerts_are_escalated_until_they_are_acknowledged_whatever_leaders_do() {
-    let (mut escalated, mut spared) = (0, 0);
+    let mut escalated = 0;
+    let mut spared = 0;
     for (seed, variant) in (1..=rounds().max(4)).zip(VARIANTS.into_iter().cycle()) {
         let (world, asked) = play(seed, variant);
         let deliveries = world.deliveries();
@@ -317,7 +318,8 @@ fn a_request_spares_watchdogs_and_others_acknowledgements_and_keeps_the_limit() 
         let mut change = acknowledgement("instance=~.+");
         change.if_unacknowledged = true;
         assert_eq!(acknowledge(world, change.clone()).await, Ok((190, 189)));
-        (change.comment, change.if_unacknowledged) = (None, false);
+        change.comment = None;
+        change.if_unacknowledged = false;
         assert_eq!(acknowledge(world, change).await, Ok((191, 191)));
     });
 }

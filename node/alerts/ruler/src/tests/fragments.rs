@@ -45,7 +45,8 @@ fn the_receiver_of_a_fragment_is_notified_whatever_leaders_do() {
             );
             world.fail_leaders(20).await;
         });
-        let (deliveries, outages) = (world.deliveries(), world.outages());
+        let deliveries = world.deliveries();
+        let outages = world.outages();
         assert!(!outages.is_empty());
         for (instance, tick_ms) in outages {
             let event = (instance.clone(), show_time(tick_ms), false);
@@ -92,7 +93,8 @@ fn a_configuration_may_not_take_the_name_of_a_fragments_receiver() {
         let text = fragment("team", "webhook_configs: [{url: 'http://team.test'}]");
         let refused = change(world, "default", [("shop/a".into(), Some(text))]).await;
         assert!(refused.is_empty());
-        let (text, templates) = (CONFIG.replace("nobody", "team"), Vec::new());
+        let text = CONFIG.replace("nobody", "team");
+        let templates = Vec::new();
         let request = RulerRequest::PutConfig(NotifySource { text, templates });
         let error = world.message("default", request).await.unwrap_err();
         assert!(error.message.contains("has the name \"team\" already"), "{error}");

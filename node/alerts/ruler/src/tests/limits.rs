@@ -61,7 +61,8 @@ fn a_rule_at_the_limit_is_delivered_and_one_past_it_fails_alone() {
         );
         assert_eq!((found[1].last_error.as_str(), notified(world)), ("", (200, 0)));
         another_tenant_goes_on(world).await;
-        let (namespaces, prune) = (Default::default(), true);
+        let namespaces = Default::default();
+        let prune = true;
         world
             .message("t", RulerRequest::ApplyRules { namespaces, prune })
             .await
@@ -109,7 +110,8 @@ fn own_functions_are_found_in_every_change_of_rules() {
         ("forecast{a=\"forecast(a, 1)\"}", false),
     ] {
         let group = super::group(&format!("{{name: g, rules: [{{record: r, expr: '{expr}'}}]}}"));
-        let (namespace, groups) = (String::from("n"), vec![group.clone()]);
+        let namespace = String::from("n");
+        let groups = vec![group.clone()];
         for request in [
             RulerRequest::ApplyRules {
                 namespaces: [(namespace.clone(), groups.clone())].into(),

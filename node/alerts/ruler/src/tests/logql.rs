@@ -83,7 +83,8 @@ fn slow_scans_delay_no_other_group() {
         }
         for _ in 0..180 {
             sleep(Duration::from_secs(1)).await;
-            let (a, b) = (loaded(world, "a").await, loaded(world, "b").await);
+            let a = loaded(world, "a").await;
+            let b = loaded(world, "b").await;
             for quick in a[..2].iter().chain(&b) {
                 let late_ms = world.now_ms() - quick.last_tick_ms - quick.interval_ms;
                 assert!(late_ms < 1_000, "{:?} is {late_ms} ms late", quick.group.name);
@@ -117,7 +118,8 @@ fn a_storm_reads_few_lines_at_a_time() {
     World::with(1, Setting::USUAL, async |world| {
         world.put_rules("a", &rules("g", "storm", WITH_LINES)).await;
         for tick in 1..=7 {
-            let (alerts, expected) = (next_alerts(world, "a").await, MAX_ALERTS.min(tick * MAX_READS));
+            let alerts = next_alerts(world, "a").await;
+            let expected = MAX_ALERTS.min(tick * MAX_READS);
             assert!(alerts.len() > MAX_ALERTS);
             assert_eq!(
                 (with_lines(&alerts), world.searches().len()),
@@ -202,7 +204,8 @@ fn logql_is_refused_before_level_7() {
 #[test]
 fn the_lines_of_an_alert_are_those_of_its_series() {
     let series = quorate_series::Labels::from_pairs([("pod", "a\"b")]).unwrap();
-    let (errors, all) = (r#"rate({app="x"} |= "error" [1m])"#, r#"rate({app="x"}[1m])"#);
+    let errors = r#"rate({app="x"} |= "error" [1m])"#;
+    let all = r#"rate({app="x"}[1m])"#;
     let of_errors = r#"{app="x"} |= "error" | pod="a\"b""#;
     for (expr, expected) in [
         (

@@ -48,7 +48,8 @@ fn start(node: &Node, tasks: &mut JoinSet<()>) -> Arc<Ruler> {
         no_majority_after: Some(LIMIT),
         ..options()
     };
-    let (replicas, view) = (node.host.replicas.clone(), node.host.view.clone());
+    let replicas = node.host.replicas.clone();
+    let view = node.host.view.clone();
     let ruler = Arc::new(Ruler::new(
         replicas,
         node.peers.clone(),
@@ -57,7 +58,8 @@ fn start(node: &Node, tasks: &mut JoinSet<()>) -> Arc<Ruler> {
         options,
     ));
     node.serve(ruler.clone());
-    let (series, external) = (Arc::new(NoSeries), Arc::new(NoExternalAlerting));
+    let series = Arc::new(NoSeries);
+    let external = Arc::new(NoExternalAlerting);
     tasks.spawn(ruler.clone().run_over(
         ruler.local_replicas(),
         series.clone(),
@@ -98,7 +100,9 @@ async fn stepped() -> Testbed {
 /// Checks MOV-3.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_joining_replica_does_not_answer_with_its_empty_table() {
-    let (testbed, group, mut tasks) = (stepped().await, RULES_TABLE.group, JoinSet::new());
+    let testbed = stepped().await;
+    let group = RULES_TABLE.group;
+    let mut tasks = JoinSet::new();
     let nodes @ [_, source, target] = testbed.roles(group).await;
     let rulers = nodes.map(|node| start(node, &mut tasks));
     put(&rulers[0], "before").await;
@@ -117,7 +121,9 @@ async fn a_joining_replica_does_not_answer_with_its_empty_table() {
 /// Checks MOV-4.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_can_ask_the_one_that_leaves_whether_it_still_sends() {
-    let (testbed, group, mut tasks) = (stepped().await, RULES_TABLE.group, JoinSet::new());
+    let testbed = stepped().await;
+    let group = RULES_TABLE.group;
+    let mut tasks = JoinSet::new();
     let nodes @ [source, successor, target] = testbed.roles(group).await;
     let rulers = nodes.map(|node| start(node, &mut tasks));
     let old = source.placement(group).unwrap().on(source.id()).unwrap();
@@ -144,11 +150,9 @@ async fn a_new_leader_can_ask_the_one_that_leaves_whether_it_still_sends() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn a_replica_leaves_its_node_and_a_new_one_comes_back_and_leads() {
-    let (testbed, group, mut tasks) = (
-        Testbed::start(group_kind).await,
-        RULES_TABLE.group,
-        JoinSet::new(),
-    );
+    let testbed = Testbed::start(group_kind).await;
+    let group = RULES_TABLE.group;
+    let mut tasks = JoinSet::new();
     let nodes @ [first, second, third] = testbed.roles(group).await;
     let rulers = nodes.map(|node| start(node, &mut tasks));
     put(&rulers[2], "before").await;
@@ -165,10 +169,8 @@ async fn a_replica_leaves_its_node_and_a_new_one_comes_back_and_leads() {
 
     testbed.move_replica(group, second, first).await;
     until("the second to be erased", || second.host.replicas.erased() == 1).await;
-    let (leader, back) = (
-        testbed.leader(group).await,
-        first.host.replicas.get(group).unwrap(),
-    );
+    let leader = testbed.leader(group).await;
+    let back = first.host.replicas.get(group).unwrap();
     if leader.id() != first.id() {
         let leading = leader.host.replicas.get(group).unwrap();
         leading

@@ -145,7 +145,8 @@ fn whoever_is_on_call_is_notified_whatever_leaders_do() {
                 let event = (instance.clone(), show_time(tick_ms), is_over);
                 Vec::from_iter(deliveries.iter().filter(|sent| sent.alerts.contains(&event)))
             };
-            let (firing, resolved) = (about(false), about(true));
+            let firing = about(false);
+            let resolved = about(true);
             let check = |is_kept: bool, rule: &str, person: &str| {
                 let failures = world.failures(tick_ms, tick_ms + DOWN_MS);
                 assert!(

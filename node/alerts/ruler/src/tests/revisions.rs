@@ -51,10 +51,8 @@ fn deleting_a_group_keeps_one_that_is_added_meanwhile() {
             )
             .await
             .unwrap();
-            let (ruler, deletion) = (
-                world.any_ruler(node),
-                change(RuleEdit::Delete("old".into()), None),
-            );
+            let ruler = world.any_ruler(node);
+            let deletion = change(RuleEdit::Delete("old".into()), None);
             let (deleted, added) = tokio::join!(
                 ruler.change_rules("t".to_owned(), vec![deletion]),
                 make(world, vec![change(RuleEdit::Put(group("new", 1)), None)])
@@ -72,10 +70,8 @@ fn of_two_changes_at_one_revision_only_the_first_is_made() {
         let conflict = Err(ErrorCode::Conflict);
         assert_eq!(make(world, vec![put("a", 1, 0)]).await, Ok(()));
         assert_eq!(make(world, vec![put("a", 2, 0)]).await, conflict);
-        let (of_group, of_namespace) = (
-            group_revision(&group("a", 1)),
-            namespace_revision(&[group("a", 1)]),
-        );
+        let of_group = group_revision(&group("a", 1));
+        let of_namespace = namespace_revision(&[group("a", 1)]);
         assert_eq!(make(world, vec![put("b", 1, 0)]).await, Ok(()));
         let both = tokio::join!(
             make(world, vec![put("a", 2, of_group)]),

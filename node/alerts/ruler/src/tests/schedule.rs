@@ -46,7 +46,8 @@ impl RuleQueries for Stored {
 #[tokio::test(start_paused = true)]
 async fn a_group_that_reads_the_archive_shares_neither_a_bundle_nor_a_slot() {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
-    let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    let mut tenant = Tenant::default();
+    let mut schedule = Schedule::default();
     for (name, expr) in [("a", "up"), ("b", "old"), ("c", "up")] {
         let group = super::group(&format!(
             "{{name: g, interval: 1s, rules: [{{record: r, expr: {expr}}}]}}"
@@ -95,7 +96,8 @@ async fn a_group_that_reads_the_archive_shares_neither_a_bundle_nor_a_slot() {
 #[tokio::test(start_paused = true)]
 async fn slow_and_failing_groups_hold_up_no_others() {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
-    let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    let mut tenant = Tenant::default();
+    let mut schedule = Schedule::default();
     let begin_ms = ruler.clock.now_ms();
     let group = super::group("{name: g, interval: 1s, rules: [{record: a, expr: up}]}");
     for (name, took_us) in [("a", 100), ("b", 2_000_000), ("c", 100), ("d", 100)] {
@@ -146,7 +148,8 @@ async fn slow_and_failing_groups_hold_up_no_others() {
 #[tokio::test(start_paused = true)]
 async fn a_group_that_fits_series_is_evaluated_alone() {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
-    let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    let mut tenant = Tenant::default();
+    let mut schedule = Schedule::default();
     for expr in ["a", "anomaly_score (a)", "forecast(a, 1)", "forecast_total"] {
         let group = super::group(&format!(
             "{{name: g, interval: 1s, rules: [{{record: r, expr: '{expr}'}}]}}"
@@ -185,7 +188,8 @@ async fn a_group_that_fits_series_is_evaluated_alone() {
 /// missed, and the longest delay of an evaluation's start.
 async fn evaluate_for(durations_ms: impl IntoIterator<Item = u64>) -> (u64, i64) {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
-    let (tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    let tenant = Tenant::default();
+    let mut schedule = Schedule::default();
     let group = super::group("{name: g, interval: 1s, rules: [{record: a, expr: up}]}");
     let name = GroupName {
         namespace: String::new(),
@@ -230,7 +234,8 @@ async fn evaluations_that_wait_for_a_failover_skip_no_tick() {
 #[tokio::test(start_paused = true)]
 async fn a_group_that_is_edited_during_a_tick_repeats_it_a_millisecond_later() {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
-    let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    let mut tenant = Tenant::default();
+    let mut schedule = Schedule::default();
     let group = super::group("{name: g, interval: 1s, rules: [{record: a, expr: up}]}");
     let name = GroupName {
         namespace: String::new(),
@@ -261,7 +266,8 @@ async fn a_group_that_is_edited_during_a_tick_repeats_it_a_millisecond_later() {
 #[tokio::test(start_paused = true)]
 async fn a_group_that_fits_series_takes_no_slot_of_other_groups() {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
-    let (tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    let tenant = Tenant::default();
+    let mut schedule = Schedule::default();
     for (name, expr) in [("a", "anomaly_score(a)"), ("b", "a")] {
         let group = super::group(&format!(
             "{{name: g, interval: 1s, rules: [{{record: r, expr: '{expr}'}}]}}"

@@ -78,7 +78,8 @@ impl Checker<'_> {
             small.1 <= large.1
         };
         let relation = if strict { "less than" } else { "at most" };
-        let (place_small, place_large) = (self.place(small.0), self.place(large.0));
+        let place_small = self.place(small.0);
+        let place_large = self.place(large.0);
         self.require(&[small.0, large.0], holds, || {
             format!(
                 "expected {} to be {relation} {}, found {}{place_small} and {}{place_large}",

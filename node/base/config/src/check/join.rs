@@ -6,7 +6,8 @@ use crate::sections::Config;
 impl Checker<'_> {
     pub(super) fn join(&mut self, config: &Config) {
         let joins = !config.join.0.is_empty();
-        let (has_text, has_file) = (!config.join_token.0.is_empty(), config.join_token_file.is_some());
+        let has_text = !config.join_token.0.is_empty();
+        let has_file = config.join_token_file.is_some();
         for (key, is_set) in [("join_token", has_text), ("join_token_file", has_file)] {
             self.require(&[key, "join"], joins || !is_set, || {
                 "expected join as well, with the address of a member".into()

@@ -163,7 +163,8 @@ impl Checker<'_> {
             };
             format!("no request needs a credential, so everybody who reaches this node can read, write and administer; {remedy}")
         });
-        let (http, grpc) = (config.http_listen, config.grpc_listen);
+        let http = config.http_listen;
+        let grpc = config.grpc_listen;
         let overlap = http.ip() == grpc.ip() || http.ip().is_unspecified() || grpc.ip().is_unspecified();
         let clash = http.port() != 0 && http.port() == grpc.port() && overlap;
         self.require(&["grpc_listen", "http_listen"], !clash, || {
@@ -465,7 +466,8 @@ impl Checker<'_> {
             MAX_METADATA_PER_SHARD,
         ];
         for limit in LIMITS {
-            let (key, value) = (format!("limits.{}", limit.name), limits.get(limit));
+            let key = format!("limits.{}", limit.name);
+            let value = limits.get(limit);
             let show = |value| show_limit(limit, value);
             self.require(&[&key], value >= limit.min, || {
                 format!("expected at least {}, found {}", show(limit.min), show(value))

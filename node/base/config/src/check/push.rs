@@ -11,7 +11,8 @@ use crate::values::{ByteSize, SaslMechanism};
 
 impl Checker<'_> {
     pub(super) fn push(&mut self, config: &Config) {
-        let (otlp, sockets) = (&config.otlp, &config.sockets);
+        let otlp = &config.otlp;
+        let sockets = &config.sockets;
         let all = otlp.promote_all_resource_attributes;
         let (key, unused) = if all {
             (
@@ -61,7 +62,8 @@ impl Checker<'_> {
     }
 
     fn syslog(&mut self, config: &Config) {
-        let (sockets, has_certificates) = (&config.sockets, config.certificates_dir.is_some());
+        let sockets = &config.sockets;
+        let has_certificates = config.certificates_dir.is_some();
         if let Err(error) = Zone::named(&sockets.syslog_time_zone) {
             self.require(&["sockets.syslog_time_zone"], false, || error.to_string());
         }
@@ -78,7 +80,8 @@ impl Checker<'_> {
     }
 
     fn kafka(&mut self, config: &Config) {
-        let (kafka, topics) = (&config.kafka, &config.kafka.topics.0);
+        let kafka = &config.kafka;
+        let topics = &config.kafka.topics.0;
         let repeats =
             (1..topics.len()).any(|at| topics[..at].iter().any(|topic| topic.name == topics[at].name));
         let names_tls =

@@ -28,7 +28,8 @@ impl Checker<'_> {
     }
 
     pub(super) fn store(&mut self, config: &Config) {
-        let (store, restores) = (&config.store, config.restore_from.is_some());
+        let store = &config.store;
+        let restores = config.restore_from.is_some();
         let is_secured = store.url.is_none() || store.key_file.is_some() || !store.encrypt;
         self.require(&["store.url", "store.key_file"], is_secured, || {
             "expected store.key_file as well, because a backup holds passwords; `openssl rand -base64 32` makes a key. \
@@ -69,7 +70,8 @@ impl Checker<'_> {
         if !config.backup.interval.is_zero() {
             self.at_least("backup.interval", &config.backup.interval, Duration::from_secs(1));
         }
-        let (backup, usual) = (&config.backup, BackupConfig::default());
+        let backup = &config.backup;
+        let usual = BackupConfig::default();
         for (key, is_usual) in [
             ("backup.interval", backup.interval == usual.interval),
             ("backup.keep_hourly", backup.keep_hourly == usual.keep_hourly),

@@ -92,7 +92,8 @@ impl State {
         max_running: Bound,
         start: oneshot::Sender<()>,
     ) -> Result<(Arc<str>, u64), QueueError> {
-        let (mut tenant, id) = (self.take(tenant), self.next_tick());
+        let mut tenant = self.take(tenant);
+        let id = self.next_tick();
         let name = tenant.name.clone();
         tenant.max_running = self.within_options(max_running);
         tenant.waiting.insert(id, start);
@@ -160,7 +161,8 @@ impl State {
     }
 
     fn has_permit_for(&self, tenant: &Tenant) -> bool {
-        let (running, max) = (self.stats.running, self.options.max_running.max);
+        let running = self.stats.running;
+        let max = self.options.max_running.max;
         match (self.options.reserve, tenant.running) {
             (Reserve::Permits(_), 0) => running < max,
             (Reserve::Permits(reserved), _) => running + reserved < max,

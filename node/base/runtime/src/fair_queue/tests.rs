@@ -167,7 +167,8 @@ fn a_raised_limit_starts_the_requests_that_wait() {
     let queue = FairQueue::new(options(9));
     let request = |max| Request(Box::pin(queue.acquire_within("a", Bound::fixed(max), None)));
     let _first = request(1).poll().unwrap();
-    let (mut second, mut third) = (request(1), request(2));
+    let mut second = request(1);
+    let mut third = request(2);
     assert!(second.poll().is_none() && third.poll().is_none());
     assert!(second.poll().is_some());
 }

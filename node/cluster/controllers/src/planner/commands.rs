@@ -35,7 +35,10 @@ pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
         let Some(info) = idle(planned.group) else { continue };
         // A move that would drop the last intact replica waits until the remaining replicas are repaired.
         if planned.add.is_empty()
-            && (cluster.members.scrubs).drops_last_intact(planned.group, info, &planned.remove)
+            && cluster
+                .members
+                .scrubs
+                .drops_last_intact(planned.group, info, &planned.remove)
         {
             continue;
         }

@@ -196,7 +196,8 @@ fn check_extent(cluster: &Cluster, survey: &Survey) -> Result<(), HealingBlocked
     let active = cluster.nodes.values();
     let active = active.filter(|node| cluster.members.state(node.id) == NodeState::Active && counts(node.id));
     let gone = active.clone().filter(|node| !survey.is_up(node.id));
-    let (down, nodes) = (gone.clone().count(), active.count());
+    let down = gone.clone().count();
+    let nodes = active.count();
     if down * 3 > nodes {
         return Err(HealingBlocked::TooManyNodes { down, nodes });
     }

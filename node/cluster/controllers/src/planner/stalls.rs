@@ -48,7 +48,8 @@ impl Received {
     /// Records how many bytes the replica has received now, and returns whether that is progress.
     fn advances_to(&mut self, bytes: u64) -> bool {
         if bytes > self.record_bytes {
-            (self.record_bytes, self.restarts) = (bytes, 0);
+            self.record_bytes = bytes;
+            self.restarts = 0;
         }
         let advances = bytes > self.max_bytes;
         let restarts = bytes < self.max_bytes && self.restarts < MAX_RESTARTS;
@@ -91,7 +92,8 @@ impl Stalls {
 
     /// Returns the nodes on which a snapshot transfer has advanced since the last survey.
     fn receiving_nodes(&mut self, cluster: &Cluster, survey: &Survey) -> BTreeSet<u64> {
-        let (mut earlier, mut nodes) = (std::mem::take(&mut self.snapshots), BTreeSet::new());
+        let mut earlier = std::mem::take(&mut self.snapshots);
+        let mut nodes = BTreeSet::new();
         for (held, _) in cluster.groups.values().flat_map(GroupInfo::members) {
             let mut received = earlier.remove(&held.replica).unwrap_or_default();
             if survey.is_up(held.node) && received.advances_to(survey.usage(held).received_bytes) {
@@ -140,7 +142,8 @@ impl Watched {
             .iter()
             .any(|target| receiving.contains(&target.node));
         if is_receiving || lag < self.min_lag {
-            (self.progressed, self.min_lag) = (now, lag);
+            self.progressed = now;
+            self.min_lag = lag;
         }
         self.stall.node = slowest.node;
         self.stall.idle_ms = u64::try_from((now - self.progressed).as_millis()).unwrap_or(u64::MAX);

@@ -210,7 +210,8 @@ pub(super) fn under_replicated(
 
 fn move_status(group: GroupId, info: &GroupInfo, survey: &Survey) -> Option<MoveStatus> {
     let moving = info.moving.as_ref()?;
-    let (joining, bytes) = (info.joining(), survey.bytes(info));
+    let joining = info.joining();
+    let bytes = survey.bytes(info);
     Some(MoveStatus {
         group,
         id: moving.id,
@@ -245,14 +246,16 @@ fn delay(Assessment { survey, plan, .. }: &Assessment, group: GroupId, info: &Gr
     let mut stalls = survey.stalls().filter(|stall| stall.group == group);
     let Some(moving) = &info.moving else {
         let stall = stalls.find(|stall| is_given_up(stall))?;
-        let (node, cause) = (stall.node, stall_cause(survey, info, stall.node));
+        let node = stall.node;
+        let cause = stall_cause(survey, info, stall.node);
         let has_successor = plan.moves.iter().any(|planned| planned.group == group);
         return (!has_successor).then_some(Delay::GivenUp { node, cause });
     };
     match moving.step {
         MoveStep::CatchingUp { .. } => {
             let stall = stalls.find(|stall| stall.move_id == moving.id)?;
-            let (node, cause) = (stall.node, stall_cause(survey, info, stall.node));
+            let node = stall.node;
+            let cause = stall_cause(survey, info, stall.node);
             Some(Delay::Stalled { node, cause })
         }
         MoveStep::Switching { .. } => {

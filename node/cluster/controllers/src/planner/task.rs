@@ -223,11 +223,9 @@ impl Planner {
     async fn keep_observing(&self) {
         loop {
             next_tick(TICK).await;
-            let (now, peers, status) = (
-                Instant::now(),
-                &self.context.peers,
-                self.context.meta.group.status(),
-            );
+            let now = Instant::now();
+            let peers = &self.context.peers;
+            let status = self.context.meta.group.status();
             let mut absent = peers.others();
             absent.retain(|&node| !peers.reachable(node));
             let mut observed = self.observed.lock();
@@ -279,7 +277,8 @@ impl Planner {
                 return QUIET_PAUSE;
             }
         };
-        let (status, commands) = (Status::new(&assessment), commands(&assessment, now_ms));
+        let status = Status::new(&assessment);
+        let commands = commands(&assessment, now_ms);
         let pause = if !status.is_at_rest() || !commands.is_empty() || !assessment.plan.learners.is_empty() {
             Duration::ZERO
         } else if !status.blocked.is_empty() || status.nodes.iter().any(|node| !node.is_up) {
@@ -305,7 +304,8 @@ impl Planner {
                 .iter()
                 .any(|old| old.move_id == stall.move_id && is_given_up(old))
             {
-                let (group, node) = (stall.group, stall.node);
+                let group = stall.group;
+                let node = stall.node;
                 tracing::warn!(group, node, "a copy makes no progress, so its move is cancelled");
             }
         }

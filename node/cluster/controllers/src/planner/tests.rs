@@ -41,7 +41,8 @@ impl Bed {
             zone: String::new(),
             weight: 1.0,
         };
-        let (shard, weight) = (1, 1.0);
+        let shard = 1;
+        let weight = 1.0;
         let group = |id: u32, first: u64, nodes: u64| {
             let replicas = (1..=nodes).map(|node| ReplicaInfo {
                 replica: first + node,
@@ -245,7 +246,8 @@ fn a_node_is_healed_after_replace_after_and_stays_a_member() {
     bed.down = vec![(3, 9 * MINUTE)];
     assert_eq!(bed.healing(3), Some(Healing::Waiting { remaining_ms: MINUTE }));
     assert_eq!(bed.tick(), []);
-    (bed.down, bed.leading_ms) = (vec![(3, 10 * MINUTE)], 8 * MINUTE);
+    bed.down = vec![(3, 10 * MINUTE)];
+    bed.leading_ms = 8 * MINUTE;
     let remaining_ms = 2 * MINUTE;
     assert_eq!(bed.healing(3), Some(Healing::Waiting { remaining_ms }));
     assert_eq!(bed.tick(), []);
@@ -272,7 +274,8 @@ fn a_node_that_only_the_leader_misses_is_not_replaced() {
     survey.0.get_mut(&1).unwrap().absent_ms.insert(3, 60 * MINUTE);
     let (status, commands) = bed.decide(&survey, NOW_MS);
     assert_eq!(commands, []);
-    let (witnesses, needed) = (1, 3);
+    let witnesses = 1;
+    let needed = 3;
     let unconfirmed = HealingBlocked::NotConfirmed { witnesses, needed };
     assert_eq!(status.nodes[2].healing, Some(Healing::Blocked(unconfirmed)));
 }
@@ -306,7 +309,8 @@ fn healing_says_why_it_does_not_act() {
 
     let mut bed = Bed::new(7);
     let shard = bed.state.cluster.as_mut().unwrap().groups.get_mut(&1).unwrap();
-    (shard.replicas[2].node, shard.founders[2].node) = (7, 7);
+    shard.replicas[2].node = 7;
+    shard.founders[2].node = 7;
     bed.down = vec![(3, 60 * MINUTE), (7, 60 * MINUTE)];
     assert_eq!(bed.healing(3), Some(Healing::Rebuilding));
     bed.state
@@ -455,7 +459,8 @@ impl Copying {
     /// Plans a minute later. The voters have applied `newest` entries, and the target reports `usage`.
     fn minute(&mut self, newest: u64, usage: ReplicaUsage) -> Status {
         self.now += Duration::from_millis(MINUTE);
-        let (mut survey, info) = (self.bed.survey(), &self.bed.cluster().groups[&6]);
+        let mut survey = self.bed.survey();
+        let info = &self.bed.cluster().groups[&6];
         let leader = survey.0.get_mut(&1).unwrap();
         leader
             .replicas
@@ -536,7 +541,8 @@ fn a_stalled_copy_is_shown_and_then_goes_to_another_node() {
     let moving = status.moves.iter().find(|moving| moving.group == 6).unwrap();
     assert_eq!((moving.copied_bytes, status.delayed.len()), (GB, 0));
     let delayed = copying.minute(9, received(GB)).delayed.pop().unwrap();
-    let (node, cause) = (4, StallCause::NoData);
+    let node = 4;
+    let cause = StallCause::NoData;
     assert_eq!(
         (delayed.node, delayed.delay),
         (Some(3), Delay::Stalled { node, cause })
@@ -572,7 +578,8 @@ fn the_status_says_which_node_a_promoted_move_waits_for() {
     bed.set_state(1, NodeState::Draining);
     bed.tick();
     let info = bed.cluster().groups[&1].clone();
-    let (id, caught_up) = (info.moving.as_ref().unwrap().id, vec![info.joining()[0].replica]);
+    let id = info.moving.as_ref().unwrap().id;
+    let caught_up = vec![info.joining()[0].replica];
     bed.apply(Command::Move(1, MoveCommand::Promote { id, caught_up }));
     assert_eq!(bed.status().delayed, []);
     bed.down = vec![(2, 1)];

@@ -60,7 +60,8 @@ impl Handovers {
     /// Hands over all groups for which this node is a bad leader. If there are none, hands over one group that has a
     /// better leader.
     pub(super) async fn improve(&self, view: &View) {
-        let (mut urgent, mut others) = (Vec::new(), Vec::new());
+        let mut urgent = Vec::new();
+        let mut others = Vec::new();
         for replica in self.replicas.leading() {
             let Some(info) = view.groups.get(&replica.id()) else {
                 continue;

@@ -168,15 +168,14 @@ impl<C: StepContext> MembershipReconciler<C> {
         let group = self.context.group();
         let asked: Vec<ReplicaInfo> = [&wanted.replicas[..], wanted.joining(), wanted.leaving()].concat();
         let responses = join_all(asked.iter().map(|r| group.progress_of(r.replica, MAX_LAG))).await;
-        let (now, timeout) = (
-            self.context.now(),
-            Duration::from_millis(members.settings.target_timeout_ms()),
-        );
+        let now = self.context.now();
+        let timeout = Duration::from_millis(members.settings.target_timeout_ms());
         let moving = wanted.moving.as_ref().map(|moving| moving.id);
         if std::mem::replace(&mut self.probed_move, moving) != moving {
             self.behind_since.clear();
         }
-        let (mut followers, earlier) = (Followers::default(), std::mem::take(&mut self.behind_since));
+        let mut followers = Followers::default();
+        let earlier = std::mem::take(&mut self.behind_since);
         for (ReplicaInfo { replica, node }, progress) in asked.into_iter().zip(responses) {
             followers.progress.insert(replica, progress);
             if progress != MemberProgress::CaughtUp {

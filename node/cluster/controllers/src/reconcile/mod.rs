@@ -72,7 +72,9 @@ impl Reconciler {
     /// Runs a task for each open replica, so that no group waits for another. This is [`run`](Self::run) without
     /// preferred leaders and without the node's health. It never returns.
     pub async fn keep_groups(self: Arc<Self>) {
-        let (mut changes, mut tasks, mut kept) = (self.replicas.subscribe(), JoinSet::new(), Vec::new());
+        let mut changes = self.replicas.subscribe();
+        let mut tasks = JoinSet::new();
+        let mut kept = Vec::new();
         loop {
             let mut open = Vec::new();
             for replica in self.replicas.with_successors() {
@@ -104,7 +106,8 @@ impl Reconciler {
 
     async fn keep_membership(&self, replica: &Arc<Replica>) {
         let mut steps = MembershipReconciler::new(replica.clone(), self.meta.clone(), self.peers.clone());
-        let (mut trigger, mut failing_since) = (self.trigger(replica), None::<Instant>);
+        let mut trigger = self.trigger(replica);
+        let mut failing_since = None::<Instant>;
         loop {
             let stepped = if self.has_work(replica) {
                 let stepped = steps.step().await;

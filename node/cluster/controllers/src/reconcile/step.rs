@@ -65,7 +65,8 @@ pub(super) fn change_of_learners(
     membership: &GroupMembership,
     wanted: &GroupInfo,
 ) -> Option<MembershipChange> {
-    let (mut stray, mut missing) = (membership.learners.clone(), BTreeSet::new());
+    let mut stray = membership.learners.clone();
+    let mut missing = BTreeSet::new();
     stray.remove(&own);
     for (ReplicaInfo { replica, .. }, role) in wanted.members() {
         stray.remove(&replica);
@@ -127,7 +128,8 @@ fn must_revert(
     followers: &Followers,
     forward: &Step,
 ) -> bool {
-    let (present, new) = (&membership.voters, ids(&wanted.replicas));
+    let present = &membership.voters;
+    let new = ids(&wanted.replicas);
     let is_needed = |voter: &ReplicaId| {
         !present.contains(voter) || matches!(forward, Step::Await(awaited) if awaited.contains(voter))
     };
@@ -202,7 +204,8 @@ mod tests {
     }
 
     fn catching_up(voters: &[ReplicaId], joining: &[ReplicaId], replaced: &[u64]) -> GroupInfo {
-        let (joining, replaced) = (held(joining), replaced.to_vec());
+        let joining = held(joining);
+        let replaced = replaced.to_vec();
         placed(voters, Some(MoveStep::CatchingUp { joining, replaced }))
     }
 
@@ -250,8 +253,10 @@ mod tests {
 
     #[test]
     fn a_move_adds_promotes_switches_finishes_and_removes() {
-        let (begun, promoted) = (catching_up(&[1, 2, 3], &[4], &[3]), switching(&[1, 2, 4], &[3]));
-        let (before, after) = (raft(&[1, 2, 3], &[4]), raft(&[1, 2, 4], &[3]));
+        let begun = catching_up(&[1, 2, 3], &[4], &[3]);
+        let promoted = switching(&[1, 2, 4], &[3]);
+        let before = raft(&[1, 2, 3], &[4]);
+        let after = raft(&[1, 2, 4], &[3]);
         let finished = placed(&[1, 2, 4], None);
         let add = Step::Change(AddLearners([4].into()));
         assert_eq!(step(&raft(&[1, 2, 3], &[]), &begun, &[]), add);
@@ -278,7 +283,8 @@ mod tests {
 
     #[test]
     fn a_leader_that_leaves_hands_over_to_a_voter_that_stays_and_answers() {
-        let (before, wanted) = (raft(&[1, 2, 3], &[4]), switching(&[2, 3, 4], &[1]));
+        let before = raft(&[1, 2, 3], &[4]);
+        let wanted = switching(&[2, 3, 4], &[1]);
         assert_eq!(step(&before, &wanted, &[2]), Step::HandOver(held(&[3])));
         // Replica 1 was elected during the joint configuration, and became a learner when that ended.
         let after = raft(&[2, 3, 4], &[1]);
@@ -298,7 +304,8 @@ mod tests {
     #[test]
     fn voters_change_only_if_a_majority_of_the_new_ones_has_caught_up() {
         let three = raft(&[1, 2, 3], &[]);
-        let (begun, promoted) = (catching_up(&[1, 2, 3], &[], &[3]), switching(&[1, 2], &[3]));
+        let begun = catching_up(&[1, 2, 3], &[], &[3]);
+        let promoted = switching(&[1, 2], &[3]);
         assert_eq!(step(&three, &begun, &[2]), Step::Await(vec![2]));
         assert_eq!(step(&three, &begun, &[3]), promote(&[]));
         assert_eq!(step(&three, &promoted, &[2]), Step::Await(vec![2]));
@@ -322,7 +329,8 @@ mod tests {
             // The leader has given the new voters their votes, and can't hand over.
             (&[1, 4, 5], &[2], &[4, 5], &[1, 2], 5),
         ] {
-            let (membership, wanted) = (raft(present, learners), switching(new, leaving));
+            let membership = raft(present, learners);
+            let wanted = switching(new, leaving);
             assert_eq!(step(&membership, &wanted, &[lost]), Step::Await(vec![lost]));
             let voters = present.to_vec();
             let revert = Step::Propose(MoveCommand::Revert { id: 7, voters });
@@ -332,7 +340,8 @@ mod tests {
 
     #[test]
     fn a_move_is_not_reverted_to_voters_that_are_no_better() {
-        let (before, forward) = (raft(&[1, 2, 3], &[4]), set_voters(&[1, 2, 4]));
+        let before = raft(&[1, 2, 3], &[4]);
+        let forward = set_voters(&[1, 2, 4]);
         let wiped_source = switching(&[1, 2, 4], &[]);
         assert_eq!(without(&[3, 4], &before, &wiped_source), forward);
         let lost_bystander = without(&[2], &before, &switching(&[1, 2, 4], &[3]));
@@ -343,7 +352,8 @@ mod tests {
 
     #[test]
     fn a_wiped_voter_is_refilled_and_holds_up_no_move() {
-        let (wanted, refilling) = (placed(&[1, 2, 5], None), raft(&[1, 2, 3], &[5]));
+        let wanted = placed(&[1, 2, 5], None);
+        let refilling = raft(&[1, 2, 3], &[5]);
         assert_eq!(step(&refilling, &wanted, &[3, 5]), Step::Await(vec![5]));
         assert_eq!(step(&refilling, &wanted, &[3]), set_voters(&[1, 2, 5]));
         let replacing = catching_up(&[1, 2, 5], &[6], &[5]);

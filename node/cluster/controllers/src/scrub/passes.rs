@@ -55,10 +55,8 @@ pub(super) async fn keep_scrubbing(scrubber: &Scrubber) {
         begun: BTreeMap::new(),
         failed: BTreeMap::new(),
     };
-    let (mut views, mut replicas) = (
-        scrubber.context.view.subscribe(),
-        scrubber.context.replicas.subscribe(),
-    );
+    let mut views = scrubber.context.view.subscribe();
+    let mut replicas = scrubber.context.replicas.subscribe();
     loop {
         // Older nodes couldn't read the reports.
         let view = scrubber
@@ -117,7 +115,8 @@ impl Passes<'_> {
 
     /// Continues the pass of a replica, or begins one in `epoch`.
     async fn take_turn(&mut self, key: Key, epoch: u64) {
-        let ((group, replica), replicas) = (key, &self.scrubber.context.replicas);
+        let (group, replica) = key;
+        let replicas = &self.scrubber.context.replicas;
         let Some(open) = replicas.replica(group, replica) else {
             // The replica may be closed because it is too damaged to open.
             if let Some(damage) = replicas.damage(group, replica) {

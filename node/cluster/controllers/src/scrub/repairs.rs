@@ -63,7 +63,9 @@ fn log_damage(scrubber: &Scrubber, view: &View, earlier: &Logged) -> Logged {
         let Some(damage) = scrubber.damage(view, own) else {
             continue;
         };
-        let (group, replica, repair) = (own.group, own.held.replica, scrubber.repair_state(view, own));
+        let group = own.group;
+        let replica = own.held.replica;
+        let repair = scrubber.repair_state(view, own);
         let before = earlier.get(&(group, replica));
         if before.is_none() {
             scrubber.counts.findings.fetch_add(1, Ordering::Relaxed);
@@ -102,7 +104,8 @@ fn repair(
     Own { group, info, held }: Own<'_>,
     attempts: &BTreeMap<ReplicaId, Instant>,
 ) -> Option<ScrubCommand> {
-    let (context, scrubs) = (&scrubber.context, &view.members.scrubs);
+    let context = &scrubber.context;
+    let scrubs = &view.members.scrubs;
     // The planner would cancel a move to any other node.
     let can_receive = |damaged: &ReplicaInfo| {
         context.peers.may_lead(damaged.node) && view.members.state(damaged.node) == NodeState::Active

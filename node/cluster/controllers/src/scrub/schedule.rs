@@ -35,7 +35,8 @@ pub(super) fn due(
     held: ReplicaInfo,
     now: Now,
 ) -> Option<Due> {
-    let (scrubs, interval_ms) = (&members.scrubs, members.settings.get(&SCRUB_INTERVAL));
+    let scrubs = &members.scrubs;
+    let interval_ms = members.settings.get(&SCRUB_INTERVAL);
     if scrubs.is_awaited(group, info, held.replica) {
         return Some(Due::ForRepair);
     }
@@ -87,7 +88,8 @@ mod tests {
 
     #[test]
     fn a_node_that_restarts_daily_scrubs_each_shard_weekly_at_another_hour() {
-        let (mut members, mut scrubbed) = (Members::default(), Vec::new());
+        let mut members = Members::default();
+        let mut scrubbed = Vec::new();
         for hour in 0..5 * 168 {
             for group in 1..=8 {
                 if due_at(&members, group, hour * HOUR_MS, hour % 24 * HOUR_MS).is_some() {
@@ -121,7 +123,8 @@ mod tests {
         );
         members.settings.set(&SCRUB_INTERVAL, 0);
         assert_eq!(due_at(&members, 1, 0, HOUR_MS), None);
-        (members.scrubs.epoch, members.scrubs.requested) = (2, 1);
+        members.scrubs.epoch = 2;
+        members.scrubs.requested = 1;
         assert_eq!(due_at(&members, 1, 0, 0), Some(Due::Requested));
         members.scrubs.replicas.entry((1, 2)).or_default().damage = Some(Damage {
             epoch: 2,

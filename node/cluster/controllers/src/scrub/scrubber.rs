@@ -94,7 +94,9 @@ impl Scrubber {
 
     /// Name, help and value of each gauge.
     pub fn gauges(&self) -> [(&'static str, &'static str, f64); 3] {
-        let (mut damaged, mut blocked, mut age_ms) = (0_u32, 0_u32, 0);
+        let mut damaged = 0_u32;
+        let mut blocked = 0_u32;
+        let mut age_ms = 0;
         if let Some(view) = self.context.view.get() {
             for own in self.own(&view) {
                 if self.damage(&view, own).is_some() {
@@ -127,9 +129,8 @@ impl Scrubber {
 
     /// Name, help and value of each counter.
     pub fn counters(&self) -> [(&'static str, &'static str, u64); 4] {
-        let (counts, of) = (&self.counts, |counter: &AtomicU64| {
-            counter.load(Ordering::Relaxed)
-        });
+        let counts = &self.counts;
+        let of = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         [
             (
                 "quorate_scrub_read_bytes",

@@ -105,7 +105,8 @@ fn a_later_limit_waits_for_its_level_and_is_stored_by_name() {
         Err(LimitError::NeedsLevel("later"))
     );
     assert_eq!(check(&later, later.level, None, Some(5)), Ok(()));
-    let (mut all, mut tenants) = (cluster().limits, Tenants::default());
+    let mut all = cluster().limits;
+    let mut tenants = Tenants::default();
     assert_eq!(tenants.limit(&later, Some("t"), &all), later.default);
     store((&mut all, &mut tenants), None, &[(&later, Some(5))]).unwrap();
     store((&mut all, &mut tenants), Some("t"), &[(&later, Some(7))]).unwrap();

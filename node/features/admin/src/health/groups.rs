@@ -80,10 +80,8 @@ pub(super) fn problem(facts: &Facts<'_>, leaderless: &[u32]) -> Option<Problem> 
             .contains(&RULES_GROUP)
             .then(|| "the rules group".to_owned()),
     ];
-    let (names, verb) = (
-        listed(names.into_iter().flatten().chain(of_records)),
-        inflected(leaderless.len(), "has", "have"),
-    );
+    let names = listed(names.into_iter().flatten().chain(of_records));
+    let verb = inflected(leaderless.len(), "has", "have");
     Some(problem::new(
         Kind::NoLeader,
         Severity::Critical,

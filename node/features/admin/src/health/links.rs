@@ -40,7 +40,8 @@ pub(super) fn impaired(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<ImpairedLin
 }
 
 pub(super) fn problem(link: &ImpairedLink) -> Problem {
-    let (from, to) = (link.from_node, link.to_node);
+    let from = link.from_node;
+    let to = link.to_node;
     let (kind, advice) = match link.state() {
         State::Slow => (
             Kind::LinkSlow,
@@ -110,7 +111,8 @@ pub(super) fn summary(links: &[ImpairedLink], state: State) -> Option<String> {
     match names.len() {
         0 => None,
         count @ 1..=MAX_NAMED => {
-            let (noun, verb) = (inflected(count, "link", "links"), inflected(count, "is", "are"));
+            let noun = inflected(count, "link", "links");
+            let verb = inflected(count, "is", "are");
             Some(format!("The {noun} {} {verb} {word}.", listed(names)))
         }
         _ => Some(format!("{} links are {word}.", ends.len())),

@@ -61,10 +61,8 @@ pub(super) fn of(
         .filter(|id| !up.contains(id))
         .collect();
     let of_nodes = (!down.is_empty()).then(|| {
-        let (noun, verb) = (
-            inflected(down.len(), "Node", "Nodes"),
-            inflected(down.len(), "is", "are"),
-        );
+        let noun = inflected(down.len(), "Node", "Nodes");
+        let verb = inflected(down.len(), "is", "are");
         format!("{noun} {} {verb} unreachable.", listed(&down))
     });
     let outages: Vec<String> = of_nodes.into_iter().chain(of_links).collect();

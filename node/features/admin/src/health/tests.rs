@@ -420,11 +420,9 @@ fn the_tenants_that_hold_much_memory_are_named() {
 fn each_other_fault_is_one_problem_that_fails_the_check() {
     fn set_disk(fixture: &mut Fixture, free_bytes: u64) {
         let report = fixture.report(3);
-        (
-            report.disk_bytes,
-            report.disk_reserve_bytes,
-            report.free_disk_bytes,
-        ) = (100, 10, free_bytes);
+        report.disk_bytes = 100;
+        report.disk_reserve_bytes = 10;
+        report.free_disk_bytes = free_bytes;
     }
     type Fault = fn(&mut Fixture);
     let faults: [(Kind, Fault); 16] = [

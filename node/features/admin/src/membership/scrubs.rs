@@ -11,10 +11,8 @@ pub(super) fn describe(cluster: &Cluster, plan: &Status) -> Vec<ReplicaScrub> {
     let mut all = Vec::new();
     for (&group, info) in cluster.groups.iter().filter(|(group, _)| is_scrubbed(**group)) {
         for held in scrubbed(info) {
-            let (pass, damage) = (
-                scrubs.pass(group, held.replica),
-                scrubs.damage(group, held.replica),
-            );
+            let pass = scrubs.pass(group, held.replica);
+            let damage = scrubs.damage(group, held.replica);
             all.push(ReplicaScrub {
                 group,
                 node: held.node,

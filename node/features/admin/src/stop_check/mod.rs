@@ -30,7 +30,8 @@ pub(crate) async fn check(
     if stopping.is_empty() {
         return Err(ApiError::new(ErrorCode::BadData, "the request names no node"));
     }
-    let (peers, deadline) = (&reports.peers, Instant::now() + MAX_LAG);
+    let peers = &reports.peers;
+    let deadline = Instant::now() + MAX_LAG;
     let mut facts = Facts {
         stopping,
         nodes: gather(reports).await,
@@ -50,7 +51,8 @@ pub(crate) async fn check(
             let what = format!("node {node} is not a member; `quorate cluster status` lists the members");
             return Err(ApiError::new(ErrorCode::BadData, what));
         }
-        (facts.links, facts.damaged) = (peers.links(), damaged(&cluster));
+        facts.links = peers.links();
+        facts.damaged = damaged(&cluster);
         let risks = cluster.groups.iter().filter_map(|(&group, info)| {
             Some(GroupAtRisk {
                 name: reports.replicas.describe(group),
@@ -81,7 +83,8 @@ async fn staleness(meta: &MetaReplica, own: u64) -> Option<String> {
 }
 
 async fn gather(reports: &Reports) -> BTreeMap<u64, NodeFacts> {
-    let (peers, gathered) = (&reports.peers, reports.gather().await);
+    let peers = &reports.peers;
+    let gathered = reports.gather().await;
     // If writes are already refused, a restart with more memory is the remedy.
     let mut responses = gathered.values().filter_map(|report| report.as_ref().ok());
     let takes_writes = !responses.any(NodeReport::says_writes_are_refused);
@@ -100,11 +103,15 @@ async fn gather(reports: &Reports) -> BTreeMap<u64, NodeFacts> {
 }
 
 fn is_older(peers: &Peers, node: u64) -> bool {
-    (peers.release(node)).is_some_and(|release| release.highest_level <= level::MEMBERS)
+    peers
+        .release(node)
+        .is_some_and(|release| release.highest_level <= level::MEMBERS)
 }
 
 fn damaged(cluster: &Cluster) -> BTreeSet<(u32, u64)> {
-    let voters = (cluster.groups.iter())
+    let voters = cluster
+        .groups
+        .iter()
         .flat_map(|(&group, info)| info.replicas.iter().map(move |voter| (group, voter)));
     voters
         .filter(|(group, voter)| cluster.members.scrubs.is_damaged(*group, voter.replica))

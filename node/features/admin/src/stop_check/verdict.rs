@@ -308,7 +308,8 @@ mod tests {
     #[test]
     fn a_move_needs_a_quorum_before_and_after_it() {
         let moving = |voters: &[u64]| {
-            let (joining, replaced) = (replicas(&[4]), vec![1]);
+            let joining = replicas(&[4]);
+            let replaced = vec![1];
             group(voters, Some(MoveStep::CatchingUp { joining, replaced }))
         };
         let leaving = replicas(&[1]);
@@ -328,7 +329,8 @@ mod tests {
 
     #[test]
     fn the_relay_between_the_other_voters_is_needed() {
-        let (info, mut facts) = (group(&[1, 2, 3], None), facts(&[1]));
+        let info = group(&[1, 2, 3], None);
+        let mut facts = facts(&[1]);
         for (relay, expected) in [
             (Some(4), None),
             (Some(1), Some(Risk::Quorum)),
@@ -351,7 +353,8 @@ mod tests {
 
     #[test]
     fn the_other_voters_have_to_be_near_enough_for_an_election() {
-        let (info, mut facts) = (group(&[1, 2, 3], None), facts(&[1]));
+        let info = group(&[1, 2, 3], None);
+        let mut facts = facts(&[1]);
         facts.max_round_trip = Duration::from_millis(200);
         for (round_trip_ms, expected) in [(200, None), (201, Some(Risk::Quorum))] {
             let link = |(from, to)| LinkStatus {
@@ -373,7 +376,8 @@ mod tests {
 
     #[test]
     fn a_relayed_link_has_to_be_short_enough_too() {
-        let (info, mut facts) = (group(&[1, 2, 3], None), facts(&[1]));
+        let info = group(&[1, 2, 3], None);
+        let mut facts = facts(&[1]);
         facts.max_round_trip = Duration::from_millis(200);
         for (round_trip_ms, expected) in [(200, None), (201, Some(Risk::Quorum))] {
             let link = |(from, to)| LinkStatus {
@@ -393,7 +397,8 @@ mod tests {
 
     #[test]
     fn readiness_stands_in_for_the_groups_that_an_older_node_does_not_report() {
-        let (info, mut facts) = (group(&[1, 2, 3], None), facts(&[1]));
+        let info = group(&[1, 2, 3], None);
+        let mut facts = facts(&[1]);
         assert!(facts.risk(RULES_GROUP, &info).is_some());
         facts.nodes.values_mut().for_each(|node| node.omits_groups = true);
         assert!(facts.risk(RULES_GROUP, &info).is_none());

@@ -243,7 +243,8 @@ pub struct Change {
 impl Change {
     /// Formats the means, as in `3 → 50`. If `rounded` formats both the same, their difference is appended.
     pub fn show_means(&self, rounded: impl Fn(f64) -> String) -> String {
-        let (before, after) = (rounded(self.before), rounded(self.after));
+        let before = rounded(self.before);
+        let after = rounded(self.after);
         let sign = if self.after > self.before { "+" } else { "" };
         if before == after {
             format!("{before} → {after} ({sign}{})", rounded(self.after - self.before))

@@ -147,7 +147,8 @@ fn sentence(found: &SeriesResult) -> String {
         score if score < -1.0 => "unusually low",
         _ => "usual",
     };
-    let (expected, band) = (rounded(expected), [lower, upper].map(rounded));
+    let expected = rounded(expected);
+    let band = [lower, upper].map(rounded);
     if lower == upper {
         format!("{value} is {verdict}: the series has been {expected} nearly all the time.")
     } else {

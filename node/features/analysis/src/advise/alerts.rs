@@ -118,7 +118,8 @@ pub(super) async fn check_never_firing(run: &mut AdviceRun<'_>, rules: &Rules) -
         ));
         return Ok(());
     }
-    let (mut too_new, examined) = (Vec::new(), RULES_PER_LINE * run.params.limit);
+    let mut too_new = Vec::new();
+    let examined = RULES_PER_LINE * run.params.limit;
     let left_out = unfired.len().saturating_sub(examined);
     'rules: for (parsed, present, missing) in unfired.into_iter().take(examined) {
         if run.is_full(Kind::NeverFiring) {
@@ -176,7 +177,8 @@ async fn ever_holds(run: &AdviceRun<'_>, parsed: &ParsedRule) -> Result<bool, Ap
 }
 
 fn never_firing(run: &AdviceRun<'_>, parsed: &ParsedRule, missing: &[String]) -> Advice {
-    let (history, place) = (run.history(), &parsed.place);
+    let history = run.history();
+    let place = &parsed.place;
     // The rule may be newer than the history, so nothing is known of what it did then.
     let mut evidence = format!("Its expression holds at none of {STEPS} steps in the last {history}.");
     let action = if missing.is_empty() {

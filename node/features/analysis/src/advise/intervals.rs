@@ -45,7 +45,8 @@ pub(super) async fn check(run: &mut AdviceRun<'_>, inventory: &Inventory<'_>) ->
     let mut jobs: Vec<Job<'_>> = sources.jobs.iter().filter_map(Job::of).collect();
     jobs.retain(|job| 2 * job.interval_ms <= longest_ms);
     jobs.order_by_key(|job| Reverse(job.saved_per_day()));
-    let (mut too_new, left_out) = (Vec::new(), jobs.len().saturating_sub(MAX_JOBS));
+    let mut too_new = Vec::new();
+    let left_out = jobs.len().saturating_sub(MAX_JOBS);
     for job in jobs.into_iter().take(MAX_JOBS) {
         if run.is_full(Kind::ScrapeInterval) {
             break;
@@ -57,8 +58,10 @@ pub(super) async fn check(run: &mut AdviceRun<'_>, inventory: &Inventory<'_>) ->
         if smooth * 100 < compared * MIN_SMOOTH_PERCENT {
             continue;
         }
-        let (name, longer_ms) = (quoted(job.name), 2 * job.interval_ms);
-        let (interval, longer) = (format_duration(job.interval_ms), format_duration(longer_ms));
+        let name = quoted(job.name);
+        let longer_ms = 2 * job.interval_ms;
+        let interval = format_duration(job.interval_ms);
+        let longer = format_duration(longer_ms);
         let labels: BTreeSet<&str> = job.targets.iter().map(|target| label(target, "job")).collect();
         let selectors = labels.iter().map(|label| selector(&[("job", label)])).collect();
         let metrics = run.values(NAME, selectors, run.now_ms - DAY_MS).await?;
@@ -80,7 +83,10 @@ pub(super) async fn check(run: &mut AdviceRun<'_>, inventory: &Inventory<'_>) ->
                 .iter()
                 .find_map(|metric| uses.user_of_shorter_range(metric, range_ms))
         };
-        if let Some(user) = (broken.map(ParsedRule::in_words)).or_else(|| of_dashboard().map(str::to_owned)) {
+        if let Some(user) = broken
+            .map(ParsedRule::in_words)
+            .or_else(|| of_dashboard().map(str::to_owned))
+        {
             run.warn(format!(
                 "The job {name} changes slowly enough for an interval of {longer}, but {user} needs more samples."
             ));
@@ -152,10 +158,13 @@ impl<'a> Job<'a> {
     /// How many series of a few targets are smooth, and how many were compared. `None` if most are too new.
     async fn compare(&self, run: &AdviceRun<'_>) -> Result<Option<(usize, usize)>, ApiError> {
         let working: Vec<&ScrapeTarget> = self.targets.iter().filter(|target| samples(target) > 0).collect();
-        let (mut smooth, mut compared, mut expected) = (0, 0, 0);
+        let mut smooth = 0;
+        let mut compared = 0;
+        let mut expected = 0;
         for at in (0..working.len()).step_by(working.len().div_ceil(TARGETS_PER_JOB)) {
             let target = working[at];
-            let (job, instance) = (quoted(label(target, "job")), quoted(label(target, "instance")));
+            let job = quoted(label(target, "job"));
+            let instance = quoted(label(target, "instance"));
             let text = format!("{{job={job},instance={instance},{NAME}!~\"up|scrape_.*\",{NAME}!=\"\"}}");
             let matchers = parse_selector(&text)
                 .map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
@@ -166,14 +175,17 @@ impl<'a> Job<'a> {
                 read: COMPLETE,
             };
             let mut parts = run.context.query.raw_stream(run.caller.clone(), params);
-            let (mut read, mut seen) = (0, 0);
+            let mut read = 0;
+            let mut seen = 0;
             while read < MAX_SAMPLES_PER_TARGET
                 && let Some(part) = parts.try_next().await?
             {
                 for series in &part.series {
-                    (read, seen) = (read + series.samples.len(), seen + 1);
+                    read = read + series.samples.len();
+                    seen = seen + 1;
                     if let Some(is_smooth) = is_smooth(&series.samples) {
-                        (smooth, compared) = (smooth + usize::from(is_smooth), compared + 1);
+                        smooth = smooth + usize::from(is_smooth);
+                        compared = compared + 1;
                     }
                 }
             }
@@ -200,7 +212,9 @@ fn is_smooth(samples: &SampleColumns) -> Option<bool> {
     let values = points.iter().map(|(_, value)| *value);
     let range = values.clone().fold(f64::MIN, f64::max) - values.fold(f64::MAX, f64::min);
     Some(points.windows(3).all(|three| {
-        let ((before_ms, before), (time_ms, value), (after_ms, after)) = (three[0], three[1], three[2]);
+        let (before_ms, before) = three[0];
+        let (time_ms, value) = three[1];
+        let (after_ms, after) = three[2];
         let share = (time_ms - before_ms) as f64 / (after_ms - before_ms) as f64;
         (before + (after - before) * share - value).abs() <= MAX_ERROR * range
     }))
@@ -283,7 +297,8 @@ mod tests {
 
     #[test]
     fn only_rules_that_may_read_the_job_count() {
-        let (jobs, metrics) = (["api"].into(), ["a".to_owned()].into());
+        let jobs = ["api"].into();
+        let metrics = ["a".to_owned()].into();
         for (expr, expected) in [
             ("a", true),
             ("{x='1'}", true),

@@ -58,7 +58,8 @@ pub(super) async fn check(
         observed,
         needed: Vec::new(),
     };
-    let (sources, mut too_large) = (&inventory.sources, BTreeSet::new());
+    let sources = &inventory.sources;
+    let mut too_large = BTreeSet::new();
     for (kind, what, counts) in [
         (Kind::Churn, "churn", &statistics.churn.series_by_metric),
         (
@@ -67,7 +68,8 @@ pub(super) async fn check(
             &statistics.head.series_by_metric,
         ),
     ] {
-        let (mut examined, until) = (BTreeSet::new(), run.half_time());
+        let mut examined = BTreeSet::new();
+        let until = run.half_time();
         let large = counts
             .iter()
             .take_while(|(_, series)| *series >= MIN_VALUES as u64);
@@ -129,7 +131,9 @@ impl Checker<'_> {
         family: &Family,
     ) -> Result<Option<Measured>, ApiError> {
         let selector = metrics_selector(&family.metrics);
-        let (mut origin, mut series, mut of_hour) = (Origin::default(), SeriesSet::default(), None);
+        let mut origin = Origin::default();
+        let mut series = SeriesSet::default();
+        let mut of_hour = None;
         run.each_current(&selector, |one| {
             if self.inventory.sources.note(&mut origin, one) && kind != Kind::Churn {
                 series.add(&one.labels)?;
@@ -181,11 +185,13 @@ impl Checker<'_> {
             return;
         };
         run.advised.extend(family.metrics.iter().cloned());
-        let (all, is_summed) = (series.series, family.is_counter && sources.can_aggregate(origin));
+        let all = series.series;
+        let is_summed = family.is_counter && sources.can_aggregate(origin);
         let objection = |label: &str| self.objection(family, label, is_summed);
         if let Some(why) = removal.labels.iter().find_map(|label| objection(label)) {
             let Some(other) = series.removal(|label| is_costly(label) && objection(label).is_none()) else {
-                let (left, named) = (removal.left, removal.labels.join(", "));
+                let left = removal.left;
+                let named = removal.labels.join(", ");
                 let warning =
                     format!("{metric} would have {left} instead of {all} series without {named}, but {why}.");
                 return self.needed.push(warning);
@@ -203,7 +209,8 @@ impl Checker<'_> {
             ),
             None => (format!("{all} series"), "series"),
         };
-        let (first, named) = (&labels[0], labels.join(", "));
+        let first = &labels[0];
+        let named = labels.join(", ");
         evidence += &format!(", with {values} values of {first}. Without {named}, it would have {left}.");
         evidence += &self.readers(family);
         let action = if is_summed {
@@ -270,7 +277,8 @@ impl Checker<'_> {
 }
 
 async fn series_since(run: &AdviceRun<'_>, selector: &str, start_ms: i64) -> Result<SeriesSet, ApiError> {
-    let (found, mut set) = (run.series(selector, start_ms).await?, SeriesSet::default());
+    let found = run.series(selector, start_ms).await?;
+    let mut set = SeriesSet::default();
     off_worker(true, || found.value.iter().try_for_each(|labels| set.add(labels)))?;
     Ok(set)
 }

@@ -41,7 +41,8 @@ impl Observed {
                 format!("the stored reads can't be read ({:?})", error.code),
             )
         };
-        let (context, now_ms) = (run.context, run.now_ms);
+        let context = run.context;
+        let now_ms = run.now_ms;
         let lookback_ms = MIN_LOOKBACK_MS.max(run.params.history_ms + DAY_MS);
         let caller = Caller {
             tenant: USAGE_TENANT.into(),
@@ -55,7 +56,8 @@ impl Observed {
         };
         let stored = context.query.raw(caller.clone(), params).await.map_err(hidden)?;
         let periods = stored.value.iter().filter_map(|series| {
-            let (times, values) = (&series.samples.timestamps, &series.samples.values);
+            let times = &series.samples.timestamps;
+            let values = &series.samples.values;
             let period = Period {
                 // The reads before the first sample have expired, or are beyond the lookback.
                 since_ms: (*values.last()? as i64).max(*times.first()?),

@@ -200,7 +200,10 @@ impl Observer {
             self.usage.mark_stored(some);
         }
         let members = self.context.peers.nodes().iter().map(|node| node.id).collect();
-        let since_ms = (self.coverage.lock()).update(members, self.usage.overflow_ms(), now_ms);
+        let since_ms = self
+            .coverage
+            .lock()
+            .update(members, self.usage.overflow_ms(), now_ms);
         let series = [(vec![(NAME, OBSERVED_SINCE), ("node", &*node)], since_ms)];
         hold(deadline, || self.write(&caller, &series, now_ms)).await
     }
@@ -213,7 +216,8 @@ impl Observer {
         now_ms: i64,
     ) -> Result<(), ApiError> {
         let write = &self.context.write;
-        let (mut batch, limits) = (write.batch()?, write.decode_limits(USAGE_TENANT));
+        let mut batch = write.batch()?;
+        let limits = write.decode_limits(USAGE_TENANT);
         for (labels, value) in series {
             batch.push_series(labels.iter().copied(), [(now_ms, *value as f64)], &limits)?;
         }

@@ -65,7 +65,10 @@ impl SeriesSet {
             let number = self.labels.len() as u64 + 1;
             let label = match self.labels.get_mut(name) {
                 Some(label) => label,
-                None => (self.labels.entry(name.to_owned())).or_insert(Label { number, values: 0 }),
+                None => self
+                    .labels
+                    .entry(name.to_owned())
+                    .or_insert(Label { number, values: 0 }),
             };
             let word = (label.number << HASH_BITS) | (hash >> (u64::BITS - HASH_BITS));
             label.values += usize::from(self.pairs.insert(word));
@@ -174,7 +177,8 @@ mod tests {
     #[test]
     fn churn_is_blamed_on_the_labels_that_change_and_not_on_a_status_code_that_has_ceased() {
         let changing = |labels: &[(&str, usize)], now: usize| {
-            let (of_day, current) = (series(0..602, labels), series((0..now).step_by(2), labels));
+            let of_day = series(0..602, labels);
+            let current = series((0..now).step_by(2), labels);
             removed(of_day.removal(|label| is_changing(label, &of_day, &current)))
         };
         assert_eq!(

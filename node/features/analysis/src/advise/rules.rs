@@ -107,7 +107,10 @@ fn recordings(run: &AdviceRun<'_>, loaded: &LoadedGroup) -> Vec<Recording> {
         Language::PromQl => alerting.query_offset,
         Language::LogQl => alerting.logql_query_offset,
     };
-    let offset_ms = (loaded.group.query_offset_ms).unwrap_or(i64::try_from(usual.as_millis()).unwrap_or(0));
+    let offset_ms = loaded
+        .group
+        .query_offset_ms
+        .unwrap_or(i64::try_from(usual.as_millis()).unwrap_or(0));
     let cycle = Cycle::new(loaded.interval_ms, loaded.last_tick_ms.saturating_sub(offset_ms));
     let rules = loaded
         .group

@@ -173,7 +173,11 @@ impl<'a> AdviceRun<'a> {
             read: COMPLETE,
         };
         let is_current = |series: &&RawSeries| {
-            (series.samples.values.last()).is_some_and(|value| value.to_bits() != STALE_NAN_BITS)
+            series
+                .samples
+                .values
+                .last()
+                .is_some_and(|value| value.to_bits() != STALE_NAN_BITS)
         };
         let mut parts = self.context.query.raw_stream(self.caller.clone(), params);
         while let Some(part) = parts.try_next().await? {
@@ -192,14 +196,16 @@ impl<'a> AdviceRun<'a> {
         selectors: Vec<String>,
         start_ms: i64,
     ) -> Result<BTreeSet<String>, ApiError> {
-        let (caller, params) = (self.caller.clone(), self.since(selectors, start_ms));
+        let caller = self.caller.clone();
+        let params = self.since(selectors, start_ms);
         let found = self.context.query.label_values(caller, label.to_owned(), params);
         Ok(found.await?.value.into_iter().collect())
     }
 
     /// The metrics that these reads name, or whose series of the last day they select.
     pub(super) async fn metrics_of(&self, reads: Vec<Read>) -> Result<BTreeSet<String>, ApiError> {
-        let (mut metrics, mut selectors) = (BTreeSet::new(), BTreeSet::new());
+        let mut metrics = BTreeSet::new();
+        let mut selectors = BTreeSet::new();
         for read in reads {
             match read {
                 Read::Metric(name) => _ = metrics.insert(name),

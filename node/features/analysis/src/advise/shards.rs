@@ -60,10 +60,8 @@ pub(super) async fn check(
 
 /// The shards with more than twice the mean of the others: each with its series and that mean, the largest first.
 fn hot(series: &BTreeMap<u32, u64>) -> Vec<(u32, u64, u64)> {
-    let (all, others) = (
-        series.values().sum::<u64>(),
-        series.len().saturating_sub(1) as u64,
-    );
+    let all = series.values().sum::<u64>();
+    let others = series.len().saturating_sub(1) as u64;
     let hot = series.iter().filter_map(|(&shard, &count)| {
         let mean = (all - count).checked_div(others)?;
         (count >= MIN_SERIES && count > 2 * mean).then_some((shard, count, mean))

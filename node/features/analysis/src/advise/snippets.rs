@@ -19,7 +19,8 @@ pub(super) fn drop(sources: &Sources, rules: &Rules, metric: &str, origin: &Orig
     let mut parts = Vec::from_iter(deletion_of_rules(rules, metric));
     let mut all: BTreeSet<&String> = origin.jobs.iter().collect();
     all.extend(sources.jobs_like_senders().filter(|_| origin.may_be_pushed));
-    let (mut jobs, mut monitors) = (Vec::new(), Vec::new());
+    let mut jobs = Vec::new();
+    let mut monitors = Vec::new();
     for job in all {
         match sources.monitor(job) {
             Some(monitor) => monitors.push(endpoint(&monitor)),
@@ -46,10 +47,8 @@ pub(super) fn drop(sources: &Sources, rules: &Rules, metric: &str, origin: &Orig
     }
     if origin.may_be_pushed {
         // Only the last rule sees the name under which the metric is stored.
-        let (place, caveat) = (
-            place_in_cleaning(sources, "`relabel_configs`"),
-            caveat(sources, false),
-        );
+        let place = place_in_cleaning(sources, "`relabel_configs`");
+        let caveat = caveat(sources, false);
         parts.push(format!(
             "{place}\n{caveat}relabel_configs:\n{}",
             rule("source_labels")
@@ -62,7 +61,8 @@ fn deletion_of_rules(rules: &Rules, metric: &str) -> Option<String> {
     let recording = rules.recordings.iter().filter(|one| one.metric == metric);
     let mut places: Vec<&str> = recording.map(|one| one.place.as_str()).collect();
     places.dedup();
-    let (metric, list) = (quoted(metric), places.join(" and from "));
+    let metric = quoted(metric);
+    let list = places.join(" and from ");
     (!places.is_empty())
         .then(|| format!("# Delete the recording rule {metric} from {list}. Apply the rule file again."))
 }
@@ -71,10 +71,8 @@ fn deletion_of_rules(rules: &Rules, metric: &str) -> Option<String> {
 pub(super) fn aggregation(sources: &Sources, metrics: &[String], labels: &[String]) -> String {
     let selector = scalar(&metrics_selector(metrics));
     let labels = Vec::from_iter(labels.iter().map(|label| scalar(label))).join(", ");
-    let (place, caveat) = (
-        place_in_cleaning(sources, "`rules` under `aggregation`"),
-        caveat(sources, true),
-    );
+    let place = place_in_cleaning(sources, "`rules` under `aggregation`");
+    let caveat = caveat(sources, true);
     format!(
         "{place}\n{caveat}\
          # The sums have one sample a minute, so ranges must be at least 2m. Samples that arrive later than \
@@ -163,7 +161,8 @@ mod tests {
 
     #[test]
     fn snippets_change_only_the_metric_that_they_name() {
-        let (odd, sources) = ("a.b\n# 'x': \"|c-~&é", Sources::default());
+        let odd = "a.b\n# 'x': \"|c-~&é";
+        let sources = Sources::default();
         let named = |name: &str| format!(r#"{{__name__={},"k, y"="1"}}"#, quoted(name));
         let dropping = Cleaning::read(&drop_of_pushed(&sources, odd)).unwrap();
         assert_eq!(dropping.explain(&named(odd)).unwrap(), ["is dropped"]);

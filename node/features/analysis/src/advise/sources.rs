@@ -98,10 +98,8 @@ impl Sources {
                 .or_default()
                 .extend(recording.cycle);
         }
-        let (config, jobs) = (
-            apis.scrape.config(tenant)?,
-            apis.scrape.targets(tenant).await.jobs,
-        );
+        let config = apis.scrape.config(tenant)?;
+        let jobs = apis.scrape.targets(tenant).await.jobs;
         let scraped = off_worker(true, || Some(Sources::of_jobs(&Node::parse(&config).ok()?, jobs)));
         Ok(Sources {
             cleaning,
@@ -112,7 +110,8 @@ impl Sources {
     }
 
     pub(super) fn of_jobs(config: &Node, jobs: Vec<ScrapeJob>) -> Sources {
-        let (mut sources, mut plain) = (Sources::default(), BTreeSet::new());
+        let mut sources = Sources::default();
+        let mut plain = BTreeSet::new();
         for job in items(config, "scrape_configs") {
             let name = text(job, "job_name").unwrap_or_default();
             let rules = items(job, "metric_relabel_configs");
@@ -129,7 +128,10 @@ impl Sources {
             let may_disguise = !plain.contains(job.name.as_str());
             for target in &job.targets {
                 let label = |name: &str| target.labels.get(name).cloned().unwrap_or_default();
-                let cycle = (target.last.as_ref()).map(|last| Cycle::new(target.interval_ms, last.time_ms));
+                let cycle = target
+                    .last
+                    .as_ref()
+                    .map(|last| Cycle::new(target.interval_ms, last.time_ms));
                 let targets = sources.targets.entry(label("job")).or_default();
                 targets.jobs.insert(job.name.clone());
                 let of_instance = targets.by_instance.entry(label("instance")).or_default();

@@ -95,7 +95,8 @@ async fn advise(
         .await?;
     let (unused, mut ended): (Vec<_>, Vec<_>) =
         unused.into_iter().partition(|metric| recent.contains(metric));
-    let (mut too_large, until) = (Vec::new(), run.half_time());
+    let mut too_large = Vec::new();
+    let until = run.half_time();
     for (at, metric) in unused.iter().enumerate() {
         if run.is_full(Kind::UnusedMetric) {
             break;
@@ -164,7 +165,8 @@ async fn origin_if_old(
 /// Returns the warning for an observed period that is shorter than the history. The period ends before now, so the
 /// warning gives its end as well as its start.
 fn too_short(Period { since_ms, until_ms }: Period, history: &str) -> String {
-    let (since, until) = (show_second(since_ms), show_second(until_ms.max(since_ms)));
+    let since = show_second(since_ms);
+    let until = show_second(until_ms.max(since_ms));
     format!(
         "Unused metrics can't be judged yet: all reads are known only since {since}, and until {until}, which is less \
          than the history of {history}. Each node stores its reads about every {} minutes.",

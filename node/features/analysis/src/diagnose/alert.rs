@@ -51,7 +51,8 @@ impl AlertLabels {
     /// many it shares. Returns `None` if the series can't be the alert's. The alert may lack labels of the series, if
     /// its comparison has `on` or `ignoring`.
     pub(super) fn fit(&self, series: &Labels) -> Option<(Reverse<usize>, usize)> {
-        let (mut replaced, mut shared) = (0, 0);
+        let mut replaced = 0;
+        let mut shared = 0;
         for (name, value) in series.iter() {
             match self.all.get(name) {
                 None => {}
@@ -143,7 +144,8 @@ pub(super) async fn find(
     };
     if count > 1 {
         let others: Vec<String> = others.iter().map(|other| alert_selector(&other.labels)).collect();
-        let (chosen, others) = (alert_selector(&chosen.labels), others.join(" or "));
+        let chosen = alert_selector(&chosen.labels);
+        let others = others.join(" or ");
         warnings.push(format!(
             "{count} alerts match, and this is {chosen}; for another one, give its labels, such as {others}"
         ));

@@ -112,7 +112,8 @@ pub(super) fn no_clear_match() -> Doubt {
 /// so that the user can ask about it next.
 fn when(at_ms: i64, time_ms: i64) -> String {
     let side = if at_ms <= time_ms { "earlier" } else { "later" };
-    let (distance, at) = (show_seconds(at_ms - time_ms), show_time_ms(at_ms / 1_000 * 1_000));
+    let distance = show_seconds(at_ms - time_ms);
+    let at = show_time_ms(at_ms / 1_000 * 1_000);
     match (at_ms - time_ms).abs() {
         ..1_000 => format!("then ({at})"),
         _ => format!("{distance} {side} ({at})"),

@@ -25,7 +25,8 @@ pub(super) struct Quantity {
 
 /// The quantities that an expression compares or combines, from left to right.
 pub(super) fn quantities(expr: &Expr) -> Vec<Quantity> {
-    let (mut found, mut open) = (Vec::new(), vec![expr]);
+    let mut found = Vec::new();
+    let mut open = vec![expr];
     while found.len() < MAX_QUANTITIES
         && let Some(expr) = open.pop()
     {

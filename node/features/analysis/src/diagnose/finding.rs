@@ -181,7 +181,8 @@ impl Finder {
 
     /// The end of the series, or a gap in it, if it is missing at the time and hasn't been so for long.
     fn end(&self, course: &Course) -> Option<Finding> {
-        let (focus, len) = (self.focus, self.grid.len);
+        let focus = self.focus;
+        let len = self.grid.len;
         let at = self.nearest_edge(course, false)?;
         let back = (at..len).find(|at| course.exists[*at]).unwrap_or(len);
         // A range keeps a series alive after its last sample, and the newest sample may just be late.

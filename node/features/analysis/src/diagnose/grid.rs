@@ -22,7 +22,8 @@ impl Grid {
     pub(super) fn covering(start_ms: i64, end_ms: i64, interval_ms: i64, max_points: usize) -> Grid {
         let intervals = ((end_ms - start_ms) / interval_ms).max(0) as usize;
         let stride = (intervals + 1).div_ceil(max_points);
-        let (step_ms, steps) = (interval_ms * stride as i64, intervals / stride);
+        let step_ms = interval_ms * stride as i64;
+        let steps = intervals / stride;
         Grid {
             start_ms: end_ms - step_ms * steps as i64,
             step_ms,
@@ -57,7 +58,8 @@ impl Grid {
 
     /// For each point, the indexes of the timestamps in the window that ends there.
     pub(super) fn windows(self, timestamps: &[i64], window_ms: i64) -> impl Iterator<Item = Range<usize>> {
-        let (mut first, mut end) = (0, 0);
+        let mut first = 0;
+        let mut end = 0;
         (0..self.len).map(move |index| {
             let time_ms = self.time_ms(index);
             while timestamps.get(end).is_some_and(|at| *at <= time_ms) {
@@ -96,7 +98,8 @@ impl Grid {
     pub(super) fn rates(&self, samples: &SampleColumns, window_ms: i64) -> Vec<f64> {
         let mut times = Vec::with_capacity(samples.len());
         let mut totals = Vec::with_capacity(samples.len());
-        let (mut previous, mut before_resets) = (f64::NEG_INFINITY, 0.0);
+        let mut previous = f64::NEG_INFINITY;
+        let mut before_resets = 0.0;
         for (time_ms, value) in samples.iter().filter(|(_, value)| value.is_finite()) {
             if value < previous {
                 before_resets += previous;
@@ -108,7 +111,8 @@ impl Grid {
         let rate = |window: Range<usize>| match window.len() {
             0 | 1 => f64::NAN,
             _ => {
-                let (first, last) = (window.start, window.end - 1);
+                let first = window.start;
+                let last = window.end - 1;
                 usable((totals[last] - totals[first]) * 1e3 / (times[last] - times[first]) as f64)
             }
         };

@@ -181,7 +181,8 @@ fn classic_quantile(rank: f64, buckets: &[(f64, Box<[f32]>)], at: usize) -> f64 
     if wanted.is_nan() || wanted <= 0.0 {
         return f64::NAN;
     }
-    let (mut lower, mut below) = (None, 0.0);
+    let mut lower = None;
+    let mut below = 0.0;
     for (upper, rates) in buckets {
         let count = f64::from(rates[at]);
         if count >= wanted {
@@ -190,7 +191,8 @@ fn classic_quantile(rank: f64, buckets: &[(f64, Box<[f32]>)], at: usize) -> f64 
             return usable(if upper.is_finite() { inside } else { lower });
         }
         if !count.is_nan() {
-            (lower, below) = (Some(*upper), count);
+            lower = Some(*upper);
+            below = count;
         }
     }
     f64::NAN
@@ -257,13 +259,16 @@ fn native_rate(times: &[i64], histograms: &[&Histogram]) -> Option<Histogram> {
 }
 
 fn native_quantile(rank: f64, histogram: &Histogram) -> f64 {
-    let (wanted, mut below) = (rank * histogram.count, 0.0);
+    let wanted = rank * histogram.count;
+    let mut below = 0.0;
     for bucket in histogram.ascending().filter(|bucket| bucket.count > 0.0) {
         if below + bucket.count < wanted {
             below += bucket.count;
             continue;
         }
-        let (share, mut lower, upper) = ((wanted - below) / bucket.count, bucket.lower, bucket.upper);
+        let share = (wanted - below) / bucket.count;
+        let mut lower = bucket.lower;
+        let upper = bucket.upper;
         if histogram.negative_buckets.is_empty()
             && upper > 0.0
             && (lower.is_infinite() || !histogram.uses_custom_buckets())

@@ -129,7 +129,11 @@ impl Incident {
                 found.distance.max(focus.exact),
             )
         };
-        found.min_by(|a, b| (remoteness(a).cmp(&remoteness(b))).then(b.certainty().total_cmp(&a.certainty())))
+        found.min_by(|a, b| {
+            remoteness(a)
+                .cmp(&remoteness(b))
+                .then(b.certainty().total_cmp(&a.certainty()))
+        })
     }
 
     /// A change after this one that is nearer to the time.
@@ -165,7 +169,8 @@ impl Incident {
     /// Returns this change, measured without a far larger one that follows after the time. Returns `None` if no such
     /// change follows.
     fn before_larger(&self, values: &[f64], focus: Focus) -> Option<Incident> {
-        let (onset, len) = (self.shift.during.start, values.len());
+        let onset = self.shift.during.start;
+        let len = values.len();
         let settled = (onset + focus.delay).min(len);
         let later = Shift::find(&shape::only(values, settled..len), settled + MIN_HISTORY, len)?;
         let end = later.during.start.saturating_sub(focus.delay / 2 + MIN_SLACK);

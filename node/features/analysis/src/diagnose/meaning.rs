@@ -106,7 +106,8 @@ fn has_word(name: &str, among: &[&str]) -> bool {
 
 /// What a series with these labels measures.
 pub(super) fn kind<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Kind {
-    let (mut name, mut has_quantile) = (String::new(), false);
+    let mut name = String::new();
+    let mut has_quantile = false;
     for (label, value) in labels {
         has_quantile |= label == "quantile";
         if label == NAME {
@@ -194,7 +195,8 @@ impl Component {
     /// Returns how the component is related to the subject. `subject` has the labels that the subject's series or its
     /// selectors fix.
     pub(super) fn relation(&self, subject: &Labels) -> Relation {
-        let (mut is_named, mut is_open) = (false, false);
+        let mut is_named = false;
+        let mut is_open = false;
         for (name, value) in self.service.iter().chain(&self.instance) {
             match subject.get(name) {
                 Some(fixed) if fixed == value => is_named = true,

@@ -106,7 +106,9 @@ impl Measurer {
             (None, Some(MetricType::Counter | MetricType::Histogram | MetricType::Summary)) => return true,
             _ => {}
         }
-        let (mut rises, mut resets, mut falls) = (0, 0, 0);
+        let mut rises = 0;
+        let mut resets = 0;
+        let mut falls = 0;
         for pair in samples.values.windows(2) {
             rises += usize::from(pair[1] > pair[0]);
             resets += usize::from(pair[1] < pair[0] / 2.0);

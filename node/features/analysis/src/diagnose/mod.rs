@@ -112,10 +112,8 @@ fn bad(message: impl Into<String>) -> ApiError {
 impl Diagnoser {
     /// Creates the diagnoser of a node, which looks up alerts at `ruler`.
     pub fn new(context: &Context, ruler: Arc<dyn RulerApi>) -> Diagnoser {
-        let (read, cores) = (
-            &context.config.read,
-            std::thread::available_parallelism().map_or(1, usize::from),
-        );
+        let read = &context.config.read;
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let queue = FairQueue::new(QUEUE);
         context.metrics.observe_queues([&queue]);
         Diagnoser {
@@ -197,7 +195,8 @@ impl Diagnoser {
             Topic::Expression(..) | Topic::Time(_) => "the given time",
         };
         let wanted = self.wanted(&request, topic, &mut warnings).await?;
-        let (time_ms, alert_labels) = (wanted.time_ms, wanted.labels.clone());
+        let time_ms = wanted.time_ms;
+        let alert_labels = wanted.labels.clone();
         let own_log = OwnLog::for_subject(&wanted);
         let (subject, grid, doubt) = match subject::find(&request, wanted, &mut warnings).await? {
             Ok(found) => (Some(found.reference), found.grid, found.doubt),

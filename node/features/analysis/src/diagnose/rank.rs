@@ -145,7 +145,9 @@ impl Ranking {
                 .iter()
                 .map(kept)
                 .filter(|(_, kept)| may_be_replicas(head, kept));
-            let into = (alike.take(MAX_TRIED).find(|(_, kept)| is_alike(head, kept)))
+            let into = alike
+                .take(MAX_TRIED)
+                .find(|(_, kept)| is_alike(head, kept))
                 .or_else(|| replicas.take(MAX_TRIED).find(|(_, kept)| is_replica(head, kept)))
                 .map(|(at, _)| at);
             let counts = [self.lines.len(), *metric, service.len(), component.len()];

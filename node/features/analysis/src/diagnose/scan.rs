@@ -107,7 +107,8 @@ pub(super) async fn scan(
     let progress = compare_series(request, &comparison, &selection, limits, warnings).await?;
     compare_families(&comparison, limits.threads, warnings).await?;
     warnings.extend(comparison.unusable.lock().warning("the compared series"));
-    let (compared, grid) = (progress.compared, comparison.scorer.grid);
+    let compared = progress.compared;
+    let grid = comparison.scorer.grid;
     let edge_ms = EDGE_MS.max(3 * grid.step_ms);
     if compared == 0 {
         warnings.push("no series has samples in the compared range".to_owned());
@@ -123,10 +124,8 @@ pub(super) async fn scan(
         doubts.push(doubt::short_history(history_ms));
     }
     let (stands_out, (subject, changes)) = blocking(move || {
-        let (mut ranking, subject) = (
-            std::mem::take(&mut *comparison.ranking.lock()),
-            comparison.scorer.subject.as_ref(),
-        );
+        let mut ranking = std::mem::take(&mut *comparison.ranking.lock());
+        let subject = comparison.scorer.subject.as_ref();
         // Without a subject the range may reach beyond the data, where all series seem to appear or to vanish.
         ranking.retain(|candidate| {
             let onset_ms = grid.time_ms(candidate.shift.during.start);
@@ -182,7 +181,9 @@ async fn compare_series(
         first_ms: i64::MAX,
         last_ms: i64::MIN,
     };
-    let (mut tasks, mut left_out, mut next) = (FuturesUnordered::new(), None, None);
+    let mut tasks = FuturesUnordered::new();
+    let mut left_out = None;
+    let mut next = None;
     while left_out.is_none()
         && let Some(part) = parts.next().await
     {
@@ -255,10 +256,8 @@ async fn compare_families(
         if tasks.len() >= threads {
             tasks.try_next().await?;
         }
-        let (batch, comparison) = (
-            families.split_off(families.len().saturating_sub(FAMILIES_PER_TASK)),
-            comparison.clone(),
-        );
+        let batch = families.split_off(families.len().saturating_sub(FAMILIES_PER_TASK));
+        let comparison = comparison.clone();
         tasks.push(blocking(move || {
             let signals = batch
                 .into_iter()
@@ -306,7 +305,8 @@ impl Progress {
                 limits.max_samples
             ));
         }
-        (self.compared, self.samples) = (self.compared + 1, samples);
+        self.compared = self.compared + 1;
+        self.samples = samples;
         self.first_ms = timestamps
             .first()
             .map_or(self.first_ms, |first| self.first_ms.min(*first));
@@ -326,7 +326,8 @@ impl Comparison {
                 self.unusable.lock().add(labels, first);
             }
         }
-        let (mut candidates, mut notes) = (Vec::new(), Vec::new());
+        let mut candidates = Vec::new();
+        let mut notes = Vec::new();
         let mut score = |signal: Signal| {
             notes.extend(Note::of(&signal, self.scorer.focus));
             candidates.extend(self.scorer.score(signal));

@@ -127,7 +127,8 @@ impl Scorer {
             return None;
         }
         let importance = importance(&signal, kind, &shift);
-        let (is_timely, lasts) = (distance <= self.focus.exact, self.lasting(&signal, &shift) >= 0.5);
+        let is_timely = distance <= self.focus.exact;
+        let lasts = self.lasting(&signal, &shift) >= 0.5;
         let (nearness, fits) = match self.subject {
             Some(_) => (
                 1.0,
@@ -194,7 +195,8 @@ impl Scorer {
     }
 
     fn with_time(&self, signal: &Signal) -> Option<Match> {
-        let (values, len) = (&signal.values, self.grid.len);
+        let values = &signal.values;
+        let len = self.grid.len;
         // Most series have nothing but noise, and this is cheaper than the search.
         let has_change = |slack| {
             Shift::find(values, self.focus.anchor, slack).is_some_and(|shift| shift.is_beyond_noise(1))

@@ -54,7 +54,8 @@ impl Shift {
             start..end
         };
         let baseline = &values[..during.start];
-        let (before, after) = (mean(baseline)?, mean(&values[during.clone()])?);
+        let before = mean(baseline)?;
+        let after = mean(&values[during.clone()])?;
         let difference = after - before;
         let is_change = difference.abs() > PRECISION * before.abs();
         let points_before = present(baseline).count();
@@ -133,7 +134,8 @@ fn peak(values: &[f64], level: f64, anchor: usize, slack: usize) -> Option<(Rang
         sum += if value.is_nan() { 0.0 } else { value - level };
         sum
     }));
-    let (mut best, mut found) = (0.0, None);
+    let mut best = 0.0;
+    let mut found = None;
     for width in WIDTHS {
         let scale = (width as f64).sqrt().recip();
         for (start, (first, last)) in sums.iter().zip(sums.iter().skip(width)).enumerate() {
@@ -146,7 +148,8 @@ fn peak(values: &[f64], level: f64, anchor: usize, slack: usize) -> Option<(Rang
                 .max(anchor.saturating_sub(start + width - 1));
             let gain = gain * nearness(distance, slack).powi(2);
             if gain > best {
-                (best, found) = (gain, Some(start..start + width));
+                best = gain;
+                found = Some(start..start + width);
             }
         }
     }
@@ -162,11 +165,14 @@ pub(super) fn nearness(distance: usize, slack: usize) -> f64 {
 
 /// How many of the next points belong to a change: as many as give the largest sum of their excesses.
 fn reach(excesses: impl Iterator<Item = f64>) -> usize {
-    let (mut sum, mut best, mut reach) = (0.0, 0.0, 0);
+    let mut sum = 0.0;
+    let mut best = 0.0;
+    let mut reach = 0;
     for (at, excess) in excesses.enumerate().filter(|(_, excess)| !excess.is_nan()) {
         sum += excess;
         if sum > best {
-            (best, reach) = (sum, at + 1);
+            best = sum;
+            reach = at + 1;
         } else if best - sum > GAP_POINTS * EDGE {
             break;
         }
@@ -187,7 +193,10 @@ fn noise(values: &[f64]) -> f64 {
     let Some(mean) = mean(values) else {
         return f64::INFINITY;
     };
-    let (mut count, mut squares, mut products, mut previous) = (0.0, 0.0, 0.0, 0.0);
+    let mut count = 0.0;
+    let mut squares = 0.0;
+    let mut products = 0.0;
+    let mut previous = 0.0;
     for deviation in present(values).map(|value| value - mean) {
         count += 1.0;
         squares += deviation * deviation;
@@ -220,7 +229,12 @@ fn pearson(pairs: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
     let mut pairs = pairs.filter(|(x, y)| !(x + y).is_nan());
     // Sums are taken from the first pair, so that large values with small differences don't cancel.
     let (x0, y0) = pairs.next()?;
-    let (mut count, mut sx, mut sy, mut sxx, mut syy, mut sxy) = (1, 0.0, 0.0, 0.0, 0.0, 0.0);
+    let mut count = 1;
+    let mut sx = 0.0;
+    let mut sy = 0.0;
+    let mut sxx = 0.0;
+    let mut syy = 0.0;
+    let mut sxy = 0.0;
     for (x, y) in pairs.map(|(x, y)| (x - x0, y - y0)) {
         count += 1;
         sx += x;
@@ -230,7 +244,8 @@ fn pearson(pairs: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
         sxy += x * y;
     }
     let n = count as f64;
-    let (spread_x, spread_y) = ((sxx - sx * sx / n).sqrt(), (syy - sy * sy / n).sqrt());
+    let spread_x = (sxx - sx * sx / n).sqrt();
+    let spread_y = (syy - sy * sy / n).sqrt();
     let varies = spread_x > PRECISION * x0.abs() && spread_y > PRECISION * y0.abs();
     let correlation = (sxy - sx * sy / n) / spread_x / spread_y;
     (count >= MIN_POINTS && varies).then(|| correlation.clamp(-1.0, 1.0))
@@ -238,19 +253,22 @@ fn pearson(pairs: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
 
 /// At each point that has a value, the mean of the last `width` points.
 pub(super) fn smoothed(values: &[f64], width: usize) -> Vec<f64> {
-    let (mut sum, mut count) = (0.0, 0.0);
+    let mut sum = 0.0;
+    let mut count = 0.0;
     let means = values.iter().enumerate().map(|(at, value)| {
         if let Some(old) = at
             .checked_sub(width)
             .map(|old| values[old])
             .filter(|old| !old.is_nan())
         {
-            (sum, count) = (sum - old, count - 1.0);
+            sum = sum - old;
+            count = count - 1.0;
         }
         if value.is_nan() {
             return f64::NAN;
         }
-        (sum, count) = (sum + value, count + 1.0);
+        sum = sum + value;
+        count = count + 1.0;
         sum / count
     });
     means.collect()

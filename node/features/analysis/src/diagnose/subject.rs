@@ -75,14 +75,16 @@ pub(super) async fn find(
     warnings: &mut Vec<String>,
 ) -> Result<Result<Found, Missing>, ApiError> {
     let mut best: Option<(Quantity, Search, SubjectSeries)> = None;
-    let (mut missing, mut left_out) = (Missing::Expression, None);
+    let mut missing = Missing::Expression;
+    let mut left_out = None;
     for quantity in wanted.quantities {
         let search = plan(request, &quantity, wanted.time_ms).await?;
         let mut series = evaluate(request, &quantity, search).await?;
         if quantity.is_counted {
             series.iter_mut().for_each(skip_leading_zeros);
         }
-        let (labels, time_ms) = (wanted.labels.clone(), wanted.time_ms);
+        let labels = wanted.labels.clone();
+        let time_ms = wanted.time_ms;
         // The series about alerts have the labels of their alert, so a selector without a name finds them too.
         let unasked = ALERT_SERIES.into_iter().filter(|name| !quantity.names(name));
         let unasked: Vec<&str> = unasked.collect();
@@ -127,7 +129,8 @@ pub(super) async fn find(
         return Ok(Err(missing));
     };
     if found.matching > 1 {
-        let (matching, labels) = (found.matching, &found.labels);
+        let matching = found.matching;
+        let labels = &found.labels;
         let which = if wanted.labels.is_some() {
             " that fit the alert's labels"
         } else {
@@ -330,7 +333,8 @@ async fn query_of(request: &Request, quantity: &Quantity, search: Search, found:
                 .zip(&found.drawn)
                 .all(is_same)
         {
-            (query, is_alone) = (narrowed.query(), true);
+            query = narrowed.query();
+            is_alone = true;
         }
     }
     match found.finding.basis {

@@ -64,7 +64,8 @@ impl Unusable {
                 f64::NEG_INFINITY => "-Inf".to_owned(),
                 value => format!("{value:.3e}"),
             };
-            let (series, time) = (selector(&example.labels), show_time_ms(example.time_ms));
+            let series = selector(&example.labels);
+            let time = show_time_ms(example.time_ms);
             format!("{series} is {value} at {time}")
         };
         (self.count > 0).then(|| {

@@ -79,13 +79,15 @@ pub(crate) struct Calls<'a> {
 
 impl Calls<'_> {
     fn client(&self, group: GroupId) -> GroupClient {
-        let (group, meta) = (self.node.client(group), self.node.client(META_GROUP));
+        let group = self.node.client(group);
+        let meta = self.node.client(META_GROUP);
         group.clone().with_network(Arc::new(ThroughMeta { group, meta }))
     }
 
     /// Asks the first node of a group that can respond.
     pub(super) async fn ask(&self, group: GroupId, step: Step, timeout: Duration) -> Result<Reply, ApiError> {
-        let (request, deadline) = (Request { group, step }, Instant::now() + timeout);
+        let request = Request { group, step };
+        let deadline = Instant::now() + timeout;
         self.client(group)
             .call(&request, deadline, || self.local.respond(&request))
             .await

@@ -119,7 +119,9 @@ pub(crate) async fn discard_lost(
         );
         return Err(ApiError::new(ErrorCode::Disabled, what));
     }
-    let (config, url, store_id) = (node.context.config.clone(), state.store.clone(), state.store_id);
+    let config = node.context.config.clone();
+    let url = state.store.clone();
+    let store_id = state.store_id;
     let lost = background::run(async move {
         let found = find_store(&config, &url.parse().map_err(StoreError::Config)?, store_id).await?;
         let other = || {

@@ -190,7 +190,8 @@ impl Replicas {
         after: Option<i64>,
         (url, store_id): (String, u128),
     ) -> Result<Reply, UploadError> {
-        let (node, group) = (&self.node, replica.id());
+        let node = &self.node;
+        let group = replica.id();
         // If the URLs differed, queries would look for the item in a different store than the one in which it is
         // verified here.
         if node.own_store().as_ref() != Some(&url) {

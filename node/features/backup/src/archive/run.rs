@@ -83,7 +83,8 @@ impl<'a> Archiving<'a> {
 
     /// Makes every group that uses the archive commit its opening entry.
     pub(crate) async fn open(&mut self, has_items: bool) -> Result<(), ApiError> {
-        let (calls, node) = (self.calls, self.calls.node);
+        let calls = self.calls;
+        let node = self.calls.node;
         let mut kinds = node.services.replicas.kinds().iter();
         let was_used = has_items || ArchiveState::read(&node.context.documents.local())?.is_some();
         if !was_used && !kinds.any(|kind| node.archived_before_ms(kind.spec()).is_some()) {

@@ -266,7 +266,8 @@ impl<'a> Assessment<'a> {
         };
         let command = Command::Recorded(record, Box::new(Command::Recover(Box::new(recovery))));
         let forced = self.stuck.values().flatten().map(|Held { node, survey }| {
-            let (group, replica) = (survey.group, survey.replica);
+            let group = survey.group;
+            let replica = survey.replica;
             (*node, LogKey { group, replica })
         });
         Ok(Plan {
@@ -302,7 +303,8 @@ impl<'a> Assessment<'a> {
             weight: node.weight,
             zone: node.zone.clone(),
         });
-        let (lost, specs) = (self.lost_groups(), specs.collect::<Vec<_>>());
+        let lost = self.lost_groups();
+        let specs = specs.collect::<Vec<_>>();
         let copies = specs.len().min(self.placement.replication_factor as usize);
         let placed = (!lost.is_empty())
             .then(|| place(&lost, &specs, copies))
@@ -317,7 +319,8 @@ impl<'a> Assessment<'a> {
             let others = survivors
                 .iter()
                 .filter(|other| **other != node && survey.group == META_GROUP);
-            let (learners, replica) = (others.map(&mut allot).collect(), survey.replica);
+            let learners = others.map(&mut allot).collect();
+            let replica = survey.replica;
             let voter = ReplicaInfo { replica, node };
             groups.insert(survey.group, Revival::Forced { voter, learners });
         }
@@ -352,7 +355,8 @@ impl<'a> Assessment<'a> {
                 )
             }
         };
-        let (mut nodes, mut removed) = (self.placement.nodes.clone(), self.placement.removed.clone());
+        let mut nodes = self.placement.nodes.clone();
+        let mut removed = self.placement.removed.clone();
         removed.extend(
             nodes
                 .extract_if(.., |node, _| !survivors.contains(node))

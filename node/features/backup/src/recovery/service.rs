@@ -77,7 +77,8 @@ impl Recovery {
             shards,
             ..
         } = &self.services;
-        let (open, own) = (replicas.with_successors(), self.peers.own());
+        let open = replicas.with_successors();
+        let own = self.peers.own();
         let view = view.get();
         for &LogKey { group, replica } in self.logs_at_start.iter().filter(|log| log.group != META_GROUP) {
             // Without a view, it is unknown which logs are left over.
@@ -313,7 +314,8 @@ impl Recovery {
 
 impl RecoveryApi for Recovery {
     fn survey(&self) -> Result<SurveyResponse, ApiError> {
-        let (identity, peers) = (self.identity()?, &self.peers);
+        let identity = self.identity()?;
+        let peers = &self.peers;
         let survey = Survey {
             node: identity.node_id,
             cluster_id: identity.cluster_id,

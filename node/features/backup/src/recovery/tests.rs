@@ -202,7 +202,8 @@ fn an_interrupted_recovery_goes_on_with_its_plan() {
     let mut surveys = [1, 2].map(|node| survey(node, (1, 10)));
     let (plan, _) = plan(&[3, 4, 5], &surveys).unwrap();
     assert_eq!(unfinished(&surveys), None);
-    (surveys[1].origin, surveys[1].applied) = (plan.origin.clone(), Some(plan.clone()));
+    surveys[1].origin = plan.origin.clone();
+    surveys[1].applied = Some(plan.clone());
     assert_eq!(unfinished(&surveys), Some((plan.clone(), vec![1])));
     surveys[0].origin = plan.origin;
     assert_eq!(unfinished(&surveys), None);

@@ -87,7 +87,8 @@ impl Restore {
                 .partition(|problem| problem.backups.is_empty());
             // Refusing the restore would give up all other data too.
             if let Some(first) = of_archive.first() {
-                let (objects, first) = (of_archive.len(), &first.what);
+                let objects = of_archive.len();
+                let first = &first.what;
                 tracing::warn!(
                     objects,
                     "archived data of the backup is lost, and reads of it will fail: {first}"

@@ -55,7 +55,8 @@ impl Download<'_> {
         child: Option<&dyn Child>,
     ) -> Result<(), RestoreError> {
         let (position, membership) = seed_of(self.entry.log_index, self.voters).map_err(io::Error::other)?;
-        let (staged, mut writer) = (machine.staged()?.description, machine.begin_install()?);
+        let staged = machine.staged()?.description;
+        let mut writer = machine.begin_install()?;
         match self.entry.samples {
             Some(_) => self.write_shard(position, &staged, child, &mut *writer)?,
             None => self.read_chunks(|chunk| Ok(writer.write(chunk)?))?,
@@ -98,7 +99,9 @@ impl Download<'_> {
     ) -> Result<(), RestoreError> {
         let index = self.index()?;
         let objects: Vec<ObjectRef> = index.objects().copied().collect();
-        let (count, mut next_rows, mut chunk) = (objects.len(), self.reader(&index, objects), Vec::new());
+        let count = objects.len();
+        let mut next_rows = self.reader(&index, objects);
+        let mut chunk = Vec::new();
         for _ in 0..count {
             for (key, piece) in next_rows()?.iter() {
                 chunk.extend_from_slice(piece);
@@ -118,7 +121,8 @@ impl Download<'_> {
         writer: &mut dyn SnapshotWriter,
     ) -> Result<(), RestoreError> {
         let LogPosition { term, index } = position;
-        let (position, index) = (quorate_storage::LogPosition { term, index }, self.index()?);
+        let position = quorate_storage::LogPosition { term, index };
+        let index = self.index()?;
         let mut seed = Seed::new(self.entry.group, &index.head, position, staged)?;
         seed.hold_retention(self.held_until_ms);
         seed.keep_only(self.window_ms.0, self.window_ms.1);
@@ -178,7 +182,8 @@ fn needed_parts<'a>(seed: &mut Seed, index: &'a GroupIndex) -> Vec<SectionDownlo
         while let [first, rest @ ..] = objects
             && first.rows <= staged_rows
         {
-            (objects, staged_rows) = (rest, staged_rows - first.rows);
+            objects = rest;
+            staged_rows = staged_rows - first.rows;
         }
         parts.push(SectionDownload {
             prefix: &section.prefix,

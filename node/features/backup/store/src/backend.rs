@@ -194,7 +194,8 @@ impl Backend {
         path: &str,
         range: std::ops::Range<usize>,
     ) -> Result<Bytes, StoreError> {
-        let (location, range) = (path.into(), range.start as u64..range.end as u64);
+        let location = path.into();
+        let range = range.start as u64..range.end as u64;
         let get = async {
             match self.objects.get_range(&location, range.clone()).await {
                 Err(Error::NotFound { .. }) => Ok(None),
@@ -250,7 +251,8 @@ impl Backend {
     /// an administrator has written with sudo.
     pub(crate) async fn match_owner(&self, path: &str, like: &str) {
         let Some(directory) = &self.directory else { return };
-        let (file, like) = (directory.join(path), directory.join(like));
+        let file = directory.join(path);
+        let like = directory.join(like);
         let change = move || {
             let owner = std::fs::metadata(like)?;
             let mut paths = file.ancestors().take(2);
@@ -291,7 +293,8 @@ impl Backend {
         if let Some(directory) = self.directory.clone() {
             return self.list_directory(directory, folder).await;
         }
-        let (mut objects, mut sizes) = (self.objects.list(Some(&folder.into())), BTreeMap::new());
+        let mut objects = self.objects.list(Some(&folder.into()));
+        let mut sizes = BTreeMap::new();
         while let Some(object) = self
             .request(("list", folder), async { objects.next().await.transpose() })
             .await?
@@ -308,7 +311,8 @@ impl Backend {
         directory: PathBuf,
         folder: &str,
     ) -> Result<BTreeMap<String, u64>, StoreError> {
-        let (mut folders, mut sizes) = (vec![folder.to_owned()], BTreeMap::new());
+        let mut folders = vec![folder.to_owned()];
+        let mut sizes = BTreeMap::new();
         while let Some(folder) = folders.pop() {
             let path = directory.join(&folder);
             let read = async {

@@ -127,7 +127,8 @@ fn gcs_client_of(file: &Path) -> Result<GoogleCloudStorageBuilder, StoreError> {
     }
     let wrong = |what: String| StoreError::Config(format!("the credentials of the store: {what}"));
     let text = quorate_config::read_file(file).map_err(|error| wrong(format!("{error:#}")))?;
-    let (client, path) = (GoogleCloudStorageBuilder::new(), file.display().to_string());
+    let client = GoogleCloudStorageBuilder::new();
+    let path = file.display().to_string();
     // The parser's message may quote a secret.
     let credentials: Credentials = serde_json::from_str(&text)
         .map_err(|_| wrong(format!("{path} is not JSON with the key of a service account")))?;
@@ -175,7 +176,8 @@ impl Settings<'_> {
                 )));
             }
             if name.is_none_or(|name| found.insert(*name, value).is_some()) {
-                let (file, names) = (file.display(), names.join(", "));
+                let file = file.display();
+                let names = names.join(", ");
                 return Err(wrong(format!(
                     "{file}:{number}: expected NAME=VALUE, once at most for each of {names}, and so one profile"
                 )));

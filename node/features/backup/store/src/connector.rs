@@ -56,7 +56,8 @@ impl Connector {
         let reply = self.0.send(request).await;
         let reply = reply.map_err(|error| HttpError::new(kind_of(&error), error))?;
         let mut response = http::Response::new(reply.body.into());
-        (*response.status_mut(), *response.headers_mut()) = (reply.status, reply.headers);
+        *response.status_mut() = reply.status;
+        *response.headers_mut() = reply.headers;
         Ok(response)
     }
 }

@@ -205,9 +205,11 @@ impl BackupStore {
         let source = self.contents().await?;
         let change = |contents: &mut Contents| {
             for &id in backups {
-                let (original, copy) = (source.marks(id), contents.marks_mut(id));
+                let original = source.marks(id);
+                let copy = contents.marks_mut(id);
                 copy.ends_history |= original.ends_history;
-                (copy.is_deleted, copy.thinned_at_ms) = (false, None);
+                copy.is_deleted = false;
+                copy.thinned_at_ms = None;
                 // A hold in the copy is released only there.
                 if copy.hold != Hold::Held {
                     copy.hold = original.hold;

@@ -104,7 +104,8 @@ impl Keys {
 
     /// Returns the header of the store. Without a secret, the header holds the key unencrypted.
     pub(crate) fn header(&self, secret: Option<&Secret>, salt: Salt) -> Result<Vec<u8>, StoreError> {
-        let (mut header, mut key) = ([&MAGIC[..], &[VERSION]].concat(), self.store.to_vec());
+        let mut header = [&MAGIC[..], &[VERSION]].concat();
+        let mut key = self.store.to_vec();
         header.push(if secret.is_some() { WRAPPED } else { PLAIN });
         if let Some(secret) = secret {
             Cipher::derived(&secret.0, &salt)?.seal(("store", 0), &mut key)?;

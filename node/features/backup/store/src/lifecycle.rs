@@ -282,7 +282,8 @@ impl BackupStore {
         now_ms: i64,
         elapsed: Duration,
     ) -> Result<Thinned, StoreError> {
-        let (added_ms, mut total_ms) = (u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX), None);
+        let added_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
+        let mut total_ms = None;
         let change = |contents: &mut Contents| {
             let counted_ms = contents.catalog.elapsed_ms;
             let elapsed_ms = counted_ms.max(*total_ms.get_or_insert(counted_ms.saturating_add(added_ms)));

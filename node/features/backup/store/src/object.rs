@@ -125,10 +125,8 @@ impl Rows {
         if self.bytes.len() > MAX_ROWS_BYTES {
             return Err(too_large());
         }
-        let (cipher, mut object) = (
-            keys.cipher(&salt)?,
-            Vec::with_capacity(self.bytes.len() + FRAME_BYTES),
-        );
+        let cipher = keys.cipher(&salt)?;
+        let mut object = Vec::with_capacity(self.bytes.len() + FRAME_BYTES);
         object.extend_from_slice(MAGIC);
         object.extend_from_slice(&salt);
         let ends = self
@@ -137,7 +135,8 @@ impl Rows {
             .copied()
             .skip(1)
             .chain([self.bytes.len()]);
-        let (mut frames, mut packed) = (Vec::new(), Vec::new());
+        let mut frames = Vec::new();
+        let mut packed = Vec::new();
         for (start, end) in self.frame_starts.iter().copied().zip(ends) {
             let rows = &self.bytes[start..end];
             packed.resize(zstd_safe::compress_bound(rows.len()), 0);
@@ -189,7 +188,8 @@ impl Rows {
         let bytes = bytes
             .filter(|bytes| *bytes <= MAX_ROWS_BYTES)
             .ok_or("it is too large")?;
-        let (mut rows, mut start) = (Rows::default(), 0);
+        let mut rows = Rows::default();
+        let mut start = 0;
         rows.bytes = vec![0; bytes];
         let mut layout = Layout {
             salt: *salt,

@@ -29,7 +29,8 @@ impl Recheck {
     };
 
     pub(crate) fn has(self, name: Name) -> bool {
-        let (from_ms, period_ms) = (i128::from(self.from_ms), i128::from(PERIOD_MS));
+        let from_ms = i128::from(self.from_ms);
+        let period_ms = i128::from(PERIOD_MS);
         let wait_ms = (i128::from_be_bytes(name) % period_ms - from_ms).rem_euclid(period_ms);
         from_ms + wait_ms < self.until_ms.into()
     }

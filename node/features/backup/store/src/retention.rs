@@ -164,7 +164,8 @@ fn by_schedule(backups: &[Ranked], config: &BackupConfig) -> Vec<(usize, Kept)> 
         (config.keep_daily, DAY_MS, Kept::Daily),
         (config.keep_weekly, 7 * DAY_MS, Kept::Weekly),
     ] {
-        let (mut periods, mut taken) = (BTreeSet::new(), BTreeSet::new());
+        let mut periods = BTreeSet::new();
+        let mut taken = BTreeSet::new();
         for (at, backup) in backups.iter().rev() {
             let period = period_of(backup, period_ms);
             if periods.len() < count as usize {
@@ -308,7 +309,8 @@ mod tests {
         let mut before = Model::default();
         before.hourly(0..start).back_up(start * HOUR_MS - 1, false);
         for error_ms in [YEARS_MS, -YEARS_MS, 3 * DAY_MS, -3 * DAY_MS] {
-            let (mut right, mut wrong) = (before.clone(), before.clone());
+            let mut right = before.clone();
+            let mut wrong = before.clone();
             wrong.clock_error_ms = error_ms;
             wrong.hourly(start..start + 23).clock_error_ms = 0;
             assert!(wrong.kept().contains(&(start * HOUR_MS - 1)));

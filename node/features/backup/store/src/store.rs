@@ -71,7 +71,8 @@ impl StoreLocation {
             place: url.to_string(),
             detail: "the file system doesn't respond".into(),
         };
-        let (config, url) = (config.clone(), url.clone());
+        let config = config.clone();
+        let url = url.clone();
         let connect = move || {
             let file = config.key_file.as_deref();
             Ok(StoreLocation {
@@ -176,7 +177,8 @@ impl StoreLocation {
     }
 
     async fn create(&self, keys: &Keys) -> Result<(), StoreError> {
-        let (backend, url) = (&self.backend, self.backend.url().to_owned());
+        let backend = &self.backend;
+        let url = self.backend.url().to_owned();
         if self.secrets.is_empty() && !self.may_be_plain {
             return Err(StoreError::Config(
                 "a backup holds passwords, so set store.key_file on all nodes, or else store.encrypt to false".into(),
@@ -387,7 +389,9 @@ impl BackupStore {
     }
 
     pub(crate) async fn decode(&self, path: &str, object: Bytes) -> Result<Rows, StoreError> {
-        let (keys, place, path) = (self.keys.clone(), self.backend.place(path), path.to_owned());
+        let keys = self.keys.clone();
+        let place = self.backend.place(path);
+        let path = path.to_owned();
         let rows = spawn_blocking(move || Rows::open(&keys, &path, &object)).await?;
         rows.map_err(|why| StoreError::Damaged { place, why })
     }

@@ -200,7 +200,8 @@ impl Target {
         if let Some(bytes) = self.intact_bytes(name).await? {
             return Ok((ObjectRef { bytes, ..object }, Source::Reused));
         }
-        let (store, path) = (self.store.clone(), object.path());
+        let store = self.store.clone();
+        let path = object.path();
         let sealed = spawn_blocking(move || store.seal(&object.path(), &rows)).await??;
         object.bytes = sealed.len() as u64;
         let backend = &self.store.backend;

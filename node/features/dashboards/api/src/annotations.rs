@@ -92,7 +92,8 @@ fn tag_matches(wanted: &str, tag: &str) -> bool {
         let (key, value) = tag.split_once(':').unwrap_or((tag, ""));
         (key.trim(), value.trim())
     }
-    let ((key, value), found) = (parts(wanted), parts(tag));
+    let (key, value) = parts(wanted);
+    let found = parts(tag);
     key == found.0 && (value.is_empty() || value == found.1)
 }
 

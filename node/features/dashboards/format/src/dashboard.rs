@@ -80,7 +80,8 @@ impl Dashboard {
             resource_name = json["metadata"]["name"].clone();
             json = json["spec"].take();
         }
-        let (is_converted, mut warnings) = (is_v2(&json), Vec::from_iter(warnings::of_variables(file)));
+        let is_converted = is_v2(&json);
+        let mut warnings = Vec::from_iter(warnings::of_variables(file));
         if is_converted {
             json = v2::classic(&json, &mut warnings);
         }

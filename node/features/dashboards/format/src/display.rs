@@ -50,7 +50,8 @@ pub(crate) fn check_type(panel: &Value, missing: &mut Missing) -> bool {
 }
 
 pub(crate) fn check_options(panel: &Value, missing: &mut Missing) {
-    let (kind, options) = (type_of(panel), &panel["options"]);
+    let kind = type_of(panel);
+    let options = &panel["options"];
     let has_options = options.as_object().is_some_and(|keys| !keys.is_empty());
     match kind {
         "timeseries" => check_reducers(&options["legend"]["calcs"], missing),

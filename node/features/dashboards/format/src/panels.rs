@@ -33,7 +33,8 @@ impl<'a> Library<'a> {
         let keyed = elements.as_object().into_iter().flat_map(|all| all.values());
         let mut models = BTreeMap::new();
         for element in keyed.chain(list(elements)) {
-            let (uid, model) = (text(&element["uid"]), &element["model"]);
+            let uid = text(&element["uid"]);
+            let model = &element["model"];
             if !uid.is_empty() && !matches!(text(&model["type"]), "" | "row") {
                 models.insert(uid, model);
             }

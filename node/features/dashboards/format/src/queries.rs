@@ -66,7 +66,9 @@ impl<'a> Queries<'a> {
             let filters = list(&variable["filters"])
                 .iter()
                 .chain(list(&variable["baseFilters"]));
-            (queries.added_labels).extend(filters.map(|filter| text(&filter["key"]).to_owned()));
+            queries
+                .added_labels
+                .extend(filters.map(|filter| text(&filter["key"]).to_owned()));
             queries.variables.push(found);
         }
         queries
@@ -130,7 +132,8 @@ impl<'a> Source<'a> {
 
 impl<'a> Variable<'a> {
     fn of(json: &'a Value) -> Variable<'a> {
-        let (kind, mut values) = (text(&json["type"]), Vec::new());
+        let kind = text(&json["type"]);
+        let mut values = Vec::new();
         match kind {
             "custom" | "interval" => values.extend(listed(text(&json["query"]))),
             "constant" | "textbox" => add_values(&json["query"], &mut values),

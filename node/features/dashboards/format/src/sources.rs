@@ -108,7 +108,8 @@ impl<'a> Sources<'a> {
             let own = &target["datasource"];
             let uses_own = matches!(name_of(of_panel), "" | MIXED) || name_of(own) == "__expr__";
             let foreign = self.foreign(if uses_own && !own.is_null() { own } else { of_panel });
-            let (query, query_type) = (text(&target["query"]), text(&target["queryType"]));
+            let query = text(&target["query"]);
+            let query_type = text(&target["queryType"]);
             let is_traced = foreign != Some(LOKI)
                 && text(&target["expr"]).is_empty()
                 && matches!(query_type, "" | "traceql")
@@ -156,7 +157,8 @@ fn is_trace_metrics(query: &str) -> bool {
 }
 
 fn without_strings_and_comments(query: &str) -> String {
-    let (mut code, mut rest) = (String::new(), query.chars());
+    let mut code = String::new();
+    let mut rest = query.chars();
     while let Some(character) = rest.next() {
         let end = match character {
             '"' | '\'' | '`' => character,

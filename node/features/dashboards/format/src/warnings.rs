@@ -70,7 +70,9 @@ impl Ignored {
     }
 
     fn check_panel(&mut self, panel: &Value) {
-        let (kind, title, config) = (text(&panel["type"]), text(&panel["title"]), &panel["fieldConfig"]);
+        let kind = text(&panel["type"]);
+        let title = text(&panel["title"]);
+        let config = &panel["fieldConfig"];
         self.check_keys("panel", title, panel);
         self.check_keys("field", title, &config["defaults"]);
         self.check(kind, title, |path| {
@@ -85,7 +87,8 @@ impl Ignored {
         for rule in list(&config["overrides"]) {
             self.check_keys("matcher", title, &rule["matcher"]);
             for property in list(&rule["properties"]) {
-                let (id, value) = (text(&property["id"]), &property["value"]);
+                let id = text(&property["id"]);
+                let value = &property["value"];
                 thresholds.extend((id == "thresholds").then_some(value));
                 let value_of = |path: &str| match path.strip_prefix(id) {
                     Some("") => value,
@@ -122,7 +125,8 @@ impl Ignored {
 
 /// The warnings about the Classic form of a dashboard.
 pub(crate) fn of_settings<'a>(dashboard: &'a Value, sources: &Sources<'a>) -> Vec<String> {
-    let (mut ignored, mut warnings) = (Ignored::default(), Vec::new());
+    let mut ignored = Ignored::default();
+    let mut warnings = Vec::new();
     ignored.check_keys("dashboard", text(&dashboard["title"]), dashboard);
     for variable in list(&dashboard["templating"]["list"]) {
         ignored.check_keys("variable", text(&variable["name"]), variable);
@@ -134,13 +138,15 @@ pub(crate) fn of_settings<'a>(dashboard: &'a Value, sources: &Sources<'a>) -> Ve
             .foreign_to_annotations(&layer["datasource"])
             .filter(|_| warnings.len() < MAX_ANNOTATIONS)
         {
-            let (name, kind) = (shortened(name), shortened(kind));
+            let name = shortened(name);
+            let kind = shortened(kind);
             warnings.push(format!(
                 "The annotations {name:?} are not shown, because they need the data source {kind:?}."
             ));
         }
     }
-    let (panels, library) = (panels_of(dashboard), Library::of(dashboard));
+    let panels = panels_of(dashboard);
+    let library = Library::of(dashboard);
     let all = panels.iter().map(|panel| panel.json).chain(library.models());
     all.for_each(|panel| ignored.check_panel(panel));
     if panels.iter().any(|panel| panel.json["alert"].is_object()) {

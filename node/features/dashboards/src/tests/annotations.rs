@@ -205,9 +205,11 @@ proptest! {
     #[test]
     fn changes_act_as_on_a_map(steps in prop::collection::vec((0..2_usize, 0..3_u8, 1..6_u64, ".{1,9}"), 0..40)) {
         let mut group = Group::new(Limits::STANDARD);
-        let (mut models, mut last_id) = ([BTreeMap::new(), BTreeMap::new()], 0);
+        let mut models = [BTreeMap::new(), BTreeMap::new()];
+        let mut last_id = 0;
         for (at, kind, id, text) in steps {
-            let (tenant, model) = (["a", "ab"][at], &mut models[at]);
+            let tenant = ["a", "ab"][at];
+            let model = &mut models[at];
             let asked = match kind {
                 0 => {
                     last_id += 1;

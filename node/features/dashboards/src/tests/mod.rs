@@ -154,7 +154,8 @@ fn bytes_are_limited_exactly_for_a_tenant_whatever_others_store() {
         }
     }
     let mut group = Group::new(Limits::STANDARD);
-    let (tenant_bytes, tenants) = (8 << 20, ["a", "b", "c", "d", "e", "f", "g", "h", "i"]);
+    let tenant_bytes = 8 << 20;
+    let tenants = ["a", "b", "c", "d", "e", "f", "g", "h", "i"];
     for tenant in tenants {
         group.save(tenant, draft("tiny", b"")).unwrap();
         group.assert_refused(
@@ -199,7 +200,8 @@ fn other_encodings_than_utf_8_are_named() {
 /// one before.
 fn steps() -> impl Strategy<Value = Vec<(&'static str, &'static str, Option<u8>, u8)>> {
     // One name is the beginning of another, and two pairs have the same letters.
-    let (tenants, uids) = (vec!["a", "ab"], vec!["b", "bc", "c"]);
+    let tenants = vec!["a", "ab"];
+    let uids = vec!["b", "bc", "c"];
     let step = (
         prop::sample::select(tenants),
         prop::sample::select(uids),
@@ -213,7 +215,8 @@ proptest! {
     #[test]
     fn changes_act_as_on_a_map_also_when_they_are_repeated(steps in steps()) {
         let mut group = Group::new(Limits::STANDARD);
-        let (mut model, mut last_revision) = (BTreeMap::<(&str, &str), (u8, u64)>::new(), 0);
+        let mut model = BTreeMap::<(&str, &str), (u8, u64)>::new();
+        let mut last_revision = 0;
         for (tenant, uid, text, condition) in steps {
             let old = model.get(&(tenant, uid)).copied();
             let revision = old.map_or(0, |(_, revision)| revision);
@@ -268,7 +271,8 @@ proptest! {
         prop_assert_eq!(&Stored::decode(&value).unwrap(), &stored);
         prop_assert_eq!(stored.packed.text(stored.summary.bytes).unwrap(), text);
 
-        let (at, mut damaged) = (at.index(value.len()), value.to_vec());
+        let at = at.index(value.len());
+        let mut damaged = value.to_vec();
         damaged[at] = byte;
         for value in [value.slice(..at), damaged.into()] {
             let _ = decode_revision(&value);

@@ -83,7 +83,9 @@ impl Connections {
         open: Gauge,
         metrics: &Metrics,
     ) -> Arc<Connections> {
-        let (closed_idle, refused, limit) = (Counter::default(), Counter::default(), Gauge::<i64>::default());
+        let closed_idle = Counter::default();
+        let refused = Counter::default();
+        let limit = Gauge::<i64>::default();
         limit.set(i64::from(max));
         metrics.register(|registry| {
             let name = |what: &str| format!("quorate_{port}_connections_{what}");
@@ -155,7 +157,8 @@ impl Connections {
         let mut state = self.state.lock();
         let within = self.is_room_within(&mut state);
         state.within += usize::from(within);
-        let (id, close) = (state.next, CancellationToken::new());
+        let id = state.next;
+        let close = CancellationToken::new();
         state.next += 1;
         state.idle.insert(id, id);
         let open = Open {
@@ -231,7 +234,8 @@ impl Connection {
         let port = &self.port;
         let mut state = port.state.lock();
         // Mark it as busy first, so that it isn't closed itself.
-        let (mut is_within, mut idle_for) = (true, None);
+        let mut is_within = true;
+        let mut idle_for = None;
         if let Some(open) = state.open.get_mut(&self.id) {
             is_within = open.within || open.close.is_cancelled();
             open.running += 1;

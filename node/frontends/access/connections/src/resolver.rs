@@ -227,7 +227,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_name_server_that_hangs_gets_one_look_up_for_a_name_and_none_for_an_address() {
-        let (resolver, look_ups) = (Resolver::default(), AtomicU32::new(0));
+        let resolver = Resolver::default();
+        let look_ups = AtomicU32::new(0);
         let hang = |_| {
             look_ups.fetch_add(1, Ordering::Relaxed);
             std::future::pending()

@@ -45,7 +45,8 @@ impl AccessControl {
                     "an entry of credentials_dir declares no credential"
                 );
             }
-            let (tokens, users) = (declared.tokens.len(), declared.users.len());
+            let tokens = declared.tokens.len();
+            let users = declared.users.len();
             tracing::info!(tokens, users, "the declared credentials are loaded");
             self.declared.store(Arc::new(declared));
         }

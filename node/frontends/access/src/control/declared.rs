@@ -70,7 +70,8 @@ impl Directory {
         if self.read.as_ref() == Some(&all) {
             return Ok(None);
         }
-        let (mut declared, known) = (Declared::default(), std::mem::take(&mut self.hashes));
+        let mut declared = Declared::default();
+        let known = std::mem::take(&mut self.hashes);
         for (name, entries) in &all {
             let hash = |password: &str| {
                 let hash = known
@@ -180,7 +181,8 @@ mod tests {
     #[test]
     fn a_mistake_is_named_and_spares_the_other_credentials() {
         let root = tempfile::tempdir().unwrap();
-        let (roles, token) = (("roles", "read@a, write@b\r\n"), ("token", TOKEN));
+        let roles = ("roles", "read@a, write@b\r\n");
+        let token = ("token", TOKEN);
         declare(
             root.path(),
             "agent",

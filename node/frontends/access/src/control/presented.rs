@@ -63,10 +63,8 @@ impl<'a> Presented<'a> {
         &self,
         sign_in: Option<SignIn<'a>>,
     ) -> impl Iterator<Item = &'a str> + use<'a> {
-        let (headers, sign_in) = (
-            self.headers,
-            sign_in.filter(|_| !self.headers.contains_key(AUTHORIZATION)),
-        );
+        let headers = self.headers;
+        let sign_in = sign_in.filter(|_| !self.headers.contains_key(AUTHORIZATION));
         sign_in
             .into_iter()
             .flat_map(|sign_in| cookies::values(headers, sign_in.session_cookie_name()))

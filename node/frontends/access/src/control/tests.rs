@@ -55,7 +55,8 @@ fn admit(
     let headers = headers
         .iter()
         .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));
-    let (headers, extensions) = (HeaderMap::from_iter(headers), Extensions::new());
+    let headers = HeaderMap::from_iter(headers);
+    let extensions = Extensions::new();
     let admitted = control.admit(need, &Presented::of(&headers, &extensions));
     admitted
         .map(|grant| grant.tenant.to_string())
@@ -156,7 +157,8 @@ fn samples_are_kept_while_a_token_is_replaced() {
 fn only_this_clusters_admin_and_nodes_need_no_token() {
     let control = control(Needed::Always);
     let with = |subject: Subject| {
-        let (headers, mut extensions) = (HeaderMap::new(), Extensions::new());
+        let headers = HeaderMap::new();
+        let mut extensions = Extensions::new();
         extensions.insert(Arc::new(Remote {
             subject: Some(subject),
             ..Remote::default()

@@ -143,7 +143,8 @@ impl Provider {
     /// # Errors
     /// If one of its files can't be used.
     pub fn open(config: &Config) -> anyhow::Result<Option<Arc<Provider>>> {
-        let (url, config) = (&config.alerting.external_url, config.oidc.clone());
+        let url = &config.alerting.external_url;
+        let config = config.oidc.clone();
         if config.issuer.is_empty() {
             return Ok(None);
         }

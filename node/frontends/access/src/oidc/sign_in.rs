@@ -228,7 +228,8 @@ impl<'a> SignIn<'a> {
         if !flow::is_own_path(return_to) {
             return Err(SignInError::ForeignReturn);
         }
-        let (flow, endpoints) = (Flow::new(return_to, now_ms), self.endpoints().await?);
+        let flow = Flow::new(return_to, now_ms);
+        let endpoints = self.endpoints().await?;
         let url = self.endpoint(&endpoints.authorization_endpoint, "authorization_endpoint")?;
         let scopes = self.provider.config.scopes.split_whitespace();
         let challenge = PkceCodeChallenge::from_code_verifier_sha256(&PkceCodeVerifier::new(flow.verifier()));
@@ -289,7 +290,8 @@ impl<'a> SignIn<'a> {
         let mut claims = self.verify(&tokens.id_token, &flow, now_ms).await?;
         self.add_user_info(&mut claims, tokens.access_token.secret(), &endpoints)
             .await?;
-        let (secret, subject) = (NewSecret::random(), subject(&claims)?.to_owned());
+        let secret = NewSecret::random();
+        let subject = subject(&claims)?.to_owned();
         let lifetime_ms = i64::try_from(config.session_lifetime.as_millis()).unwrap_or(i64::MAX);
         let session = Session {
             id: secret.id,
@@ -393,7 +395,8 @@ impl<'a> SignIn<'a> {
     async fn verify(self, token: &str, flow: &Flow, now_ms: i64) -> Result<Claims, SignInError> {
         let config = &self.provider.config;
         let verify = || {
-            let (header, known) = (jwt::header(token)?, self.provider.known.load());
+            let header = jwt::header(token)?;
+            let known = self.provider.known.load();
             jwt::verify(
                 token,
                 known.candidates(&header),
@@ -532,7 +535,8 @@ impl<'c> AsyncHttpClient<'c> for Provider {
                 .send(head.method, &head.uri.to_string(), head.headers, body)
                 .await?;
             let mut response = HttpResponse::new(received.body.to_vec());
-            (*response.status_mut(), *response.headers_mut()) = (received.status, received.headers);
+            *response.status_mut() = received.status;
+            *response.headers_mut() = received.headers;
             Ok(response)
         })
     }

@@ -91,8 +91,10 @@ struct Publisher {
 
 impl Publisher {
     fn start() -> Publisher {
-        let (keys, is_away) = (Arc::<Mutex<Vec<Value>>>::default(), Arc::<AtomicBool>::default());
-        let (published, hangs_up) = (keys.clone(), is_away.clone());
+        let keys = Arc::<Mutex<Vec<Value>>>::default();
+        let is_away = Arc::<AtomicBool>::default();
+        let published = keys.clone();
+        let hangs_up = is_away.clone();
         let server = MockServer::start(move |request| {
             let url = format!("http://{}", request.header("host"));
             let body = match request.path() {
@@ -209,13 +211,12 @@ async fn tokens_count_if_the_provider_has_signed_them_for_us() {
 #[tokio::test]
 async fn new_keys_are_learned_and_old_ones_end() {
     let publisher = Publisher::start();
-    let (old, new) = (Signer::ecdsa(), Signer::ecdsa());
+    let old = Signer::ecdsa();
+    let new = Signer::ecdsa();
     publisher.publish(&[("old", &old)]);
     let provider = publisher.trusted(NO_PAUSE);
-    let (first, second) = (
-        old.token("old", &publisher.claims()),
-        new.token("new", &publisher.claims()),
-    );
+    let first = old.token("old", &publisher.claims());
+    let second = new.token("new", &publisher.claims());
     assert!(verify(&provider, &first).await.is_ok());
     publisher.publish(&[("new", &new)]);
     assert!(
@@ -265,7 +266,8 @@ async fn invented_keys_make_nobody_ask_the_provider() {
 fn claims_become_roles() {
     let allowed = |claims: Value, roles: &str, tenants: &str| {
         let mut config = Config::default().oidc;
-        (config.roles_claim, config.tenants_claim) = (roles.into(), tenants.into());
+        config.roles_claim = roles.into();
+        config.tenants_claim = tenants.into();
         let scopes = claims::scopes(claims.as_object().unwrap(), &config);
         scopes.iter().map(ToString::to_string).collect::<Vec<_>>()
     };

@@ -217,7 +217,8 @@ mod tests {
 
     /// What a CA with this common name and these alternative names stands for, and its id in 0.6.0.
     fn ids(name: DnValue, names: Vec<SanType>) -> (ClusterIds, String) {
-        let (key, mut params) = (KeyPair::generate().unwrap(), CertificateParams::default());
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);
         params.distinguished_name.push(DnType::OrganizationName, "Bücher");
         params.distinguished_name.push(DnType::LocalityName, "Ulm");
@@ -260,7 +261,8 @@ mod tests {
 
     #[test]
     fn what_cannot_sign_is_refused() {
-        let (key, other) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
+        let key = KeyPair::generate().unwrap();
+        let other = KeyPair::generate().unwrap();
         let authority = IsCa::Ca(BasicConstraints::Unconstrained);
         for (pem, why) in [
             (certificate("a", IsCa::ExplicitNoCa, &key), "CA:TRUE"),

@@ -83,7 +83,8 @@ impl Authority {
             let path = folder.join(name);
             fs::read_to_string(&path).with_context(|| format!("can't read {}", path.display()))
         };
-        let (certificate, key) = (read(AUTHORITIES)?, read(AUTHORITY_KEY)?);
+        let certificate = read(AUTHORITIES)?;
+        let key = read(AUTHORITY_KEY)?;
         let place = || folder.join(AUTHORITIES).display().to_string();
         let der = CertificateDer::from_pem_slice(certificate.as_bytes()).with_context(place)?;
         let Some(Subject::Authority { cluster }) = Subject::of(&der) else {

@@ -209,7 +209,8 @@ mod tests {
 
     #[test]
     fn a_key_is_kept_and_gets_a_certificate_for_its_node_alone() {
-        let (folder, mut authority) = (tempfile::tempdir().unwrap(), Authority::new("c").unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let mut authority = Authority::new("c").unwrap();
         let key = NodeKey::open(folder.path()).unwrap();
         assert_eq!(NodeKey::open(folder.path()).unwrap().public(), key.public());
         assert!(!NodeKey::is_certified(folder.path()));

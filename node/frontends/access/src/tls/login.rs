@@ -35,7 +35,9 @@ pub(super) fn by_certificate(stream: Encrypted, own: &Arc<Certificates>, verifie
         // Nodes keep their connections, because an expiry must not partition a cluster.
         let is_node = matches!(remote.subject, Some(Subject::Node { .. }));
         let last_s = expiry::of(certificate).filter(|_| !is_node);
-        let (certificate, between, own) = (certificate.clone(), between.to_vec(), own.clone());
+        let certificate = certificate.clone();
+        let between = between.to_vec();
+        let own = own.clone();
         let verify = move || {
             let current = own.current.load();
             let verified = current

@@ -182,7 +182,9 @@ impl Tls {
 
     /// What [`Tls::set_issuer_failing`] has noted.
     pub fn is_issuer_failing(&self) -> bool {
-        (self.certificates.as_ref()).is_some_and(|own| own.is_issuer_failing.load(Ordering::Relaxed))
+        self.certificates
+            .as_ref()
+            .is_some_and(|own| own.is_issuer_failing.load(Ordering::Relaxed))
     }
 
     /// The files that say which certificates count, as they are in force.

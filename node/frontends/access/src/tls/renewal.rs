@@ -70,7 +70,8 @@ impl Tls {
             .certificates
             .as_ref()
             .context("this node has no certificates")?;
-        let (certificate, cluster) = (CertificateDer::from(certificate), own.cluster.clone());
+        let certificate = CertificateDer::from(certificate);
+        let cluster = own.cluster.clone();
         let trusted = own.current.load().trusted.clone();
         trusted
             .verify_client_cert(&certificate, &[], UnixTime::now())
@@ -152,7 +153,8 @@ mod tests {
 
     #[test]
     fn only_a_certificate_of_a_join_is_due_after_two_thirds_of_its_life() {
-        let (folder, mut authority) = (tempfile::tempdir().unwrap(), Authority::new("c").unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let mut authority = Authority::new("c").unwrap();
         let tls = joined(&mut authority, folder.path());
         assert!(tls.due_for_renewal(after_days(243)).is_none());
         assert!(tls.due_for_renewal(after_days(244)).is_some());
@@ -163,8 +165,10 @@ mod tests {
 
     #[test]
     fn a_certificate_is_renewed_for_its_node_alone_and_not_after_its_revocation() {
-        let (folder, mut authority) = (tempfile::tempdir().unwrap(), Authority::new("c").unwrap());
-        let (tls, late) = (joined(&mut authority, folder.path()), after_days(300));
+        let folder = tempfile::tempdir().unwrap();
+        let mut authority = Authority::new("c").unwrap();
+        let tls = joined(&mut authority, folder.path());
+        let late = after_days(300);
         let first = tls.due_for_renewal(late).unwrap();
         assert!(tls.renewable(5, &first, late).is_err());
         assert!(tls.renewable(4, &first, after_days(1)).is_err());

@@ -69,7 +69,8 @@ async fn meet(client: &Tls, server: &Tls) -> io::Result<(Socket, Socket)> {
         io::Result::Ok(near)
     };
     let (near, far) = tokio::join!(greet, accept);
-    let (mut near, mut far) = (near?, far?);
+    let mut near = near?;
+    let mut far = far?;
     // With TLS 1.3 a client only learns from the first response whether its certificate was accepted.
     far.write_all(SETTINGS).await?;
     far.flush().await?;
@@ -82,8 +83,10 @@ async fn meet(client: &Tls, server: &Tls) -> io::Result<(Socket, Socket)> {
 async fn a_revoked_certificate_loses_its_connections_and_gets_no_others() {
     let folders = Folders(tempfile::tempdir().unwrap());
     let mut authority = Authority::new("c").unwrap();
-    let (one, two) = (folders.issue(&mut authority, 1), folders.issue(&mut authority, 2));
-    let (server, client) = (open(&one, 1), open(&two, 2));
+    let one = folders.issue(&mut authority, 1);
+    let two = folders.issue(&mut authority, 2);
+    let server = open(&one, 1);
+    let client = open(&two, 2);
     let mut seen = None;
     server.reload(&mut seen);
     let (_near, mut far) = meet(&client, &server).await.unwrap();
@@ -123,16 +126,20 @@ async fn a_revoked_certificate_loses_its_connections_and_gets_no_others() {
 #[tokio::test]
 async fn an_authority_is_replaced_while_nodes_run() {
     let folders = Folders(tempfile::tempdir().unwrap());
-    let (mut old, mut new) = (Authority::new("c").unwrap(), Authority::new("c").unwrap());
+    let mut old = Authority::new("c").unwrap();
+    let mut new = Authority::new("c").unwrap();
     // The old authority's list of revoked certificates stays in the folders.
     folders.issue(&mut old, 3);
     old.revoke(&Subject::Node {
         cluster: "c".into(),
         node: 3,
     });
-    let (one, two) = (folders.issue(&mut old, 1), folders.issue(&mut old, 2));
-    let (server, client) = (open(&one, 1), open(&two, 2));
-    let (mut seen_by_server, mut seen_by_client) = (None, None);
+    let one = folders.issue(&mut old, 1);
+    let two = folders.issue(&mut old, 2);
+    let server = open(&one, 1);
+    let client = open(&two, 2);
+    let mut seen_by_server = None;
+    let mut seen_by_client = None;
     server.reload(&mut seen_by_server);
     client.reload(&mut seen_by_client);
     new.save(&folders.of("new")).unwrap();
@@ -196,7 +203,8 @@ fn a_certificate_of_another_node_is_named() {
 fn a_certificate_is_validated_as_others_will() {
     use quorate_series::DAY_MS;
     let folders = Folders(tempfile::tempdir().unwrap());
-    let (mut authority, folder) = (Authority::new("c").unwrap(), folders.of("node"));
+    let mut authority = Authority::new("c").unwrap();
+    let folder = folders.of("node");
     let issued = authority.node(1, &["host-1".to_owned()], 40).unwrap();
     authority.save_issued(&issued, &folder).unwrap();
     let now_ms = quorate_runtime::Clock::now_ms(&quorate_runtime::SystemClock);

@@ -71,12 +71,15 @@ impl Tls {
             return std::future::pending().await;
         };
         let mut announced = [i64::MAX; 2];
-        let (mut seen, mut verified_minute, mut flaw) = (None, None, None);
+        let mut seen = None;
+        let mut verified_minute = None;
+        let mut flaw = None;
         loop {
             match own.reload(&mut seen) {
                 Some(Ok(())) => {
                     unusable.set(0);
-                    (announced, verified_minute) = ([i64::MAX; 2], None);
+                    announced = [i64::MAX; 2];
+                    verified_minute = None;
                 }
                 Some(Err(error)) => {
                     unusable.set(1);

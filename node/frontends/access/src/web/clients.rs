@@ -107,7 +107,8 @@ fn versions(section: &TlsSection) -> anyhow::Result<Vec<&'static SupportedProtoc
             known.with_context(|| format!("tls_server_config: unknown TLS version {wanted}"))
         }
     };
-    let (min, max) = (place(&section.min_version, 2)?, place(&section.max_version, 3)?);
+    let min = place(&section.min_version, 2)?;
+    let max = place(&section.max_version, 3)?;
     let all = [(2, &version::TLS12), (3, &version::TLS13)];
     let wanted: Vec<_> = all
         .into_iter()

@@ -362,7 +362,8 @@ impl Alerts for AlertsService {
         &self,
         request: Request<v1::GetOnCallRequest>,
     ) -> Result<Response<v1::GetOnCallResponse>, Status> {
-        let (state, wanted) = (self.on_call(&request).await?, *request.get_ref());
+        let state = self.on_call(&request).await?;
+        let wanted = *request.get_ref();
         let listed = parse(&grant(&request)?.tenant, false, move || {
             state.list(wanted.start_ms..wanted.end_ms)
         });

@@ -60,7 +60,8 @@ pub(super) fn search(
         found.push((rank, alert));
     }
     found.order_by(|(rank, one), (other_rank, other)| {
-        let (one, other) = (&one.alert.labels, &other.alert.labels);
+        let one = &one.alert.labels;
+        let other = &other.alert.labels;
         let by_name = || one.get("alertname").cmp(&other.get("alertname"));
         rank.cmp(other_rank)
             .then_with(by_name)

@@ -287,7 +287,8 @@ async fn a_revoked_token_ends_with_the_next_message_of_a_stream() {
         };
         (secret.text, (secret.id, (token, secret.hash)))
     };
-    let ((agent, known), (_, other)) = (secret(), secret());
+    let (agent, known) = secret();
+    let (_, other) = secret();
     served.access.set_tokens([known, other.clone()].into());
     let (send, requests) = mpsc::channel(4);
     let mut request = Request::new(ReceiverStream::new(requests));

@@ -112,10 +112,8 @@ async fn spans_are_answered_as_metrics_are() {
 #[tokio::test]
 async fn spans_have_bytes_in_flight_of_their_own() {
     let served = Served::up().await;
-    let (spans, samples) = (
-        served.frontend.metrics.span_bytes_in_flight(),
-        &served.frontend.bytes_in_flight,
-    );
+    let spans = served.frontend.metrics.span_bytes_in_flight();
+    let samples = &served.frontend.bytes_in_flight;
     for (budget, code) in [(spans, Code::Unavailable), (samples, Code::Ok)] {
         let _all = budget.charge(budget.limit()).unwrap();
         assert_eq!(export_spans(&served, &[1]).await.0, code);
@@ -125,7 +123,8 @@ async fn spans_have_bytes_in_flight_of_their_own() {
 
 #[tokio::test]
 async fn lines_are_answered_as_spans_are() {
-    let (served, stored) = (Served::starting().await, Arc::new(StoredLines::default()));
+    let served = Served::starting().await;
+    let stored = Arc::new(StoredLines::default());
     let export = async |text: &[u8]| {
         // The text is the body of a record, in a scope, in a resource.
         let message = [0x0a, 0x2a, 0x12, 0x12, 0x0a]

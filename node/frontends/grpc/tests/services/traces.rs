@@ -9,13 +9,11 @@ use quorate_span::TraceId;
 use super::*;
 
 async fn served() -> (TracesClient<Channel>, Arc<FakeTraces>) {
-    let (served, traces) = (
-        Served::starting().await,
-        Arc::new(FakeTraces {
-            is_incomplete: true,
-            ..FakeTraces::default()
-        }),
-    );
+    let served = Served::starting().await;
+    let traces = Arc::new(FakeTraces {
+        is_incomplete: true,
+        ..FakeTraces::default()
+    });
     let mut apis = served.fake.apis();
     apis.traces = traces.clone();
     assert!(served.frontend.apis.set(apis).is_ok());

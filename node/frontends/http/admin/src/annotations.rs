@@ -188,7 +188,8 @@ fn filter_of(params: &Params) -> Result<AnnotationFilter, ApiError> {
     if dashboard.is_none() && number("dashboardId")?.is_some() {
         return Err(no_dashboard_id());
     }
-    let (tags, limit) = (params.all("tags"), number("limit")?.unwrap_or(DEFAULT_LIMIT));
+    let tags = params.all("tags");
+    let limit = number("limit")?.unwrap_or(DEFAULT_LIMIT);
     if tags.len() > MAX_TAGS {
         return Err(invalid("tags", &format!("at most {MAX_TAGS} are allowed")));
     }

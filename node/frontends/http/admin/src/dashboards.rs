@@ -150,7 +150,8 @@ async fn versions(State(app): State<App>, Path(uid): Path<String>, head: Parts) 
 
 async fn get(State(app): State<App>, Path(uid): Path<String>, head: Parts) -> Response {
     let found = async {
-        let (dashboards, tenant) = (&app.backend.apis()?.dashboards, &grant(&head.extensions)?.tenant);
+        let dashboards = &app.backend.apis()?.dashboards;
+        let tenant = &grant(&head.extensions)?.tenant;
         let (summary, json) = match Params::new(&[], long_uri::query(&head))?.count("revision")? {
             Some(revision) => dashboards.version(tenant, &uid, revision as u64).await?,
             None => dashboards.get(tenant, &uid).await?,
@@ -169,8 +170,10 @@ async fn save(State(app): State<App>, request: Request) -> Response {
     let saved = async {
         let (file, _charge) = read_file(&app, &head, body).await?;
         let revision = Params::new(&[], long_uri::query(&head))?.count("revision")?;
-        let (by, revision) = (grant(&head.extensions)?, revision.map(|revision| revision as u64));
-        let (dashboards, json) = (&app.backend.apis()?.dashboards, as_text(&file)?);
+        let by = grant(&head.extensions)?;
+        let revision = revision.map(|revision| revision as u64);
+        let dashboards = &app.backend.apis()?.dashboards;
+        let json = as_text(&file)?;
         let precondition = precondition::read(&head.headers)?;
         let revision = match revision {
             revision if precondition.is_empty() => revision,
@@ -206,7 +209,8 @@ async fn stored_revision(app: &App, tenant: &str, uid: &str) -> Result<Option<u6
 async fn delete(State(app): State<App>, Path(uid): Path<String>, head: Parts) -> Response {
     let deleted = async {
         let by = grant(&head.extensions)?;
-        let (precondition, mut revision) = (precondition::read(&head.headers)?, None);
+        let precondition = precondition::read(&head.headers)?;
+        let mut revision = None;
         if !precondition.is_empty() {
             let stored = stored_revision(&app, &by.tenant, &uid).await?;
             // The deletion of a missing dashboard fails with 404, whatever the precondition is.

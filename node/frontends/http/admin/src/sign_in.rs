@@ -127,7 +127,8 @@ fn redirect((url, cookie): (String, String)) -> Response {
 
 async fn begin(State(app): State<App>, head: Parts) -> Response {
     let begun = async {
-        let (sign_in, params) = (configured(&app)?, params(&head)?);
+        let sign_in = configured(&app)?;
+        let params = params(&head)?;
         let account = match params.get("another_account") {
             None | Some("false") => Account::Remembered,
             Some("true") => Account::Another,
@@ -143,7 +144,8 @@ async fn begin(State(app): State<App>, head: Parts) -> Response {
 
 async fn callback(State(app): State<App>, head: Parts) -> Response {
     let finished = async {
-        let (sign_in, params) = (configured(&app)?, params(&head)?);
+        let sign_in = configured(&app)?;
+        let params = params(&head)?;
         let access = &app.backend.apis()?.access;
         let parameter = |name: &str| params.get(name).map(str::to_owned);
         let person = sign_in
@@ -230,10 +232,8 @@ async fn sign_out(State(app): State<App>, head: Parts) -> Response {
         let Some((session, sign_in)) = session.zip(app.access.sign_in()) else {
             return Ok(response::constant("null"));
         };
-        let (access, record) = (
-            &app.backend.apis()?.access,
-            grant(&head.extensions)?.asks("sign out".to_owned()),
-        );
+        let access = &app.backend.apis()?.access;
+        let record = grant(&head.extensions)?.asks("sign out".to_owned());
         // Without a majority the browser still forgets the cookie, which matters most on a shared computer.
         let warnings = match access.end_sessions(Sessions::One(session), record).await {
             Ok(_) => Vec::new(),

@@ -109,7 +109,8 @@ struct Count {
 
 /// The statistics of the replicas on this node, in Prometheus's shape.
 async fn tsdb(State(app): State<App>, head: Parts) -> JsonResult<TsdbStatus> {
-    let (limit, grant) = (limit(long_uri::query(&head))?, grant(&head.extensions)?);
+    let limit = limit(long_uri::query(&head))?;
+    let grant = grant(&head.extensions)?;
     let cluster = &app.backend.apis()?.cluster;
     let mut stats = cluster.head_stats(grant.tenant.clone(), limit).await?;
     if !grant.reads_all {
@@ -164,7 +165,8 @@ struct Churn {
 
 /// Extended statistics of the replicas on this node. It reads flushed chunks, so it takes seconds.
 async fn cardinality(State(app): State<App>, head: Parts) -> JsonResult<Cardinality> {
-    let (limit, grant) = (limit(long_uri::query(&head))?, grant(&head.extensions)?);
+    let limit = limit(long_uri::query(&head))?;
+    let grant = grant(&head.extensions)?;
     let cluster = &app.backend.apis()?.cluster;
     let mut stats = cluster.cardinality(grant.tenant.clone(), limit).await?;
     Envelope::of(&Cardinality {
@@ -233,7 +235,8 @@ async fn delete_series(State(app): State<App>, request: Request) -> Result<Statu
 
 /// Removes deleted samples from all disks. The response has no content, as in Prometheus, unless there are warnings.
 async fn clean_tombstones(State(app): State<App>, request: Request) -> Result<Response, Failure> {
-    let (grant, arrived) = (grant(request.extensions())?.clone(), Instant::now());
+    let grant = grant(request.extensions())?.clone();
+    let arrived = Instant::now();
     let (mut call, _) = read_call(&app, request).await?;
     call.apis.admin.check()?;
     call.caller.deadline = arrived + call.params.timeout(CLEANING_TIMEOUT)?;

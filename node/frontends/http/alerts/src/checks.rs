@@ -98,7 +98,8 @@ pub(crate) async fn notifications(State(app): State<App>, request: Request) -> J
     let call = RulerCall::read(&app, request).await?;
     let source = posted_source(&call)?;
     let (old, revision) = stored(&app, &call).await?;
-    let (on_call, now_ms) = (call.on_call(&app).await?, app.clock.now_ms());
+    let on_call = call.on_call(&app).await?;
+    let now_ms = app.clock.now_ms();
     let _permit = QUEUE
         .acquire(&call.grant.tenant, None)
         .await
@@ -116,10 +117,8 @@ pub(crate) async fn notifications(State(app): State<App>, request: Request) -> J
             column: 1,
             what,
         });
-        let (mut errors, mut warnings) = (
-            Vec::new(),
-            Vec::from_iter(effects.chain(config.warnings_at(now_ms))),
-        );
+        let mut errors = Vec::new();
+        let mut warnings = Vec::from_iter(effects.chain(config.warnings_at(now_ms)));
         if has_mask(&source.text) {
             let old = old.unwrap_or_default().text;
             errors.extend(restore_secrets(&source.text, &old, revision.unwrap_or_default()).err());

@@ -85,7 +85,8 @@ fn one_alert(params: &Params) -> Result<Option<Labels>, ApiError> {
 fn show(params: &Params, events: &[Event]) -> Result<String, ApiError> {
     let times = params.time_or("start", i64::MIN)?..=params.time_or("end", i64::MAX)?;
     let kinds = kinds(params)?;
-    let (receiver, search) = (ReceiverPattern::of(params)?, Search::of(params));
+    let receiver = ReceiverPattern::of(params)?;
+    let search = Search::of(params);
     let wanted = events.iter().rev().filter(|event| {
         times.contains(&event.at_ms)
             && (kinds.is_empty() || kinds.contains(&event.kind))

@@ -139,7 +139,8 @@ struct Override {
 
 async fn list(State(app): State<App>, request: Request) -> JsonResult<OnCall> {
     let call = RulerCall::read(&app, request).await?;
-    let (params, state) = (call.params()?, call.on_call(&app).await?);
+    let params = call.params()?;
+    let state = call.on_call(&app).await?;
     let start_ms = params.time_or("start", app.clock.now_ms())?;
     let end_ms = params.time_or("end", start_ms.saturating_add(DEFAULT_PERIOD_MS))?;
     show(
@@ -261,10 +262,8 @@ struct CalendarLink {
 async fn add_link(State(app): State<App>, request: Request) -> JsonResult<CalendarLink> {
     let call = RulerCall::read(&app, request).await?;
     let PostedLink { person } = posted(&call, r#"{"person": "ann"}"#)?;
-    let (secret, url) = (
-        format!("{}.ics", NewSecret::random().text),
-        call.on_call(&app).await?.url,
-    );
+    let secret = format!("{}.ics", NewSecret::random().text);
+    let url = call.on_call(&app).await?.url;
     change(
         &app,
         &call,

@@ -235,7 +235,9 @@ fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<
         let names = params.all(name);
         move |given: &str| names.is_empty() || names.iter().any(|name| name == given)
     };
-    let (is_rule, is_group, is_file) = (names("rule_name[]"), names("rule_group[]"), names("file[]"));
+    let is_rule = names("rule_name[]");
+    let is_group = names("rule_group[]");
+    let is_file = names("file[]");
     let without_alerts = params.flag("exclude_alerts")?.unwrap_or(false);
     let limit = params.count("limit_alerts")?;
     let has_match = |group: &LoadedGroup, rule: &Rule| {
@@ -279,7 +281,8 @@ fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<
 
 /// One page of the groups and the token of the next, if the request has `group_limit`.
 fn page<'a>(params: &Params, mut groups: Vec<RuleGroup<'a>>) -> Result<RuleGroups<'a>, ApiError> {
-    let (limit, token) = (params.count("group_limit")?, params.get("group_next_token"));
+    let limit = params.count("group_limit")?;
+    let token = params.get("group_next_token");
     if limit == Some(0) {
         return Err(invalid("group_limit", "expected a whole number from 1, found 0"));
     }

@@ -149,7 +149,8 @@ pub(crate) async fn put<D: Dialect>(
             precondition: call.precondition()?,
         };
         refuse_outdated::<D>(&app, &call, &change).await?;
-        let (what, request) = (change.words(), change.into_request());
+        let what = change.words();
+        let request = change.into_request();
         call.change(&app, what, request.in_languages(&[D::LANGUAGE]))
             .await?;
         Ok((StatusCode::ACCEPTED, response::constant("null")).into_response())
@@ -166,7 +167,8 @@ async fn refuse_outdated<D: Dialect>(
     let (RuleEdit::Put(group), false) = (&change.edit, change.precondition.is_empty()) else {
         return Ok(());
     };
-    let (namespace, name) = (&change.namespace, &group.name);
+    let namespace = &change.namespace;
+    let name = &group.name;
     let groups = groups::<D>(app, call).await?;
     let stored = groups
         .iter()

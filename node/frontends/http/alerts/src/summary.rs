@@ -232,7 +232,8 @@ fn failing_rules(groups: &[LoadedGroup]) -> impl Iterator<Item = FailingRule<'_>
 
 /// Keeps the alerts that pass the filters.
 fn filter(params: &Params, entries: &mut Vec<Entry<'_>>) -> Result<(), ApiError> {
-    let (filter, receiver) = (matchers(params, "filter")?, ReceiverPattern::of(params)?);
+    let filter = matchers(params, "filter")?;
+    let receiver = ReceiverPattern::of(params)?;
     let search = Search::of(params);
     let prints = params
         .all("fingerprint")
@@ -269,7 +270,8 @@ fn show_groups<'a>(
     limit: usize,
     per_group: usize,
 ) -> (usize, Vec<SummaryGroup<'a>>) {
-    let (mut places, mut groups) = (HashMap::new(), Vec::<Vec<&Entry<'_>>>::new());
+    let mut places = HashMap::new();
+    let mut groups = Vec::<Vec<&Entry<'_>>>::new();
     let value_of = |entry: &'a Entry<'_>| entry.labels.get(label).unwrap_or_default();
     for entry in entries {
         let next = places.len();
@@ -308,7 +310,8 @@ fn show(
         return Err(invalid("limit_alerts", &what).into());
     }
     let per_group = params.count("limit_per_group")?.unwrap_or(DEFAULT_PER_GROUP);
-    let (sort, group_by) = (params.get("sort"), params.get("group_by"));
+    let sort = params.get("sort");
+    let group_by = params.get("group_by");
     if let Some(other) = sort.filter(|sort| *sort != "severity") {
         return Err(invalid("sort", &format!("expected severity, found {other:?}")).into());
     }

@@ -88,7 +88,8 @@ enum Parser {
 
 pub(crate) async fn fields(State(app): State<App>, request: Request) -> Response {
     respond(&app, request, async |call| {
-        let (limit, mut is_cut) = (limit(&call)?, false);
+        let limit = limit(&call)?;
+        let mut is_cut = false;
         let mut found = BTreeMap::<Text, Seen>::new();
         visit_fields(&call, |(name, value), parser, text| {
             if found.len() == limit && !found.contains_key(&name) {
@@ -121,7 +122,9 @@ pub(crate) async fn fields(State(app): State<App>, request: Request) -> Response
 
 pub(crate) async fn values(State(app): State<App>, Path(wanted): Path<String>, request: Request) -> Response {
     respond(&app, request, async move |call| {
-        let (limit, mut values, mut is_cut) = (limit(&call)?, BTreeSet::new(), false);
+        let limit = limit(&call)?;
+        let mut values = BTreeSet::new();
+        let mut is_cut = false;
         visit_fields(&call, |(name, value), _, _| {
             if *name == *wanted && !values.contains(&value) {
                 is_cut |= values.len() == limit;
@@ -175,7 +178,8 @@ async fn visit_fields(
                 .map(|query| query.pipeline())
                 .map_err(query_error)
         };
-        let (mut json, mut logfmt) = (pipeline("{} | json")?, pipeline("{} | logfmt")?);
+        let mut json = pipeline("{} | json")?;
+        let mut logfmt = pipeline("{} | logfmt")?;
         for entry in found.entries {
             let Entry {
                 time_ns,

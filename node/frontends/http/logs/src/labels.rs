@@ -76,7 +76,9 @@ pub(crate) async fn series(State(app): State<App>, request: Request) -> Response
         if selectors.is_empty() {
             selectors.insert(ALL_STREAMS.to_owned());
         }
-        let (window, mut streams, mut is_incomplete) = (call.range()?, BTreeSet::new(), false);
+        let window = call.range()?;
+        let mut streams = BTreeSet::new();
+        let mut is_incomplete = false;
         for query in selectors {
             let selection = LineSelection { query, window };
             let listed = call

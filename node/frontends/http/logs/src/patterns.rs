@@ -37,7 +37,8 @@ pub(crate) struct Pattern {
 
 pub(crate) async fn patterns(State(app): State<App>, request: Request) -> Response {
     respond(&app, request, async |call| {
-        let (query, mut window) = (call.query()?, call.range()?);
+        let query = call.query()?;
+        let mut window = call.range()?;
         let limit = call.params.count("limit")?.unwrap_or(DEFAULT_LIMIT);
         if !(1..=MAX_PATTERNS).contains(&limit) {
             let expected = format!("expected 1 to {MAX_PATTERNS}, found {limit}");
@@ -63,7 +64,8 @@ pub(crate) async fn patterns(State(app): State<App>, request: Request) -> Respon
             by_service: false,
         };
         let found = call.apis.lines.patterns(&call.caller, search, call.read).await?;
-        let (mut warnings, mut patterns) = (found.warnings(), found.patterns);
+        let mut warnings = found.warnings();
+        let mut patterns = found.patterns;
         if patterns.len() > limit {
             warnings.push(format!(
                 "only the {limit} most frequent of {} patterns are returned; raise the limit",

@@ -183,7 +183,8 @@ impl Tail {
                 "a tail sends each line when it arrives, however late it is; leave it out",
             ));
         }
-        let (query, limit) = (call.query()?, call.line_limit("limit")?);
+        let query = call.query()?;
+        let limit = call.line_limit("limit")?;
         let page = newest(call, limit).await?;
         // A further page could have lines that arrived after the position of this one, which would be sent twice.
         if page.next.is_some() && page.entries.len() < limit {
@@ -224,7 +225,9 @@ impl Tail {
         sink: &mut (impl Sink<Message> + Unpin),
         admit: impl Fn() -> A,
     ) -> Result<!, ApiError> {
-        let (mut read, mut next_ping, mut failing_since) = (Ok(first), Instant::now(), None);
+        let mut read = Ok(first);
+        let mut next_ping = Instant::now();
+        let mut failing_since = None;
         loop {
             let has_more = match read {
                 Ok(batch) => {
@@ -332,7 +335,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_client_that_reads_nothing_is_cut_off() {
-        let ((tail, first), began) = (open(), Instant::now());
+        let (tail, first) = open();
+        let began = Instant::now();
         let mut stalled = Box::pin(sink::unfold((), |(), _: Message| pending::<Result<(), ()>>()));
         let Err(error) = tail.run(first, &mut stalled, || ready(Ok(()))).await;
         assert_eq!(
@@ -343,7 +347,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_tail_pings_while_it_retries_and_ends_with_the_reason() {
-        let ((tail, first), began, mut sent) = (open(), Instant::now(), Vec::new());
+        let (tail, first) = open();
+        let began = Instant::now();
+        let mut sent = Vec::new();
         let failure = ApiError::new(ErrorCode::NoQuorum, "ü".repeat(100));
         let Err(error) = tail.run(first, &mut sent, || ready(Err(failure.clone()))).await;
         assert_eq!(began.elapsed(), POLL_INTERVAL + RETRY_TIMEOUT);

@@ -142,7 +142,8 @@ async fn evaluate(
 
 pub(crate) async fn stats(State(app): State<App>, request: Request) -> Response {
     respond(&app, request, async |call| {
-        let (query, window) = (selector(&matchers(&call).await?, &[]), call.range()?);
+        let query = selector(&matchers(&call).await?, &[]);
+        let window = call.range()?;
         let (length_ms, times) = whole(window);
         let mut totals = [0; 2];
         for (total, function) in totals.iter_mut().zip(["count_over_time", "bytes_over_time"]) {

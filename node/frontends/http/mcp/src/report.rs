@@ -116,9 +116,11 @@ impl Report {
 
     /// Adds the first items, as far as the bounds allow, and returns their number.
     pub(crate) fn list(&mut self, list: List, items: impl ExactSizeIterator<Item = Value>) -> usize {
-        let (total, room) = (items.len(), self.room(list.name) * list.percent / 100);
+        let total = items.len();
+        let room = self.room(list.name) * list.percent / 100;
         let wanted = total.min(list.limit);
-        let (mut json, mut shown) = (String::new(), 0);
+        let mut json = String::new();
+        let mut shown = 0;
         for item in items.take(wanted) {
             let item = self.fit(
                 &item,
@@ -185,7 +187,8 @@ impl Report {
 
     /// The JSON of a value, with the mildest cut that makes it fit.
     fn fit(&mut self, value: &Value, share_bytes: usize) -> String {
-        let (mut json, mut is_cut) = (String::new(), false);
+        let mut json = String::new();
+        let mut is_cut = false;
         for (level, (text_bytes, keys)) in CUTS.into_iter().enumerate() {
             let mut cut = Cut {
                 text_bytes,

@@ -133,7 +133,8 @@ fn arithmetic(duration: Option<&DurationValue>) -> Value {
 
 fn duration_expr(expr: &DurationExpr) -> Value {
     let node = |op: &str, lhs: Option<&DurationExpr>, rhs: Option<&DurationExpr>| {
-        let (lhs, rhs) = (lhs.map(duration_expr), rhs.map(duration_expr));
+        let lhs = lhs.map(duration_expr);
+        let rhs = rhs.map(duration_expr);
         json!({"type": "durationExpr", "op": op, "lhs": lhs, "rhs": rhs, "wrapped": false})
     };
     match expr {

@@ -19,10 +19,8 @@ use super::query::{self, Reply};
 pub(super) async fn exemplars(State(app): State<App>, request: Request) -> Response {
     query::respond(&app, request, async |app, call: QueryCall| {
         let QueryCall { apis, caller, params } = call;
-        let (start_ms, end_ms) = (
-            params.time_or("start", MIN_TIME_MS)?,
-            params.time_or("end", MAX_TIME_MS)?,
-        );
+        let start_ms = params.time_or("start", MIN_TIME_MS)?;
+        let end_ms = params.time_or("end", MAX_TIME_MS)?;
         if end_ms < start_ms {
             let message = "end timestamp must not be before start timestamp";
             return Err(ApiError::new(ErrorCode::BadData, message));

@@ -221,10 +221,8 @@ async fn meta_params(
     explain: impl Fn(ApiError) -> ApiError,
 ) -> Result<(Option<usize>, MetaParams), ApiError> {
     let limit = params.limit()?;
-    let (start_ms, end_ms) = (
-        params.time_or("start", MIN_TIME_MS)?,
-        params.time_or("end", MAX_TIME_MS)?,
-    );
+    let start_ms = params.time_or("start", MIN_TIME_MS)?;
+    let end_ms = params.time_or("end", MAX_TIME_MS)?;
     // An end before the start is not an error here: as in Prometheus, nothing is found then.
     let matches = params.all("match[]");
     check_matches(&caller.tenant, matches.clone())

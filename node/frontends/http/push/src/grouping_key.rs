@@ -18,7 +18,8 @@ pub(super) async fn key_in_path(head: &mut Parts) -> Result<GroupingKey, ApiErro
 
 /// Parses `job/JOB/NAME/VALUE…`.
 fn parse(path: &str) -> Result<GroupingKey, ApiError> {
-    let (mut key, mut parts) = (GroupingKey::new(), path.split('/'));
+    let mut key = GroupingKey::new();
+    let mut parts = path.split('/');
     while let Some(name) = parts.next() {
         let Some(value) = parts.next() else {
             return Err(invalid(format!(

@@ -83,7 +83,8 @@ pub(crate) async fn query(State(app): State<App>, request: Request) -> Response 
 
 /// Splits a text at the semicolons outside of quotes.
 fn statements(text: &str) -> impl Iterator<Item = &str> {
-    let (mut quote, mut is_escaped) = (None, false);
+    let mut quote = None;
+    let mut is_escaped = false;
     let parts = text.split(move |sign: char| {
         match (quote, sign) {
             (None, '"' | '\'') => quote = Some(sign),

@@ -87,6 +87,7 @@ async fn receive(
         parameters,
         now_ms: app.clock.now_ms(),
     };
-    let (api, deadline) = (&*app.backend.apis()?.lines, request.caller.deadline);
+    let api = &*app.backend.apis()?.lines;
+    let deadline = request.caller.deadline;
     write::in_time(app, deadline, lines::receive(api, request, options, body)).await
 }

@@ -246,10 +246,8 @@ fn of_agents() -> Vec<Route> {
     let otlp = Media(PROTOBUF_OR_JSON, "an `ExportMetricsServiceRequest`");
     let lines = Media(TEXT, "InfluxDB's line protocol");
     let points = Media(JSON, "a data point or a list of them");
-    let (series_1, series_2) = (
-        Media(JSON, "Datadog's series, version 1"),
-        Media(PROTOBUF_OR_JSON, "Datadog's series, version 2"),
-    );
+    let series_1 = Media(JSON, "Datadog's series, version 1");
+    let series_2 = Media(PROTOBUF_OR_JSON, "Datadog's series, version 2");
     let items = Media(&["application/x-ndjson"], "an item value on each line");
     vec![
         receiver(

@@ -55,6 +55,7 @@ async fn receive(
 ) -> Result<PartialSuccess, ApiError> {
     let described = format.and_then(|format| Ok((format, encoding(request.headers())?)));
     let (format, request, body) = records::read(app, described, request).await?;
-    let (traces, deadline) = (&*app.backend.apis()?.traces, request.caller.deadline);
+    let traces = &*app.backend.apis()?.traces;
+    let deadline = request.caller.deadline;
     write::in_time(app, deadline, spans::receive(traces, request, format, body)).await
 }

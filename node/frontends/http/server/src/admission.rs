@@ -44,7 +44,8 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
             }
         }
     }
-    let (access, headers) = (&app.access, request.headers());
+    let access = &app.access;
+    let headers = request.headers();
     let path = rpc::audited_path(request.uri(), request.extensions());
     let presented = Presented::of(headers, request.extensions()).asking(request.method().as_str(), &path);
     if need != Need::Nothing {

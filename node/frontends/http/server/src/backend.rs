@@ -158,7 +158,8 @@ mod tests {
             backend.apis().err().map(|error| error.code),
             Some(ErrorCode::Starting)
         );
-        let (first, second) = (backend.running("write"), backend.running("write"));
+        let first = backend.running("write");
+        let second = backend.running("write");
         backend.stop();
         assert_eq!(backend.pending(), ["shutting down"]);
         assert_eq!(

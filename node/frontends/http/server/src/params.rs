@@ -196,7 +196,8 @@ impl Params {
 
     /// Start, end and step of a range query, in milliseconds.
     pub fn range_ms(&self) -> Result<(i64, i64, i64), ApiError> {
-        let (start_ms, end_ms) = (self.time("start")?, self.time("end")?);
+        let start_ms = self.time("start")?;
+        let end_ms = self.time("end")?;
         if end_ms < start_ms {
             return Err(invalid("end", "end timestamp must not be before start time"));
         }

@@ -87,8 +87,10 @@ pub(super) async fn strip_prefix(
     reason = "axum takes a response in place of the request"
 )]
 fn settle(mut request: Request) -> Result<Request, Response> {
-    let (extensions, uri) = (request.extensions(), request.uri());
-    let (path, sent) = (uri.path(), sent_path(extensions, uri));
+    let extensions = request.extensions();
+    let uri = request.uri();
+    let path = uri.path();
+    let sent = sent_path(extensions, uri);
     let to = |status, path| Err(redirect(status, &relative(extensions, uri, path), uri));
     // A proxy that guards the admin API by its path has to see the canonical path.
     if path != sent && path.starts_with(GUARDED) {

@@ -94,7 +94,8 @@ mod tests {
             ("http://[::1]:80/ü", "", "/%C3%BC", Some("http://[::1]")),
         ] {
             let mut config = Config::default();
-            (config.alerting.external_url, config.http_route_prefix) = (url.into(), given.into());
+            config.alerting.external_url = url.into();
+            config.http_route_prefix = given.into();
             let proxy = Proxy::new(&config);
             assert_eq!(
                 (proxy.prefix(), proxy.origin.as_deref()),

@@ -22,7 +22,8 @@ use crate::{admission, fallback, paths};
 impl App {
     /// Every route, for paths as clients write them.
     pub(crate) fn router(&self, sections: Vec<Section>) -> Router {
-        let (proxy, mut routes) = (&self.limits.proxy, self.routes(sections));
+        let proxy = &self.limits.proxy;
+        let mut routes = self.routes(sections);
         if !proxy.prefix().is_empty() {
             // The prefix is stripped only if no route has the whole path, so that a prefix such as /metrics hides no
             // route.
@@ -59,7 +60,9 @@ impl App {
                 route.paths.iter().fold(Router::new(), add)
             }
         };
-        let (label, need, rpc) = (route.label, route.need, route.rpc);
+        let label = route.label;
+        let need = route.need;
+        let rpc = route.rpc;
         let guard = move |State(app): State<App>, request: Request, next: Next| {
             guard(app, label, need, rpc, request, next)
         };

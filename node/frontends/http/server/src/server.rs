@@ -74,8 +74,12 @@ pub fn serve(
                 () = stop.cancelled() => break,
                 accepted = port.accept(&listener) => accepted,
             };
-            let (router, tls, stop, abort) = (router.clone(), tls.clone(), stop.clone(), abort.clone());
-            let (header_timeout, head_limits) = (app.limits.header_timeout, app.head_limits());
+            let router = router.clone();
+            let tls = tls.clone();
+            let stop = stop.clone();
+            let abort = abort.clone();
+            let header_timeout = app.limits.header_timeout;
+            let head_limits = app.head_limits();
             connections.spawn(async move {
             tokio::select! {
                 () = abort.cancelled() => {}
@@ -163,9 +167,8 @@ fn respond(
 ) -> impl Future<Output = Result<Response<Body>, !>> + use<> {
     request.extensions_mut().insert(remote);
     let path = request.uri().path();
-    let (below, is_probe) = (router.proxy.below(path), |path| {
-        matches!(path, "/-/healthy" | "/-/ready" | "/metrics")
-    });
+    let below = router.proxy.below(path);
+    let is_probe = |path| matches!(path, "/-/healthy" | "/-/ready" | "/metrics");
     let kind = if is_probe(path) || below.is_some_and(is_probe) {
         ClientKind::Operator
     } else {

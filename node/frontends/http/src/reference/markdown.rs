@@ -290,7 +290,8 @@ fn object(fields: &Map<String, Value>, required: &[&str], indent: Option<usize>)
     let Some(indent) = indent.filter(|_| is_described || inline.len() > MAX_INLINE_CHARS) else {
         return inline;
     };
-    let (outer, inner) = (" ".repeat(indent), " ".repeat(indent + 2));
+    let outer = " ".repeat(indent);
+    let inner = " ".repeat(indent + 2);
     let lines = fields.iter().map(|(name, field)| {
         format!(
             "{}{inner}{name}: {}\n",

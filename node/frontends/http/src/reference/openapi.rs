@@ -42,7 +42,8 @@ const PRECONDITIONS: [(&str, &str); 2] = [
 /// The text of `openapi.yaml`.
 pub(crate) fn openapi(sections: &[Section]) -> String {
     let mut paths: BTreeMap<String, Map<String, Value>> = BTreeMap::new();
-    let (schemas, mut responses) = (&Schemas::default(), Map::new());
+    let schemas = &Schemas::default();
+    let mut responses = Map::new();
     for section in sections {
         for route in &section.routes {
             for path in route.paths.iter().map(|path| template(path)) {

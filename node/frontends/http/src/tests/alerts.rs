@@ -275,7 +275,8 @@ fn events_are_filtered() {
 /// A rule with one pending alert and 2,000 critical ones, which are routed with an external label; a suspended rule;
 /// and three younger alerts that others have posted.
 fn storm() -> Server {
-    let (mut active, mut all) = (Vec::new(), Vec::new());
+    let mut active = Vec::new();
+    let mut all = Vec::new();
     for number in 0..=2_000 {
         let pod = number.to_string();
         let labels = [
@@ -415,7 +416,8 @@ fn the_summary_sorts_by_severity_and_groups_by_a_label() {
         ("Down", "critical"),
     ];
     let mut alerts: Vec<DispatchedAlert> = (0..).zip(kinds).map(alert).collect();
-    let (by, comment) = ("ana".into(), "mine".into());
+    let by = "ana".into();
+    let comment = "mine".into();
     alerts[1].acknowledgement = Some(Arc::new(Acknowledgement {
         by,
         at_ms: NOW_MS,

@@ -115,7 +115,8 @@ fn is_healthy(mut stream: &TcpStream) -> bool {
     stream
         .write_all(b"GET /-/healthy HTTP/1.1\r\nhost: x\r\n\r\n")
         .unwrap();
-    let (mut answer, mut byte) = (Vec::new(), [0]);
+    let mut answer = Vec::new();
+    let mut byte = [0];
     while !answer.ends_with(b"healthy.\n") && stream.read(&mut byte).unwrap() > 0 {
         answer.extend(byte);
     }
@@ -128,7 +129,8 @@ fn a_write_says_for_how_long_its_connection_was_idle() {
     let write = "POST /write HTTP/1.1\r\nhost: x\r\ncontent-length: 7\r\nconnection: close\r\n\r\ncpu v=1";
     assert!(read_all(server.raw(write)).starts_with("HTTP/1.1 204"));
 
-    let (mut used, began) = (server.raw(""), Instant::now());
+    let mut used = server.raw("");
+    let began = Instant::now();
     assert!(is_healthy(&used));
     used.write_all(write.as_bytes()).unwrap();
     assert!(read_all(used).starts_with("HTTP/1.1 204"));

@@ -35,10 +35,8 @@ fn packed(mut packer: impl Read) -> Vec<u8> {
 }
 
 pub(super) fn storing(max_decompressed_bytes: usize) -> (Server, Arc<StoredLines>) {
-    let (server, stored) = (
-        server_behind(Backend::new(), |_| {}),
-        Arc::new(StoredLines::default()),
-    );
+    let server = server_behind(Backend::new(), |_| {});
+    let stored = Arc::new(StoredLines::default());
     let fake = Arc::new(Fake {
         decode_limits: Some(DecodeLimits {
             max_decompressed_bytes,

@@ -29,7 +29,8 @@ struct Logs {
 }
 
 fn serve_lines(lines: FakeLines, entries: Vec<Entry>, change: impl FnOnce(&mut Config)) -> Logs {
-    let (server, lines) = (server_behind(Backend::new(), change), Arc::new(lines));
+    let server = server_behind(Backend::new(), change);
+    let lines = Arc::new(lines);
     *lines.entries.lock() = entries;
     let mut apis = server.fake.apis();
     apis.lines = lines.clone();

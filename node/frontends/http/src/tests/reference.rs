@@ -10,10 +10,8 @@ use crate::reference::{
 
 #[test]
 fn the_reference_is_what_the_route_table_gives() {
-    let (sections, folder) = (
-        sections(),
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/reference"),
-    );
+    let sections = sections();
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/reference");
     for (name, text) in [
         ("http-api.md", markdown(&sections)),
         ("openapi.yaml", openapi(&sections)),
@@ -73,7 +71,8 @@ fn responses_have_the_documented_status_and_shape() {
         .http_status_as_error(false)
         .max_redirects(0);
     let agent: ureq::Agent = config.build().into();
-    let (mut wrong, mut successes) = (Vec::new(), 0);
+    let mut wrong = Vec::new();
+    let mut successes = 0;
     for section in sections() {
         for (route, path) in section
             .routes
@@ -83,7 +82,8 @@ fn responses_have_the_documented_status_and_shape() {
             let description = &route.description;
             let mut url = server.url(&format!("{}?", path.replace("{*", "{")));
             for parameter in description.parameters.iter().filter(|one| one.is_required) {
-                let (name, value) = (parameter.name, example(parameter.name));
+                let name = parameter.name;
+                let value = example(parameter.name);
                 url = url.replace(&format!("{{{name}}}"), value) + &format!("&{name}={value}");
             }
             for method in route.methods.iter().map(|method| method_name(*method)) {

@@ -35,7 +35,8 @@ pub(super) fn gzip(body: &[u8]) -> Vec<u8> {
 
 #[test]
 fn spans_are_stored_from_each_path_format_and_compression() {
-    let (server, spans) = (server(), [span(1), span(2)]);
+    let server = server();
+    let spans = [span(1), span(2)];
     for path in ["/v1/traces", "/api/v1/otlp/v1/traces", "/opentelemetry/v1/traces"] {
         for (media, body, response) in [
             (PROTOBUF, encode_protobuf(&spans), ""),
@@ -114,7 +115,8 @@ fn rejected_and_truncated_spans_are_a_partial_success() {
 
 #[test]
 fn exporters_resend_exactly_what_could_still_be_stored() {
-    let (server, body) = (server(), encode_protobuf(&[span(1)]));
+    let server = server();
+    let body = encode_protobuf(&[span(1)]);
     let broken = server.post("/v1/traces", &[PROTOBUF], b"\x0a\x05");
     assert_eq!((broken.status, &broken.body[..3]), (400, &b"\x08\x03\x12"[..]));
     assert_eq!(
@@ -177,10 +179,8 @@ fn a_request_is_bounded_as_sent_unpacked_and_decoded() {
 fn spans_and_samples_do_not_take_each_others_memory() {
     let server = server();
     let statuses = || ["/v1/traces", "/v1/metrics"].map(|path| server.post(path, &[JSON], b"{}").status);
-    let (spans, samples) = (
-        server.metrics.span_bytes_in_flight(),
-        server.metrics.bytes_in_flight(),
-    );
+    let spans = server.metrics.span_bytes_in_flight();
+    let samples = server.metrics.bytes_in_flight();
     for (budget, expected) in [(spans, [503, 200]), (samples, [200, 503])] {
         let _all = budget.charge(budget.limit()).unwrap();
         assert_eq!(statuses(), expected);

@@ -74,10 +74,8 @@ fn tempo_returns_a_trace_as_protobuf_and_says_what_it_lacks() {
     let v2 = |id| -> TempoResponse {
         prost::Message::decode(&*server.trace_protobuf(&format!("/tempo/api/v2/traces/{id}")).body).unwrap()
     };
-    let (found, v1) = (
-        v2("ab"),
-        server.trace_protobuf("/tempo/api/traces/ab?start=1&end=2"),
-    );
+    let found = v2("ab");
+    let v1 = server.trace_protobuf("/tempo/api/traces/ab?start=1&end=2");
     assert_eq!((decoded(&found.trace.unwrap()), found.status), (spans(), 1));
     assert!(found.message.ends_with("only 2 of its 9 spans are returned"));
     assert_eq!(
@@ -197,7 +195,8 @@ fn jaeger_s_first_format_has_processes_references_tags_and_logs() {
     );
     let tag = |key, kind, value: Value| json!({"key": key, "type": kind, "value": value});
     let text = |key, value: &str| tag(key, "string", value.into());
-    let (id, other) = (ID.to_string(), format!("{:032x}", 7));
+    let id = ID.to_string();
+    let other = format!("{:032x}", 7);
     let expected = json!({
         "traceID": id, "spanID": "0000000000000002", "operationName": "charge", "processID": "p2", "warnings": null,
         "startTime": START_NS / 1_000 + 1, "duration": 2,
@@ -549,12 +548,11 @@ fn a_deletion_needs_the_admin_api() {
             unreachable!()
         }
     }
-    let (server, traces) = (
-        server_behind(Backend::new(), |_| {}),
-        Arc::new(FakeTraces::default()),
-    );
+    let server = server_behind(Backend::new(), |_| {});
+    let traces = Arc::new(FakeTraces::default());
     let mut apis = server.fake.apis();
-    (apis.admin, apis.traces) = (Arc::new(Disabled), traces.clone());
+    apis.admin = Arc::new(Disabled);
+    apis.traces = traces.clone();
     server.backend.open(apis);
     assert_eq!(server.post(&format!("{DELETE}?trace_id=a"), &[], b"").status, 503);
     assert_eq!(*traces.asked.lock(), []);

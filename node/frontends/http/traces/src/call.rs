@@ -116,7 +116,8 @@ impl Call {
             warnings: Vec::new(),
             charge: self.budget.charge(&self.caller.tenant, 0)?,
         };
-        let (wanted, mut total_bytes) = (ids.len(), 0);
+        let wanted = ids.len();
+        let mut total_bytes = 0;
         // Only a read of one trace asks the archive for a missing parent.
         let small = if wanted == 1 {
             vec![None]

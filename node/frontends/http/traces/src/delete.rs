@@ -45,7 +45,8 @@ fn read_deletion(params: &Params) -> Result<Deletion, ApiError> {
     let Some(query) = params.get("query") else {
         return Ok(Deletion::Traces(ids));
     };
-    let (start_ms, end_ms) = (params.time_or("start", 0)?, params.time_or("end", MAX_TIME_MS)?);
+    let start_ms = params.time_or("start", 0)?;
+    let end_ms = params.time_or("end", MAX_TIME_MS)?;
     let ns = |ms: i64| u64::try_from(ms).unwrap_or(0).saturating_mul(1_000_000);
     let window = Window {
         start_ns: ns(start_ms),

@@ -37,7 +37,9 @@ pub(super) fn trace(id: TraceId, trace: Trace) -> impl Iterator<Item = String> {
 
 /// One stream for each distinct resource, and for each span the number of its resource, from 1.
 fn processes(spans: &[Span]) -> (Vec<Arc<Stream>>, Vec<usize>) {
-    let (mut streams, mut by_address, mut by_content) = (Vec::new(), HashMap::new(), HashMap::new());
+    let mut streams = Vec::new();
+    let mut by_address = HashMap::new();
+    let mut by_content = HashMap::new();
     let number = |span: &Span| {
         *by_address.entry(Arc::as_ptr(&span.stream)).or_insert_with(|| {
             let content = process(&span.stream).to_string();

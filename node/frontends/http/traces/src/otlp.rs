@@ -14,7 +14,8 @@ const BATCH_BYTES: usize = 256 << 10;
 /// The items of `resourceSpans`. A resource may occur in several.
 pub(super) fn resource_spans(mut spans: impl Iterator<Item = Span>) -> impl Iterator<Item = Json> {
     let batches = iter::from_fn(move || {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while bytes < BATCH_BYTES
             && let Some(span) = spans.next()
         {

@@ -19,7 +19,8 @@ pub(super) struct ResultAttributes {
 
 impl ResultAttributes {
     pub(super) fn new(traces: &[Found]) -> ResultAttributes {
-        let (mut types, mut mixed) = (HashMap::new(), HashSet::new());
+        let mut types = HashMap::new();
+        let mut mixed = HashSet::new();
         for set in traces.iter().flat_map(|found| &found.span_sets) {
             let of_spans = set.spans.iter().flat_map(|span| &span.attributes);
             for Attribute { key, value } in of_spans.chain(&set.attributes) {

@@ -4,10 +4,14 @@
 ///
 /// Each is replaced by the constant that excludes no span: `true`, or `false` below a negation.
 pub(super) fn without_open_comparisons(query: &str) -> Option<String> {
-    let (mut out, mut has_changed) = (String::new(), false);
+    let mut out = String::new();
+    let mut has_changed = false;
     // Where the current operand starts in `out`, and for each open parenthesis whether its content is negated.
-    let (mut start, mut negations) = (0, Vec::new());
-    let (mut quote, mut is_escaped, mut is_in_braces) = (None, false, false);
+    let mut start = 0;
+    let mut negations = Vec::new();
+    let mut quote = None;
+    let mut is_escaped = false;
+    let mut is_in_braces = false;
     for sign in query.chars() {
         let is_negated = negations.last() == Some(&true);
         match (quote, sign) {

@@ -119,7 +119,8 @@ mod tests {
 
     #[test]
     fn series_begin_anew_with_other_buckets() {
-        let (mut active, mut settings) = (Active::default(), Settings::default());
+        let mut active = Active::default();
+        let mut settings = Settings::default();
         let mut new_after = |settings: &Settings| {
             active.follow(settings);
             active.admit(counted(0..3), 10, 0).new.len()

@@ -233,8 +233,10 @@ impl<'a> Counter<'a> {
     /// so that each call counts either as answered or as unanswered.
     fn is_answer_in_time(&self, caller: &Chosen<'_>, callee: &Chosen<'_>) -> bool {
         let called = caller.first;
-        let is_judged =
-            (self.bounds.extension).is_some_and(|extension| called.index <= extension.delayed_after_index);
+        let is_judged = self
+            .bounds
+            .extension
+            .is_some_and(|extension| called.index <= extension.delayed_after_index);
         let is_in_time = |answered: Arrival| {
             let has_waited_in_vain = is_judged && answered.index > self.bounds.after_index;
             !has_waited_in_vain && called.time_ms.abs_diff(answered.time_ms) <= PAIRING_MS.unsigned_abs()
@@ -282,7 +284,8 @@ impl<'a> Counter<'a> {
             return;
         }
         if self.is_extended() {
-            let (called, is_late) = (caller.first, !self.is_answer_in_time(caller, callee));
+            let called = caller.first;
+            let is_late = !self.is_answer_in_time(caller, callee);
             // Calls of a database, and calls of a named peer that answered late, are counted from the client's span
             // alone.
             let counts_alone = self.database_of(called, caller.span).is_some()
@@ -318,7 +321,8 @@ impl<'a> Counter<'a> {
     }
 
     fn count(&mut self, topic: Topic, client: Option<&Span>, server: Option<&Span>) {
-        let (settings, spans) = (self.settings, || client.into_iter().chain(server));
+        let settings = self.settings;
+        let spans = || client.into_iter().chain(server);
         // The client's attributes take precedence, so that an edge keeps its labels when the server stops answering.
         let label = |key: &String| spans().find_map(|span| label_of(span, key)).unwrap_or_default();
         let labels = settings.labels.iter().map(label).collect();

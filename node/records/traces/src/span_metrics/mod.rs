@@ -49,11 +49,10 @@ const MANY_SUBJECTS: usize = 1_000;
 /// Computes the metrics of all span groups that this node leads. Never returns, and runs no timer until the cluster
 /// stores spans.
 pub(crate) async fn run(node: Arc<Node>) {
-    let (interval, counting) = (
-        node.groups.services().config.traces.metrics_interval,
-        Mutex::new(()),
-    );
-    let (mut running, mut count) = (FuturesUnordered::new(), 0);
+    let interval = node.groups.services().config.traces.metrics_interval;
+    let counting = Mutex::new(());
+    let mut running = FuturesUnordered::new();
+    let mut count = 0;
     loop {
         let placement = tokio::select! {
             placement = node.groups.placement_beyond(count) => placement,
@@ -70,10 +69,8 @@ pub(crate) async fn run(node: Arc<Node>) {
 /// Runs a pass over `group` in each interval while this node leads it. Each group has its own `offset` in the interval,
 /// which spreads their work.
 async fn run_group(node: &Node, group: GroupId, offset: Duration, counting: &Mutex<()>) {
-    let (interval, mut tenants) = (
-        node.groups.services().config.traces.metrics_interval,
-        BTreeMap::new(),
-    );
+    let interval = node.groups.services().config.traces.metrics_interval;
+    let mut tenants = BTreeMap::new();
     loop {
         let since = tick_time(tokio::time::Instant::now()).saturating_sub(offset);
         tokio::time::sleep(until_multiple(since, interval)).await;
@@ -134,7 +131,8 @@ impl Pass<'_> {
 
     /// Returns the step that is pending, or else commits the next one. `None` if the goal is reached.
     async fn begin(&self, goal: Goal) -> Result<Option<Step>, ApiError> {
-        let (checkpoint, view) = (self.store.checkpoint(), self.node.groups.services().view.known()?);
+        let checkpoint = self.store.checkpoint();
+        let view = self.node.groups.services().view.known()?;
         let now_ms = self.node.groups.services().gate.stamp()?;
         // After the clock was set back, counts at the time of the checkpoint would be refused.
         let is_set_back = checkpoint.time_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS;
@@ -161,7 +159,8 @@ impl Pass<'_> {
     /// Counts the spans of a step, writes the counts, and commits that it is done.
     async fn finish(&mut self, step: Step) -> Result<(), ApiError> {
         let services = self.node.groups.services();
-        let (view, now_ms) = (services.view.known()?, services.gate.stamp()?);
+        let view = services.view.known()?;
+        let now_ms = services.gate.stamp()?;
         let mut documents = view.documents.clone();
         if step
             .extension
@@ -170,7 +169,9 @@ impl Pass<'_> {
             documents = services.documents.latest().await?;
         }
         let counted = {
-            let (_counting, store, view) = (self.counting.lock().await, self.store.clone(), view.clone());
+            let _counting = self.counting.lock().await;
+            let store = self.store.clone();
+            let view = view.clone();
             let is_counted = move |tenant: &str| view.limit(&MAX_SPAN_OPERATIONS, tenant) > 0;
             let counted = run_in_lane(Lane::Low, move || step.count(&store, &documents, &is_counted));
             counted.await.map_err(stopping)??
@@ -245,7 +246,8 @@ impl Pass<'_> {
     ) -> Result<(), ApiError> {
         let write = &self.node.write;
         for counts in counts.chunks(SUBJECTS_PER_WRITE) {
-            let (mut batch, limits) = (write.batch()?, write.decode_limits(tenant));
+            let mut batch = write.batch()?;
+            let limits = write.decode_limits(tenant);
             let mut deltas = Deltas {
                 batch: &mut batch,
                 limits: &limits,

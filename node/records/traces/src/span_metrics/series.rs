@@ -52,7 +52,8 @@ fn seconds(ns: u128) -> f64 {
 impl Deltas<'_> {
     pub(super) fn describe(&mut self) -> Result<(), DecodeError> {
         FAMILIES.into_iter().try_for_each(|(family, kind, help)| {
-            let (family, help) = (family.as_bytes(), help.as_bytes());
+            let family = family.as_bytes();
+            let help = help.as_bytes();
             self.batch.push_metadata(
                 &MetadataRef {
                     kind,
@@ -114,7 +115,8 @@ impl Deltas<'_> {
     }
 
     fn histogram(&mut self, family: &str, labels: &Labels<'_>, latency: &Latency) -> Result<(), DecodeError> {
-        let (name, mut count) = (format!("{family}_bucket"), 0);
+        let name = format!("{family}_bucket");
+        let mut count = 0;
         let settings = self.settings;
         for bucket in 0..=settings.buckets_ns.len() {
             count += latency.buckets.get(bucket).unwrap_or(&0);

@@ -99,7 +99,8 @@ impl Settings {
     }
 
     fn mistake(&self) -> Option<String> {
-        let (labels, buckets) = (self.labels.len(), self.buckets_ns.len());
+        let labels = self.labels.len();
+        let buckets = self.buckets_ns.len();
         if labels > MAX_LABELS {
             return Some(format!("labels: expected at most {MAX_LABELS}, found {labels}"));
         }
@@ -305,7 +306,8 @@ pub(super) mod tests {
     proptest! {
         #[test]
         fn a_revision_finds_its_settings_after_later_changes(bounds in prop::collection::vec(any::<u64>(), 1..20)) {
-            let (mut documents, mut history) = (Documents::default(), vec![(0, Settings::default())]);
+            let mut documents = Documents::default();
+            let mut history = vec![(0, Settings::default())];
             for bound in bounds {
                 let settings = choose(&mut documents, buckets([bound]));
                 history.push((documents.revision(), settings));

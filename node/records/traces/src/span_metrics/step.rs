@@ -151,7 +151,8 @@ impl Step {
             extension: self.extension,
             time_ms: self.time_ms,
         };
-        let (mut keys_of, mut counters) = (BTreeMap::new(), BTreeMap::new());
+        let mut keys_of = BTreeMap::new();
+        let mut counters = BTreeMap::new();
         for (tenant, settings) in tenants {
             keys_of.insert(tenant.as_str(), keys(settings));
             counters.insert(tenant.clone(), Counter::new(bounds, settings));

@@ -65,7 +65,8 @@ impl Group {
             index: self.store.last_arrival(),
             log_ms: self.now_ms,
         };
-        let (checkpoint, revision) = (self.store.checkpoint(), self.documents.revision());
+        let checkpoint = self.store.checkpoint();
+        let revision = self.documents.revision();
         Step::pending(checkpoint).or_else(|| {
             let step = Step::next(&self.store, checkpoint, goal, self.now_ms, self.level, revision)?;
             self.apply(&Command::Checkpoint(step.begun(checkpoint)));
@@ -206,7 +207,8 @@ fn a_shared_span_of_zipkin_waits_for_the_client_with_its_own_id() {
 fn the_value_of_a_chosen_label_is_cut() {
     let mut group = Group::new();
     choose(&mut group.documents, labels(&["env"]));
-    let (at_limit, beyond) = ("a".repeat(128), "é".repeat(65));
+    let at_limit = "a".repeat(128);
+    let beyond = "é".repeat(65);
     group.write(&[with("env", &at_limit, answer(1)), with("env", &beyond, answer(2))]);
     group.pass_after(1);
     let cut = format!("{}…[truncated]", "é".repeat(57));
@@ -318,7 +320,8 @@ fn steps_count_as_the_last_release_does_until_the_upgrade_is_finalized() {
 #[test]
 fn age_is_judged_at_arrival_however_late_the_spans_are_counted() {
     let mut group = Group::new();
-    let (at_limit, beyond) = (|span| aged(300_000, span), |span| aged(300_001, span));
+    let at_limit = |span| aged(300_000, span);
+    let beyond = |span| aged(300_001, span);
     group.write(&[
         at_limit(call(1)),
         beyond(answer(1)),

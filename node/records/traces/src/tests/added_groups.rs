@@ -34,9 +34,11 @@ struct Cluster {
 impl Cluster {
     async fn start() -> Cluster {
         let testbed = Testbed::start(|db| SPAN_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await;
-        let (mut config, clock) = (Config::default(), Arc::<ShiftedClock>::default());
+        let mut config = Config::default();
+        let clock = Arc::<ShiftedClock>::default();
         config.traces.groups = 2;
-        let (config, gate) = (Arc::new(config), open_gate(clock.clone()));
+        let config = Arc::new(config);
+        let gate = open_gate(clock.clone());
         let nodes = [1, 2, 3].map(|id| serve(testbed.node(id), &config, &gate));
         for traces in &nodes {
             tokio::spawn(traces.node.groups.grow());
@@ -97,7 +99,8 @@ impl Cluster {
 
     /// Starts a service on node 1 whose view is frozen, as if it were cut off from the meta group.
     fn cut_off(&self) -> (Arc<Traces>, Arc<CurrentView>) {
-        let (node, view) = (self.testbed.node(1), Arc::<CurrentView>::default());
+        let node = self.testbed.node(1);
+        let view = Arc::<CurrentView>::default();
         view.set(node.host.view.known().unwrap());
         (service(node, view.clone(), &self.config, &self.gate), view)
     }
@@ -107,7 +110,9 @@ impl Cluster {
 fn spans(span_id: u64, name: &str, start_ns: u64) -> DecodedSpans {
     let mut request = request(1..=TRACES);
     for (span, offset_ns) in request.spans.iter_mut().zip(0..) {
-        (span.span_id, span.name, span.start_ns) = (SpanId(span_id), name.into(), start_ns + offset_ns);
+        span.span_id = SpanId(span_id);
+        span.name = name.into();
+        span.start_ns = start_ns + offset_ns;
         span.parent_id = (span_id > 1).then_some(SpanId(1));
     }
     request
@@ -123,7 +128,9 @@ fn ids(result: &SearchResult) -> Vec<u64> {
 #[tokio::test(flavor = "multi_thread")]
 async fn traces_that_run_while_groups_are_added_are_stored_once_and_found_whole() {
     let cluster = Cluster::start().await;
-    let (own, read, all) = (caller("a"), ReadOptions::default(), Vec::from_iter(1..=TRACES));
+    let own = caller("a");
+    let read = ReadOptions::default();
+    let all = Vec::from_iter(1..=TRACES);
     let roots = spans(1, "root", cluster.now_ns());
     cluster.store(0, &roots).await;
     for (count, why) in [(1, "is 2, and can't be lowered to 1"), (65, "use 1 to 64")] {
@@ -184,7 +191,8 @@ async fn traces_that_run_while_groups_are_added_are_stored_once_and_found_whole(
         in_one_group
     );
 
-    let (mut paged, mut after) = (Vec::new(), None);
+    let mut paged = Vec::new();
+    let mut after = None;
     loop {
         let mut page = traces
             .search_page(&own, search("{}", 5), after, read)
@@ -236,7 +244,8 @@ async fn a_node_that_misses_added_groups_serves_only_until_they_take_writes() {
         .await
         .unwrap();
     cluster.store(1, &spans(3, "early", switch_ns)).await;
-    let (own, read) = (caller("a"), ReadOptions::default());
+    let own = caller("a");
+    let read = ReadOptions::default();
     let named = |name: &str| search(&format!("{{ name = `{name}` }}"), 100);
     assert_eq!(
         stale

@@ -180,7 +180,8 @@ fn the_messages_keep_their_bytes_and_no_change_of_them_causes_a_panic() {
         step: Step::Nanoseconds(4),
         ..query("{}|rate()by(name)")
     };
-    let (plan, asked) = (MetricsPlan::new(&query).unwrap(), ReadQuery::Metrics(query));
+    let plan = MetricsPlan::new(&query).unwrap();
+    let asked = ReadQuery::Metrics(query);
     let bytes = postcard::to_vec(&asked).unwrap();
     assert_eq!(bytes, b"\x06\x11{}|rate()by(name)\x08\x0c\x0d\x02\x04\x05");
     let mut spans = request([1]).spans;
@@ -188,7 +189,9 @@ fn the_messages_keep_their_bytes_and_no_change_of_them_causes_a_panic() {
     let (store, _dir) = stored(&[(spans, false)]);
     let response = execute(store.reader("a", Arc::new(|| false)), &asked, MEMORY_BYTES).unwrap();
     let bytes = postcard::to_vec(&response).unwrap();
-    let (groups, cells, exemplars) = (b"\x01\x01\x01\x03odd", [1, 0, 1, 0, 1], [1, 0, 1, 0, 1, 9]);
+    let groups = b"\x01\x01\x01\x03odd";
+    let cells = [1, 0, 1, 0, 1];
+    let exemplars = [1, 0, 1, 0, 1, 9];
     assert_eq!(
         bytes,
         [
@@ -239,7 +242,8 @@ fn the_series_count_as_memory_of_the_read_and_are_bounded() {
 async fn every_node_merges_the_series_of_all_groups() {
     let (testbed, nodes) = start(Config::default()).await;
     let counts = async |traces: &Traces, tenant| {
-        let (query, read) = (query("{} | count_over_time() by (name)"), ReadOptions::default());
+        let query = query("{} | count_over_time() by (name)");
+        let read = ReadOptions::default();
         let result = traces.metrics(&caller(tenant), query, read).await.unwrap();
         Vec::from_iter(
             result

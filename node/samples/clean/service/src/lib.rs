@@ -101,7 +101,8 @@ impl Backend for ClusterBackend {
     fn put<'a>(&'a self, tenant: &'a str, key: Key<'a>, put: Put) -> BoxFuture<'a, Result<bool, ApiError>> {
         Box::pin(async move {
             self.require_level()?;
-            let (documents, (kind, name)) = (&self.0.documents, kind_and_name(key));
+            let documents = &self.0.documents;
+            let (kind, name) = kind_and_name(key);
             let change = DocumentChange {
                 kind,
                 tenant: tenant.into(),

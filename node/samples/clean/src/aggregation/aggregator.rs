@@ -68,7 +68,8 @@ impl Aggregator<'_> {
             aggregation,
             ..
         } = *self;
-        let (backend, now_ms) = (&*node.backend, node.backend.now_ms());
+        let backend = &*node.backend;
+        let now_ms = node.backend.now_ms();
         let (Some(mut progress), revision) = documents::get::<Progress>(backend, tenant, Key::Progress)?
         else {
             let first = Progress {
@@ -162,7 +163,8 @@ impl Aggregator<'_> {
     }
 
     async fn aggregate(&self, rule: &Rule, end_ms: i64, since_ms: i64) -> Result<(), ApiError> {
-        let (inputs, max_bytes) = (inputs_tenant(self.tenant), self.node.options.max_window_bytes);
+        let inputs = inputs_tenant(self.tenant);
+        let max_bytes = self.node.options.max_window_bytes;
         let mut window = Window::new(rule, end_ms, since_ms);
         let mut parts = stored::read(
             &*self.node.backend,
@@ -212,11 +214,9 @@ impl Aggregator<'_> {
             .collect();
         let totals = self.last_before(self.tenant, totals, end_ms, rule).await?;
         let write = &self.node.write;
-        let (mut batch, limits, caller) = (
-            write.batch()?,
-            write.decode_limits(self.tenant),
-            caller(self.tenant),
-        );
+        let mut batch = write.batch()?;
+        let limits = write.decode_limits(self.tenant);
+        let caller = caller(self.tenant);
         for (labels, _, value) in results {
             let value = totals.get(labels).map_or(*value, |(_, before)| before + value);
             batch.push_series(labels, [(end_ms, value)], &limits)?;
@@ -238,7 +238,8 @@ impl Aggregator<'_> {
         before_ms: i64,
         rule: &Rule,
     ) -> Result<HashMap<Labels, Sample>, ApiError> {
-        let (mut found, max_ms) = (HashMap::new(), self.aggregation.input_retention_ms);
+        let mut found = HashMap::new();
+        let max_ms = self.aggregation.input_retention_ms;
         for back_ms in [rule.interval_ms, max_ms.min(16 * rule.interval_ms), max_ms] {
             let span = (before_ms - back_ms, before_ms - 1);
             stored::visit(&*self.node.backend, &caller(tenant), &series, span, |one| {

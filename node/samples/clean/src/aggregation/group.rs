@@ -136,14 +136,17 @@ impl Group {
         self.series += f64::from(!samples.is_empty());
         for &(time_ms, value) in samples {
             if self.samples == 0.0 {
-                (self.min, self.max, self.last) = (value, value, (time_ms, value));
+                self.min = value;
+                self.max = value;
+                self.last = (time_ms, value);
             }
             self.samples += 1.0;
             self.sum += value;
             let distance = value - self.mean;
             self.mean += distance / self.samples;
             self.squares += distance * (value - self.mean);
-            (self.min, self.max) = (self.min.min(value), self.max.max(value));
+            self.min = self.min.min(value);
+            self.max = self.max.max(value);
             if (time_ms, value) > self.last {
                 self.last = (time_ms, value);
             }

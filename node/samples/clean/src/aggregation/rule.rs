@@ -154,7 +154,8 @@ impl Rule {
 
 fn read_outputs(fields: &mut Fields<'_>, suffix: &str) -> Vec<(Output, String)> {
     let keeps_names = fields.flag("keep_metric_names").unwrap_or(false);
-    let (texts, mut outputs) = (fields.texts("outputs"), Vec::new());
+    let texts = fields.texts("outputs");
+    let mut outputs = Vec::new();
     match texts.len() {
         0 => fields.error("a rule of aggregation needs `outputs`"),
         2.. if keeps_names => fields.error("`keep_metric_names` takes only one output"),

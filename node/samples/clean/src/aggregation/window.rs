@@ -57,11 +57,9 @@ impl<'a> Window<'a> {
     }
 
     pub(super) fn add(&mut self, input: RawSeries) {
-        let (rule, has_counters, start_ms) = (
-            self.rule,
-            self.has_counters(),
-            self.end_ms - self.rule.interval_ms,
-        );
+        let rule = self.rule;
+        let has_counters = self.has_counters();
+        let start_ms = self.end_ms - self.rule.interval_ms;
         let mut samples: Vec<Sample> = input
             .samples
             .iter()

@@ -38,7 +38,8 @@ pub(crate) struct Cleaned {
 impl LineRules {
     pub(crate) fn read(mut fields: Fields<'_>) -> LineRules {
         let diagnostics = fields.diagnostics();
-        let (drops, redactions) = (fields.texts("drop"), fields.list("redact"));
+        let drops = fields.texts("drop");
+        let redactions = fields.list("redact");
         match drops.len().max(redactions.len()) {
             0 => fields.error("`lines` needs rules under `drop` or `redact`"),
             1..=MAX_RULES => {}
@@ -67,7 +68,9 @@ impl LineRules {
             .iter()
             .map(|rule| rule.condition.as_ref().map(Selection::selector));
         let mut conditions: Vec<Option<Selector<'_>>> = conditions.collect();
-        let (mut lines, mut redacted, mut truncated) = (Vec::new(), 0, sent.truncated);
+        let mut lines = Vec::new();
+        let mut redacted = 0;
+        let mut truncated = sent.truncated;
         let mut streams = HashMap::new();
         for line in &sent.lines {
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
@@ -132,7 +135,8 @@ impl<'a> Pass<'a> {
 
     /// Returns the redacted value, or `None` if it is unchanged.
     fn value(&mut self, name: Option<&str>, sent: &str) -> Option<String> {
-        let (mut changed, max_bytes) = (None::<String>, sent.len() + self.spare_bytes);
+        let mut changed = None::<String>;
+        let max_bytes = sent.len() + self.spare_bytes;
         for (_, rule) in (0..)
             .zip(self.rules)
             .filter(|(bit, _)| self.applying >> bit & 1 == 1)
@@ -147,7 +151,8 @@ impl<'a> Pass<'a> {
         }
         let mut changed = changed.filter(|changed| changed != sent)?;
         changed.shrink_to_fit();
-        (self.has_changed, self.spare_bytes) = (true, max_bytes - changed.len());
+        self.has_changed = true;
+        self.spare_bytes = max_bytes - changed.len();
         Some(changed)
     }
 
@@ -160,7 +165,8 @@ impl<'a> Pass<'a> {
     }
 
     fn stream(mut self, sent: &Arc<LineStream>) -> Arc<LineStream> {
-        let (labels, metadata) = (self.labels(sent.labels()), self.labels(sent.metadata()));
+        let labels = self.labels(sent.labels());
+        let metadata = self.labels(sent.metadata());
         if self.has_changed {
             Arc::new(LineStream::new(labels, metadata))
         } else {

@@ -51,11 +51,13 @@ impl Selector<'_> {
         };
         let batch = &mut self.batch;
         batch.times_ns = vec![line.time_ns];
-        (batch.streams, batch.stream_codes) = (vec![line.stream.clone()], vec![0]);
+        batch.streams = vec![line.stream.clone()];
+        batch.stream_codes = vec![0];
         batch.texts.clone_from(&line.text);
         batch.metadata.clone_from(&line.metadata);
         batch.metadata_codes = (0..).take(line.metadata.len()).collect();
-        (batch.text_ends, batch.metadata_ends) = (vec![line.text.len()], vec![line.metadata.len()]);
+        batch.text_ends = vec![line.text.len()];
+        batch.metadata_ends = vec![line.metadata.len()];
         let mut selects = Some(false);
         pipeline.run(batch, &mut |_, entry| {
             let has_error = entry.parsed.iter().any(|(name, _)| &**name == "__error__");

@@ -27,7 +27,8 @@ async fn every_output_of_two_windows() {
     let outputs = expected.map(|(name, _)| name).join(", ");
     let world = World::with(&format!("- {{match: m, interval: 10s, by: [__name__], ignore_first_sample_interval: 0s, outputs: [{outputs}, 'quantiles(0.25, 1)']}}")).await;
     tokio::spawn(world.node().run());
-    let (a, b) = ("m{i='a'}", "m{i='b'}");
+    let a = "m{i='a'}";
+    let b = "m{i='b'}";
     send(
         &world.node(),
         &[
@@ -61,7 +62,8 @@ async fn every_output_of_two_windows() {
 async fn each_input_counts_once_while_nodes_die() {
     for seed in 0..10 {
         let world = World::with("- {interval: 10s, without: [i], outputs: [total, count_samples]}").await;
-        let (nodes, mut random) = ([world.node(), world.node()], StdRng::seed_from_u64(seed));
+        let nodes = [world.node(), world.node()];
+        let mut random = StdRng::seed_from_u64(seed);
         let mut running = [0, 1].map(|_| tokio::spawn(world.node().run()));
         for second in 0..200 {
             world.at(second * 1_000).await;

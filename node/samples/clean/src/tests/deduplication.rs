@@ -19,7 +19,8 @@ const END_MS: i64 = 300_000;
 #[tokio::test(start_paused = true)]
 async fn a_takeover_leaves_no_gap_and_no_reset() {
     for seed in 0..30 {
-        let (world, mut random) = (&World::with("pairs:").await, StdRng::seed_from_u64(seed));
+        let world = &World::with("pairs:").await;
+        let mut random = StdRng::seed_from_u64(seed);
         let nodes = &[world.node(), world.node(), world.slow_node(300)];
         let cut_ms = random.random_range(40_000..60_000);
         let mut queues = Vec::new();
@@ -29,11 +30,9 @@ async fn a_takeover_leaves_no_gap_and_no_reset() {
         ] {
             let skew_ms = random.random_range(0..2_000);
             for queue in 0..4 {
-                let (offset_ms, lag_ms, away) = (
-                    random.random_range(0..INTERVAL_MS),
-                    random.random_range(0..10_000),
-                    away.clone(),
-                );
+                let offset_ms = random.random_range(0..INTERVAL_MS);
+                let lag_ms = random.random_range(0..10_000);
+                let away = away.clone();
                 queues.push(async move {
                     let series = format!("m{queue}{{cluster='eu',__replica__='{replica}'}}");
                     let mut nodes = nodes.iter().cycle().skip(queue);
@@ -108,7 +107,8 @@ async fn a_node_that_missed_a_takeover_stores_nothing_new_of_the_old_server() {
 #[tokio::test(start_paused = true)]
 async fn nobody_takes_over_while_a_write_is_under_way() {
     let world = World::with("pairs:").await;
-    let (slow, quick) = (world.slow_node(1_000), world.node());
+    let slow = world.slow_node(1_000);
+    let quick = world.node();
     send(&quick, &[(A, 0, 1.0)]).await;
     world.at(100_000).await;
     tokio::join!(send(&slow, &[(A, 2_000, 3.0)]), async {
@@ -137,7 +137,8 @@ async fn each_series_is_judged_and_only_a_standby_alone_waits() {
 #[tokio::test(start_paused = true)]
 async fn pairs_are_bounded_and_forgotten() {
     let world = World::with("pairs: {max_pairs: 1}").await;
-    let (node, second) = (world.node(), [("m{cluster='us',__replica__='c'}", 0, 1.0)]);
+    let node = world.node();
+    let second = [("m{cluster='us',__replica__='c'}", 0, 1.0)];
     send(&node, &[(A, 0, 1.0)]).await;
     let refusal = send(&node, &second).await.failure.unwrap();
     assert!(refusal.code.retryable() && refusal.message.contains("max_pairs=1"));
@@ -164,7 +165,8 @@ async fn a_sample_from_the_future_does_not_hold_a_standby_up() {
 #[tokio::test(start_paused = true)]
 async fn a_standby_takes_over_from_a_server_that_was_elected_in_the_future() {
     let world = World::with("pairs:").await;
-    let (node, wrong_ms) = (world.node(), 1 << 37);
+    let node = world.node();
+    let wrong_ms = 1 << 37;
     world.clock_error_ms.send_replace(wrong_ms);
     for time_ms in [wrong_ms, wrong_ms + INTERVAL_MS] {
         send(&node, &[(A, time_ms, 1.0)]).await;
@@ -201,7 +203,8 @@ async fn one_slow_clock_elects_no_standby() {
         send(&world.node(), &[(A, time_ms, 1.0)]).await;
     }
     let mut slow = world.clone();
-    (slow.clock_error_ms, slow.is_clock_trusted) = (tokio::sync::watch::Sender::new(-600_000), false);
+    slow.clock_error_ms = tokio::sync::watch::Sender::new(-600_000);
+    slow.is_clock_trusted = false;
     send(&slow.node(), &[(B, 3_600_001, 2.0)]).await;
     assert!(!world.values("m{cluster='eu'}").contains(&2.0));
 }

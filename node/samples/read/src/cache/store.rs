@@ -42,7 +42,8 @@ impl Steps {
 
     /// Returns the steps between two times, inclusive.
     pub(super) fn between(self, from_ms: i64, to_ms: i64) -> Option<Steps> {
-        let (from_ms, to_ms) = (from_ms.max(self.first_ms), to_ms.min(self.last_ms));
+        let from_ms = from_ms.max(self.first_ms);
+        let to_ms = to_ms.min(self.last_ms);
         if from_ms > to_ms {
             return None;
         }
@@ -113,7 +114,8 @@ impl CachedResult {
         let series = matrix.iter().map(|series| {
             let times = &series.timestamps_ms;
             let number = |time_ms: &i64| steps.number_at(*time_ms);
-            let (first, last) = (times.first().map_or(0, number), times.last().map_or(0, number));
+            let first = times.first().map_or(0, number);
+            let last = times.last().map_or(0, number);
             Column {
                 labels: series.labels.clone(),
                 at: if (last - first) as usize + 1 == times.len() {
@@ -134,10 +136,8 @@ impl CachedResult {
     /// Returns the cached result at `steps`. Series that reach the last of these steps get capacity for `room` more
     /// points.
     pub(super) fn at(&self, steps: Steps, room: usize) -> Vec<MatrixSeries> {
-        let (first, last) = (
-            self.steps.number_at(steps.first_ms),
-            self.steps.number_at(steps.last_ms),
-        );
+        let first = self.steps.number_at(steps.first_ms);
+        let last = self.steps.number_at(steps.last_ms);
         let time_ms = |step: u32| self.steps.first_ms + i64::from(step) * self.steps.step_ms;
         let series = self.series.iter().filter_map(|column| {
             let range = match &column.at {

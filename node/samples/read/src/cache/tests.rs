@@ -77,7 +77,8 @@ fn op() -> impl Strategy<Value = Op> {
 
 fn labels(series: usize) -> Labels {
     let name = if series.is_multiple_of(2) { "m" } else { "c_total" };
-    let (a, b) = ((series / 4).to_string(), series.to_string());
+    let a = (series / 4).to_string();
+    let b = series.to_string();
     Labels::from_pairs([("__name__", name), ("a", &a), ("b", &b)]).unwrap()
 }
 

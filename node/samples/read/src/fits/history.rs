@@ -81,7 +81,8 @@ impl Histories {
         };
         let splitter = Splitter::new(request.expr, series.iter());
         let expr = splitter.restricted(&Vec::from_iter(series));
-        let (mut first, mut slice) = (points.start, DAY as i64);
+        let mut first = points.start;
+        let mut slice = DAY as i64;
         while first < points.end {
             // Storage keeps the samples of a day together.
             let end = points.end.min(first - first.rem_euclid(slice) + slice);
@@ -116,10 +117,8 @@ impl Histories {
         let mut failed = vec![(&groups[..], points)];
         while let Some((groups, points)) = failed.pop() {
             self.samples_read += FAILURE_SAMPLES;
-            let ((low, high), middle) = (
-                groups.split_at(groups.len() / 2),
-                points.start.midpoint(points.end),
-            );
+            let (low, high) = groups.split_at(groups.len() / 2);
+            let middle = points.start.midpoint(points.end);
             let halves = match (groups.len(), points.end - points.start) {
                 (2.., _) => [(low, points.clone()), (high, points)],
                 (_, 2..) => [(groups, points.start..middle), (groups, middle..points.end)],
@@ -151,7 +150,8 @@ impl Histories {
             for (at, _) in &series.histograms {
                 series.values[*at] = f64::NAN;
             }
-            let (values, first_ms) = (&mut self.values[number], self.first * POINT_MS);
+            let values = &mut self.values[number];
+            let first_ms = self.first * POINT_MS;
             for (time_ms, value) in series.timestamps_ms.iter().zip(series.values) {
                 let known = &mut values[((time_ms - first_ms).unsigned_abs() / POINT_MS as u64) as usize];
                 *known = known.max(value);
@@ -249,7 +249,8 @@ pub(super) fn reach(expr: &Expr, lookback_ms: i64) -> Reach {
             newest_ms.saturating_add(outside_ms),
         )
     };
-    let (mut found, mut left) = (Vec::new(), vec![(expr, (0, 0))]);
+    let mut found = Vec::new();
+    let mut left = vec![(expr, (0, 0))];
     while let Some((expr, mut outer)) = left.pop() {
         match expr {
             Expr::VectorSelector(selector) => found.push(selected(outer, selector, lookback_ms)),

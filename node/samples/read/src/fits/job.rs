@@ -281,7 +281,8 @@ impl<'a> Job<'a> {
         let Some(applied) = self.stored.applied(&self.shards) else {
             return Ok(());
         };
-        let (blocks, is_rule) = (period.blocks.clone(), self.requester.is_rule);
+        let blocks = period.blocks.clone();
+        let is_rule = self.requester.is_rule;
         let bytes = blocks.iter().map(|(block, _)| block.bytes).sum();
         let entry = Entry {
             applied,

@@ -195,7 +195,8 @@ impl Store {
         });
         let mut victims = Vec::new();
         for (key, allocation) in candidates {
-            let (is_own, is_over) = (*key.tenant == *tenant, held[&*key.tenant] > share);
+            let is_own = *key.tenant == *tenant;
+            let is_over = held[&*key.tenant] > share;
             let may_go = match allocation.is_pinned {
                 true if is_idle(allocation) => is_rule && (is_own || is_over),
                 true => is_rule && is_over && held[tenant] <= share,
@@ -232,7 +233,8 @@ mod tests {
 
     /// Stores entries of one unit each, and returns how many found room.
     fn fill(store: &mut Store, tenant: &str, ends: std::ops::Range<i64>, is_rule: bool) -> usize {
-        let (bytes, now) = (UNIT - OVERHEAD_BYTES as u64, store.swept);
+        let bytes = UNIT - OVERHEAD_BYTES as u64;
+        let now = store.swept;
         ends.filter(|end| store.put(&key(tenant, *end), Entry::default(), bytes, is_rule, now))
             .count()
     }
@@ -271,7 +273,8 @@ mod tests {
         );
         store.unpin(&key("a", 0));
         assert_eq!(fill(&mut store, "a", 2..3, true), 1);
-        let (both, now) = ([key("a", 8), key("a", 9)], store.swept);
+        let both = [key("a", 8), key("a", 9)];
+        let now = store.swept;
         assert!(!store.pin(&both, UNIT / 2, now));
         assert!(store.pin(&both, UNIT / 2, now + IDLE));
         assert_eq!(held(&store, "a"), 2);

@@ -77,7 +77,8 @@ impl World {
     }
 
     fn write(&mut self, name: &str, series: usize, samples: impl IntoIterator<Item = (i64, f64)>) {
-        let (a, b) = (format!("{}.", series / 4), series.to_string());
+        let a = format!("{}.", series / 4);
+        let b = series.to_string();
         let labels = Labels::from_pairs([("__name__", name), ("a", &a), ("b", &b)]).unwrap();
         let mut part = PartBuilder::new("t", 1);
         let ordinal = part.series(labels.as_bytes());
@@ -247,7 +248,8 @@ const UPPER: &str = "anomaly_upper(m)";
 
 #[test]
 fn batches_and_slices_change_no_result() {
-    let (world, cache) = (World::new(), FitCache::new(1 << 20));
+    let world = World::new();
+    let cache = FitCache::new(1 << 20);
     for query in [
         "anomaly_upper(sum by (a) (m))",
         "anomaly_lower(m / on (a) group_left () avg by (a) (m offset 1h))",
@@ -267,7 +269,8 @@ fn batches_and_slices_change_no_result() {
 
 #[test]
 fn only_a_changed_history_is_fitted_again() {
-    let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+    let mut world = World::new();
+    let cache = FitCache::new(1 << 20);
     assert_eq!(world.check(&cache, UPPER), SERIES as u64);
     let yesterday_ms = world.now_ms - 24 * HOUR_MS;
     world.write("other", 0, [(yesterday_ms, 1.0)]);
@@ -289,7 +292,8 @@ fn only_a_changed_history_is_fitted_again() {
 #[test]
 fn a_rule_fits_the_next_period_bit_by_bit_and_so_does_a_repeated_query() {
     for is_rule in [true, false] {
-        let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+        let mut world = World::new();
+        let cache = FitCache::new(1 << 20);
         let fitted = |world: &World| {
             let before = cache.fitted.get();
             let seen = Seen {
@@ -314,7 +318,8 @@ fn a_rule_fits_the_next_period_bit_by_bit_and_so_does_a_repeated_query() {
 
 #[test]
 fn queries_of_one_moment_fit_nothing_ahead() {
-    let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+    let mut world = World::new();
+    let cache = FitCache::new(1 << 20);
     world.scrape(PERIOD_POINTS - 1);
     let query = Seen {
         is_rule: false,
@@ -326,7 +331,8 @@ fn queries_of_one_moment_fit_nothing_ahead() {
 
 #[test]
 fn a_short_retention_shortens_histories_and_causes_no_further_fits() {
-    let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+    let mut world = World::new();
+    let cache = FitCache::new(1 << 20);
     let whole = world.seen(None).ask(UPPER);
     world.retain(48 * HOUR_MS);
     let first = world.seen(Some(&cache)).ask(UPPER);
@@ -344,7 +350,8 @@ fn a_short_retention_shortens_histories_and_causes_no_further_fits() {
 
 #[test]
 fn fitting_continues_after_a_timeout() {
-    let (world, cache) = (World::new(), FitCache::new(1 << 20));
+    let world = World::new();
+    let cache = FitCache::new(1 << 20);
     let hurried = Seen {
         in_time: AtomicU64::new(35),
         ..world.seen(Some(&cache))
@@ -359,7 +366,8 @@ fn fitting_continues_after_a_timeout() {
 
 #[test]
 fn a_rule_is_attempted_again_only_while_it_makes_progress() {
-    let (world, cache) = (World::new(), FitCache::new(1 << 20));
+    let world = World::new();
+    let cache = FitCache::new(1 << 20);
     let may_continue_after = |is_rule, in_time| {
         let seen = Seen {
             is_rule,
@@ -381,7 +389,8 @@ fn a_rule_is_attempted_again_only_while_it_makes_progress() {
 
 #[test]
 fn without_room_a_rule_is_refused_and_a_query_is_answered() {
-    let (world, cache) = (World::new(), FitCache::new(8_000));
+    let world = World::new();
+    let cache = FitCache::new(8_000);
     let error = world.seen(Some(&cache)).ask(UPPER).unwrap_err();
     assert!(error.contains("read.fit_cache_bytes=8000"), "{error}");
     assert_eq!(cache.fitted.get(), 0);
@@ -424,7 +433,8 @@ fn a_failure_in_the_past_is_a_gap_for_its_group_alone() {
 
 #[test]
 fn checking_continues_after_a_timeout() {
-    let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+    let mut world = World::new();
+    let cache = FitCache::new(1 << 20);
     world.check(&cache, UPPER);
     world.delete(SERIES, START_MS, world.now_ms);
     // The time suffices to read the history of one of the three blocks.
@@ -445,7 +455,8 @@ fn checking_continues_after_a_timeout() {
 
 #[test]
 fn another_tenant_causes_no_reads() {
-    let (mut world, cache) = (World::new(), FitCache::new(1 << 20));
+    let mut world = World::new();
+    let cache = FitCache::new(1 << 20);
     let limits = Limits {
         retention_ms: 1000 * HOUR_MS as u64,
         active_series: true,

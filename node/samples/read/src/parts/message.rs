@@ -201,7 +201,8 @@ mod tests {
     use super::*;
 
     fn series() -> PartSeries {
-        let (one, other) = (Arc::new(Histogram::stale()), Arc::new(Histogram::default()));
+        let one = Arc::new(Histogram::stale());
+        let other = Arc::new(Histogram::default());
         PartSeries {
             labels: Labels::from_pairs([("a", "b")]).unwrap(),
             loses_metadata: true,

@@ -101,7 +101,9 @@ async fn read(
     )
     .await
     .map_err(|e| permit.failed(e))?;
-    let (session, reader, runtime) = (Arc::new(session), queries.reader().clone(), Handle::current());
+    let session = Arc::new(session);
+    let reader = queries.reader().clone();
+    let runtime = Handle::current();
     run_blocking(permit, deadline, move |abort| {
         let mut all = ShardExtras::default();
         let read = |shard| reader.read_extras(&session, shard, &query);

@@ -226,7 +226,8 @@ impl Queries {
                 break;
             }
         }
-        let (tenant, level) = (caller.tenant.clone(), self.level(read));
+        let tenant = caller.tenant.clone();
+        let level = self.level(read);
         let shards = touched.into_iter().collect();
         let session = Session::begin(
             self.reader.indexes(),
@@ -362,15 +363,19 @@ impl Queries {
         let selectors: Vec<&[Matcher]> = sets.iter().map(Vec::as_slice).collect();
         let session = self.session(&caller, params.read, &selectors, deadline).await;
         let (view, session) = session.map_err(|e| permit.failed(e))?;
-        let (reader, runtime, threads) = (self.reader.clone(), Handle::current(), self.threads(Tier::Local));
+        let reader = self.reader.clone();
+        let runtime = Handle::current();
+        let threads = self.threads(Tier::Local);
         let window_ms = (params.start_ms, params.end_ms);
         let limit = params.max_results.unwrap_or(usize::MAX);
         let session = Arc::new(session);
         let reads = session.clone();
         let memory = reader.memory().lease(Purpose::Query, &caller.tenant, deadline);
-        let (lease, _waiting) = (memory.clone(), memory.cancel_on_drop());
+        let lease = memory.clone();
+        let _waiting = memory.cancel_on_drop();
         let value = run_blocking(permit, deadline, move |abort| {
-            let (mut found, mut bytes) = (BTreeSet::new(), 0);
+            let mut found = BTreeSet::new();
+            let mut bytes = 0;
             for matchers in &sets {
                 let listing = Listing {
                     subject: &subject,

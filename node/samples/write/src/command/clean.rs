@@ -31,7 +31,8 @@ impl ShardCommands {
         deadline: Instant,
     ) -> Result<Vec<String>, ApiError> {
         let view = current.known()?;
-        let (mut request, mut warnings) = (CleanTombstonesRequest::default(), Vec::new());
+        let mut request = CleanTombstonesRequest::default();
+        let mut warnings = Vec::new();
         if self
             .gate
             .stamp()
@@ -64,7 +65,8 @@ impl ShardCommands {
         let cleanings = nodes
             .iter()
             .map(|node| self.clean_at(*node, request.clone(), deadline));
-        let (mut working, mut failures) = (Vec::new(), Vec::new());
+        let mut working = Vec::new();
+        let mut failures = Vec::new();
         for (node, cleaned) in nodes.iter().zip(join_all(cleanings).await) {
             match cleaned {
                 Ok(done) if done.behind.is_empty() => {}

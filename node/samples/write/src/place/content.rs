@@ -20,7 +20,8 @@ pub(super) struct Content<'a> {
 impl<'a> Content<'a> {
     /// Collects the items of `piece` that can be stored. The others are counted in `request`.
     pub(super) fn of(series: &SeriesRef<'a>, piece: Piece, request: &mut PlacedRequest) -> Content<'a> {
-        let (numbers, histograms) = (series.timestamps().len(), series.histograms().len());
+        let numbers = series.timestamps().len();
+        let histograms = series.histograms().len();
         let exemplars = piece.among(numbers + histograms, series.exemplars().len());
         Content {
             timestamps: &series.timestamps()[piece.among(0, numbers)],

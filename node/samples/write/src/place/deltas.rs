@@ -155,10 +155,12 @@ mod tests {
 
     #[test]
     fn deltas_go_by_ids_once_both_are_known_and_by_labels_when_either_is_asked_for() {
-        let (bench, batch) = (Bench::new(), count("b:c"));
+        let bench = Bench::new();
+        let batch = count("b:c");
         let placer = bench.placer("t");
         let first = placer.place(&batch).parts.remove(0);
-        let (shard, by_labels) = (first.shard, first.builder.finish());
+        let shard = first.shard;
+        let by_labels = first.builder.finish();
         for (placed, id) in first.series.iter().zip([7, 8]) {
             assert_eq!(placer.place(&batch).parts.remove(0).builder.finish(), by_labels);
             bench.cache.insert([(placed.key, KnownSeries { shard, id })]);
@@ -183,7 +185,8 @@ mod tests {
 
     #[test]
     fn start_times_wait_for_their_format_level() {
-        let (bench, batch) = (Bench::new(), count("b:c"));
+        let bench = Bench::new();
+        let batch = count("b:c");
         let version = |delta_starts| {
             let placer = Placer {
                 delta_starts,

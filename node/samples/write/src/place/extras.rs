@@ -41,7 +41,9 @@ pub(super) fn exemplars_of(series: &SeriesRef<'_>, these: Range<usize>, invalid:
 /// Adds exemplars to the part of their series.
 pub(super) fn add_exemplars(exemplars: &[Exemplar], name: Name, builder: &mut PartBuilder) {
     for exemplar in exemplars {
-        let (timestamp_ms, value, labels) = (exemplar.timestamp_ms, exemplar.value, &exemplar.labels);
+        let timestamp_ms = exemplar.timestamp_ms;
+        let value = exemplar.value;
+        let labels = &exemplar.labels;
         match name {
             Name::Known(id) => builder.known_exemplar(id, timestamp_ms, value, labels),
             Name::New(ordinal) => builder.exemplar(ordinal, timestamp_ms, value, labels),
@@ -54,7 +56,8 @@ fn labels_of<'a>(sent: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Option<Lab
     let mut pairs = Vec::new();
     let mut chars = 0;
     for (name, value) in sent {
-        let (name, value) = (std::str::from_utf8(name).ok()?, std::str::from_utf8(value).ok()?);
+        let name = std::str::from_utf8(name).ok()?;
+        let value = std::str::from_utf8(value).ok()?;
         chars += name.chars().count() + value.chars().count();
         if chars > MAX_EXEMPLAR_CHARS {
             return None;
@@ -67,7 +70,9 @@ fn labels_of<'a>(sent: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Option<Lab
 /// The name and the metadata of a metric family, shortened to what is kept. `None` if nothing of it can be kept.
 pub(super) fn metadata_of<'a>(sent: &MetadataRef<'a>) -> Option<(&'a str, Metadata)> {
     let text = |bytes: &'a [u8]| std::str::from_utf8(bytes).ok();
-    let (family, help, unit) = (text(sent.family)?, text(sent.help)?, text(sent.unit)?);
+    let family = text(sent.family)?;
+    let help = text(sent.help)?;
+    let unit = text(sent.unit)?;
     let room = MAX_METADATA_BYTES.checked_sub(family.len() + unit.len())?;
     let kind = usize::try_from(sent.kind).ok();
     let kind = kind.and_then(|kind| MetricType::ALL.get(kind)).copied();
@@ -158,7 +163,8 @@ pub(super) mod tests {
     }
 
     pub(crate) fn request(series: &[SentSeries], metadata: &[SentMetadata]) -> Batch {
-        let (series, metadata) = (series.to_vec(), metadata.to_vec());
+        let series = series.to_vec();
+        let metadata = metadata.to_vec();
         let bytes = SentRequest { series, metadata }.encode_to_vec();
         let mut batch = Batch::default();
         decode_write_request(&bytes, &DecodeLimits::DEFAULT, &mut batch).unwrap();

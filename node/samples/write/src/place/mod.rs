@@ -148,7 +148,8 @@ impl Placer<'_> {
                 && !batch.is_delta(position)
             {
                 let part = rounds.for_piece(key, true, false).for_sample(shard);
-                let (name, piece) = (Name::Known(id), Piece::SINGLE);
+                let name = Name::Known(id);
+                let piece = Piece::SINGLE;
                 part.builder.known(id, *timestamp_ms, *value);
                 part.series.push(Placed {
                     position,
@@ -168,7 +169,8 @@ impl Placer<'_> {
                     piece,
                     content: Content::of(&series, piece, &mut request),
                 };
-                let (samples, exemplars) = (source.content.samples(), source.content.exemplars.len() as u64);
+                let samples = source.content.samples();
+                let exemplars = source.content.exemplars.len() as u64;
                 // Senders may send exemplars apart from samples, as Prometheus does.
                 if samples + exemplars == 0 {
                     continue;
@@ -281,7 +283,8 @@ impl Placer<'_> {
     pub(super) fn with_labels(&self, batch: &Batch, shard: u32, series: &[Placed]) -> Vec<ShardPart> {
         let mut parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
         // What is refused was counted when the request was placed.
-        let (mut canonical, mut uncounted) = (Vec::new(), PlacedRequest::default());
+        let mut canonical = Vec::new();
+        let mut uncounted = PlacedRequest::default();
         let salt = self.salt();
         // Both a series of deltas and its companion may have been asked for.
         for asked in series.chunk_by(|one, next| (one.position, one.piece) == (next.position, next.piece)) {

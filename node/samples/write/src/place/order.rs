@@ -90,7 +90,8 @@ pub(super) fn pieces<'a>(series: &SeriesRef<'a>) -> impl Iterator<Item = Piece> 
 fn runs(series: &SeriesRef<'_>) -> Vec<Range<usize>> {
     let numbers = series.timestamps();
     let histograms: Vec<i64> = series.histograms().map(|sent| sent.timestamp_ms).collect();
-    let (mut number, mut histogram) = (0, 0);
+    let mut number = 0;
+    let mut histogram = 0;
     let mut runs = Vec::new();
     for round in 1..=MAX_ROUNDS {
         let is_last = round == MAX_ROUNDS;
@@ -99,7 +100,8 @@ fn runs(series: &SeriesRef<'_>) -> Vec<Range<usize>> {
         let histograms_end = histogram + count_until(&histograms[histogram..], numbers.get(numbers_end));
         runs.push(number..numbers_end);
         runs.push(numbers.len() + histogram..numbers.len() + histograms_end);
-        (number, histogram) = (numbers_end, histograms_end);
+        number = numbers_end;
+        histogram = histograms_end;
     }
     runs.push(numbers.len() + histograms.len()..usize::MAX);
     runs.retain(|run| !run.is_empty());
@@ -155,7 +157,8 @@ mod tests {
     /// For each part, the seconds of its samples in the order in which a shard applies them.
     fn applied(batch: &Batch) -> Vec<Vec<i64>> {
         let seconds_of = |part: &ShardPart| {
-            let (mut numbers, mut histograms) = (Vec::new(), Vec::new());
+            let mut numbers = Vec::new();
+            let mut histograms = Vec::new();
             for placed in &part.series {
                 let series = batch.get(placed.position as usize).unwrap();
                 let count = series.timestamps().len();
@@ -176,7 +179,8 @@ mod tests {
     /// Like `applied`, and checks that the result is the same whether the samples are in one entry of the request, or
     /// each in its own.
     fn applied_either_way(kinds: &str) -> Vec<Vec<i64>> {
-        let (mut together, mut apart) = (Batch::new(), Batch::new());
+        let mut together = Batch::new();
+        let mut apart = Batch::new();
         push(&mut together, "m", 0, kinds);
         for (second, kind) in (0..).zip(kinds.chars()) {
             push(&mut apart, "m", second, &kind.to_string());

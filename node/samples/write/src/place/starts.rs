@@ -102,7 +102,8 @@ fn add_starts(
         Err(labels) => Name::New(part.builder.series(labels.as_bytes())),
     };
     for start in &starts[piece.among(0, starts.len())] {
-        let (timestamp_ms, value) = (start.timestamp_ms, start.start_ms as f64);
+        let timestamp_ms = start.timestamp_ms;
+        let value = start.start_ms as f64;
         match name {
             Name::Known(id) => part.builder.known(id, timestamp_ms, value),
             Name::New(ordinal) => part.builder.sample(ordinal, timestamp_ms, value),
@@ -160,7 +161,8 @@ mod tests {
 
     #[test]
     fn starts_go_beside_their_series_and_apart_from_its_samples() {
-        let (bench, batch) = (Bench::new(), request());
+        let bench = Bench::new();
+        let batch = request();
         let placer = bench.placer("t");
         let placed = placer.place(&batch);
         let refused: u64 = placed.refused.iter().map(|refused| refused.samples).sum();
@@ -189,7 +191,8 @@ mod tests {
 
     #[test]
     fn nobody_pays_for_starts_that_are_not_wanted() {
-        let (bench, batch) = (Bench::new(), request());
+        let bench = Bench::new();
+        let batch = request();
         let placer = Placer {
             starts: false,
             ..bench.placer("t")

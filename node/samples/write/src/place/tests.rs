@@ -89,7 +89,8 @@ fn every_series_goes_to_the_shard_of_its_key() {
             assert_eq!(bench.ring.shard_of_key(key), part.shard);
             seen += 1;
         }
-        let (samples, bytes) = (part.series.len() as u64 * 2, part.builder.finish());
+        let samples = part.series.len() as u64 * 2;
+        let bytes = part.builder.finish();
         let info = check_part(&bytes).unwrap();
         assert_eq!((info.samples, info.ring_epoch), (samples, 1));
     }
@@ -133,7 +134,8 @@ fn a_lowered_limit_applies_to_known_series_too() {
     for lower in lowerings {
         let mut bench = Bench::new();
         let part = bench.placer("t").place(&request).parts.remove(0);
-        let (shard, id) = (part.shard, 42);
+        let shard = part.shard;
+        let id = 42;
         bench
             .cache
             .insert([(part.series[0].key, KnownSeries { shard, id })]);
@@ -180,7 +182,8 @@ fn exemplars_without_samples_go_to_their_series_and_bad_ones_are_no_error() {
     let mut shards: Vec<u32> = placed.parts.iter().map(|part| part.shard).collect();
     let named: Vec<&ShardPart> = placed.parts.iter().filter(|p| !p.series.is_empty()).collect();
     assert_eq!((named.len(), named[0].series[0].position), (1, 0));
-    let (first, key) = (named[0].shard, named[0].series[0].key);
+    let first = named[0].shard;
+    let key = named[0].series[0].key;
     shards.retain(|shard| *shard != first);
     assert!(shards == [of_family] || (shards.is_empty() && first == of_family));
     for part in placed.parts {

@@ -124,7 +124,9 @@ impl Log {
             return Err(malformed());
         }
         check(response.i16()?)?;
-        let (_partition, found_epoch, end) = (response.i32()?, response.i32()?, response.i64()?);
+        let _partition = response.i32()?;
+        let found_epoch = response.i32()?;
+        let end = response.i64()?;
         Ok(known_epoch(found_epoch).and(Some(end)).filter(|end| *end >= 0))
     }
 
@@ -145,14 +147,18 @@ impl Log {
         request.put_i32(0); // forgotten_topics_data
         let (bytes, charge) = self.connection.call(FETCH, &request).await?;
         let mut response = Reader(&bytes);
-        let (_throttle_ms, error, _session) = (response.i32()?, response.i16()?, response.i32()?);
+        let _throttle_ms = response.i32()?;
+        let error = response.i16()?;
+        let _session = response.i32()?;
         check(error)?;
         match self.error_of(&mut response)? {
             None => return Ok(Fetched::Throttled),
             Some(OFFSET_OUT_OF_RANGE) => return Ok(Fetched::OutOfRange),
             Some(error) => check(error)?,
         }
-        let (end, _last_stable, _log_start) = (response.i64()?, response.i64()?, response.i64()?);
+        let end = response.i64()?;
+        let _last_stable = response.i64()?;
+        let _log_start = response.i64()?;
         let aborted = response.list(|it| Ok((it.i64()?, it.i64()?)))?;
         let records = Records::new(bytes.slice_ref(response.bytes(Reader::i32)?), aborted);
         Ok(Fetched::Records { records, end, charge })

@@ -79,7 +79,9 @@ impl<'a> Response<'a> {
         self.skip_tagged_fields()?;
         let _throttle_ms = self.rest.i32()?;
         let brokers = BTreeMap::from_iter(self.list(Self::broker)?);
-        let (cluster_id, _controller, _topics) = (self.text()?.into(), self.rest.i32()?, self.count()?);
+        let cluster_id = self.text()?.into();
+        let _controller = self.rest.i32()?;
+        let _topics = self.count()?;
         check(self.rest.i16()?)?;
         let _name = self.text()?;
         let topic_id = (self.api == WITH_TOPIC_IDS)
@@ -96,7 +98,10 @@ impl<'a> Response<'a> {
     }
 
     fn broker(&mut self) -> io::Result<(i32, HostPort)> {
-        let (id, host, port, _rack) = (self.rest.i32()?, self.text()?, self.rest.i32()?, self.text()?);
+        let id = self.rest.i32()?;
+        let host = self.text()?;
+        let port = self.rest.i32()?;
+        let _rack = self.text()?;
         self.skip_tagged_fields()?;
         // The length of a host is limited, because it is copied for each partition.
         let port = u16::try_from(port)
@@ -108,7 +113,9 @@ impl<'a> Response<'a> {
     }
 
     fn partition(&mut self, brokers: &BTreeMap<i32, HostPort>) -> io::Result<(i32, Leader)> {
-        let (_error, partition, leader) = (self.rest.i16()?, self.rest.i32()?, self.rest.i32()?);
+        let _error = self.rest.i16()?;
+        let partition = self.rest.i32()?;
+        let leader = self.rest.i32()?;
         let has_epoch = self.api != WITHOUT_EPOCHS;
         let epoch = has_epoch.then(|| self.rest.i32()).transpose()?;
         // All replicas, those in sync, and in the newer versions those that are offline.
@@ -146,7 +153,8 @@ impl<'a> Response<'a> {
     fn skip_tagged_fields(&mut self) -> io::Result<()> {
         if self.api == WITH_TOPIC_IDS {
             for _ in 0..self.rest.unsigned()? {
-                let (_tag, _value) = (self.rest.unsigned()?, self.rest.bytes(Reader::unsigned)?);
+                let _tag = self.rest.unsigned()?;
+                let _value = self.rest.bytes(Reader::unsigned)?;
             }
         }
         Ok(())

@@ -63,7 +63,8 @@ impl Records {
 
     /// The leader epoch of the last batch that begins at or before `offset`.
     pub(crate) fn epoch_at(&self, offset: i64) -> Option<i32> {
-        let (mut rest, mut epoch) = (Reader(&self.bytes), None);
+        let mut rest = Reader(&self.bytes);
+        let mut epoch = None;
         while let Ok(first_offset) = rest.i64()
             && first_offset <= offset
             && let Ok(mut body) = rest.bytes(Reader::i32).map(Reader)
@@ -87,7 +88,8 @@ impl Records {
         reader: &mut dyn RecordReader,
     ) -> io::Result<bool> {
         let mut rest = Reader(&self.bytes);
-        let (mut aborted, mut aborting) = (self.aborted.iter().peekable(), HashSet::new());
+        let mut aborted = self.aborted.iter().peekable();
+        let mut aborting = HashSet::new();
         // The last batch may be cut short.
         while let Ok(offset) = rest.i64()
             && let Ok(body) = rest.bytes(Reader::i32)
@@ -127,7 +129,8 @@ impl<'a> RecordBatch<'a> {
                 .checked_add(i64::from(last) + 1)
                 .ok_or_else(malformed)
         };
-        let (_leader_epoch, [version]) = (body.i32()?, body.array()?);
+        let _leader_epoch = body.i32()?;
+        let [version] = body.array()?;
         if version < 2 {
             return Ok(RecordBatch {
                 first_offset,
@@ -142,9 +145,14 @@ impl<'a> RecordBatch<'a> {
                 "the batch at offset {first_offset} is damaged"
             )));
         }
-        let (attributes, end_offset) = (body.i16()?, end(body.i32()?)?);
-        let (first_ms, newest_ms, producer) = (body.i64()?, body.i64()?, body.i64()?);
-        let (_producer_epoch, _sequence, count) = (body.i16()?, body.i32()?, body.i32()?);
+        let attributes = body.i16()?;
+        let end_offset = end(body.i32()?)?;
+        let first_ms = body.i64()?;
+        let newest_ms = body.i64()?;
+        let producer = body.i64()?;
+        let _producer_epoch = body.i16()?;
+        let _sequence = body.i32()?;
+        let count = body.i32()?;
         Ok(RecordBatch {
             first_offset,
             end_offset,
@@ -193,8 +201,11 @@ impl<'a> RecordBatch<'a> {
     /// Reads one record, and returns its offset, time and value.
     fn record<'r>(&self, rest: &mut Reader<'r>) -> io::Result<(i64, i64, &'r [u8])> {
         let mut record = Reader(rest.bytes(Reader::varint)?);
-        let (_attributes, later_ms, position) = (record.take(1)?, record.varint()?, record.varint()?);
-        let (_key, value) = (record.bytes(Reader::varint)?, record.bytes(Reader::varint)?);
+        let _attributes = record.take(1)?;
+        let later_ms = record.varint()?;
+        let position = record.varint()?;
+        let _key = record.bytes(Reader::varint)?;
+        let value = record.bytes(Reader::varint)?;
         let offset = self
             .first_offset
             .checked_add(position)
@@ -208,7 +219,8 @@ impl<'a> RecordBatch<'a> {
 }
 
 fn unpack_snappy(packed: &[u8], max_bytes: usize, charge: &mut Charge) -> Result<Vec<u8>, ApiError> {
-    let (mut plain, mut piece) = (Vec::new(), Vec::new());
+    let mut plain = Vec::new();
+    let mut piece = Vec::new();
     let mut add = |block| {
         decompress_snappy(block, max_bytes - plain.len(), &mut piece)?;
         plain.extend_from_slice(&piece);
@@ -254,7 +266,8 @@ mod tests {
     const TWO: &[u8] = b"\x0e\0\0\0\x01\x02a\0\x0e\0\x02\x02\x01\x02b\0";
 
     fn batch(offset: i64, attributes: i16, producer: i64, packed: &[u8]) -> Vec<u8> {
-        let (mut head, mut body) = (Vec::new(), Vec::new());
+        let mut head = Vec::new();
+        let mut body = Vec::new();
         body.put_i16(attributes);
         body.put_i32(1);
         [10, 99, producer]
@@ -271,7 +284,8 @@ mod tests {
     }
 
     fn read(batches: &[Vec<u8>], mut next: i64) -> String {
-        let (records, mut seen) = (Records::new(batches.concat().into(), vec![(7, 0)]), Vec::new());
+        let records = Records::new(batches.concat().into(), vec![(7, 0)]);
+        let mut seen = Vec::new();
         let left = records.read(&mut next, 1_000, &BytesInFlight::new(1 << 20), &mut seen);
         format!("{} -> {next} {:?}", seen.join(" "), left.ok())
     }

@@ -31,10 +31,8 @@ pub(super) async fn log_in(connection: &mut Connection, config: &KafkaConfig) ->
     let password = tokio::fs::read_to_string(config.sasl_password_file.clone().unwrap_or_default()).await;
     let password = password
         .map_err(|error| io::Error::other(format!("can't read kafka.sasl_password_file: {error}")))?;
-    let (user, password) = (
-        &config.sasl_username,
-        password.trim_start_matches('\u{feff}').trim(),
-    );
+    let user = &config.sasl_username;
+    let password = password.trim_start_matches('\u{feff}').trim();
     let mut request = Vec::new();
     put_text(&mut request, config.sasl_mechanism.as_str());
     check(Reader(&connection.call(HANDSHAKE, &request).await?.0).i16()?)?;
@@ -72,11 +70,9 @@ async fn say(connection: &mut Connection, text: &str) -> io::Result<String> {
 fn prove((mac, derivation): Hash, password: &str, first: &str, challenge: &str) -> Option<(String, String)> {
     let mut fields = challenge.split(',');
     let mut field = |name| fields.next()?.strip_prefix(name);
-    let (nonce, salt, iterations) = (
-        field("r=")?,
-        BASE64.decode(field("s=")?).ok()?,
-        field("i=")?.parse().ok()?,
-    );
+    let nonce = field("r=")?;
+    let salt = BASE64.decode(field("s=")?).ok()?;
+    let iterations = field("i=")?.parse().ok()?;
     if !nonce.starts_with(first.split_once(",r=")?.1) || !ITERATIONS.contains(&iterations) {
         return None;
     }
@@ -94,7 +90,8 @@ fn prove((mac, derivation): Hash, password: &str, first: &str, challenge: &str) 
             .to_vec()
     };
     let last = format!("c=biws,r={nonce}");
-    let (all, key) = (format!("{first},{challenge},{last}"), sign(&salted, "Client Key"));
+    let all = format!("{first},{challenge},{last}");
+    let key = sign(&salted, "Client Key");
     let signature = sign(digest::digest(mac.digest_algorithm(), &key).as_ref(), &all);
     let proof: Vec<u8> = key
         .iter()

@@ -41,7 +41,8 @@ pub(crate) fn read(name: &Name, spec: Value, config: &OperatorConfig, secrets: &
     let rules = spec.sections("inhibitRules").into_iter();
     let rules = Value::from_iter(rules.map(|rule| reader.inhibit_rule(rule)));
     fragment.insert("inhibit_rules".into(), rules);
-    let (receivers, intervals) = (spec.sections("receivers"), spec.sections("muteTimeIntervals"));
+    let receivers = spec.sections("receivers");
+    let intervals = spec.sections("muteTimeIntervals");
     if let Some(route) = spec.section("route") {
         fragment.insert("route".into(), reader.route(route, true));
         let receivers = receivers.into_iter().map(|mut receiver| {
@@ -106,7 +107,8 @@ impl Reader<'_> {
                     &format!("expected =, !=, =~ or !~, found {operator:?}"),
                 );
             }
-            let (name, value) = (one.text("name"), one.text("value"));
+            let name = one.text("name");
+            let value = one.text("value");
             one.finish_strictly();
             matcher(&name.unwrap_or_default(), &operator, &value.unwrap_or_default())
         });

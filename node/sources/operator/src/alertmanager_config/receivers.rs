@@ -58,7 +58,8 @@ fn integration(kind: &str, mut fields: Fields<'_>, references: &mut References<'
     }
     for field in PAIRS {
         let pairs = fields.sections(field).into_iter().map(|mut pair| {
-            let (key, value) = (pair.text("key"), pair.text("value"));
+            let key = pair.text("key");
+            let value = pair.text("value");
             pair.finish();
             (key.unwrap_or_default(), value.unwrap_or_default().into())
         });

@@ -62,7 +62,8 @@ impl<D: Destination> Copier<D> {
     /// Keeps the copies up to date. Never returns.
     pub(crate) async fn run(mut self) {
         loop {
-            let (wanted, mut outcome) = (self.wanted.borrow_and_update().clone(), Outcome::default());
+            let wanted = self.wanted.borrow_and_update().clone();
+            let mut outcome = Outcome::default();
             if self.leadership.is_held() && !wanted.uncertain.contains("") {
                 let tenants = wanted.tenants.keys();
                 let copied = join_all(tenants.clone().map(|tenant| self.copy(tenant, &wanted))).await;
@@ -123,7 +124,8 @@ impl<D: Destination> Copier<D> {
         wanted: &Wanted<D::Content>,
         changes: &mut Differences<D::Content>,
     ) -> Result<(), RequestError> {
-        let (config, kind) = (&self.config.operator, D::KIND);
+        let config = &self.config.operator;
+        let kind = D::KIND;
         let watched = &config.watched_namespaces.0;
         let mut namespaces: BTreeSet<String> =
             changes.iter().map(|(name, _)| name.namespace.clone()).collect();

@@ -65,7 +65,8 @@ impl Destination for Dashboards {
     type Content = Files;
 
     fn read(_: &Name, spec: Value, _: &Inputs<'_>) -> Parsed<Files> {
-        let (mut files, mut findings) = (BTreeMap::new(), Findings::default());
+        let mut files = BTreeMap::new();
+        let mut findings = Findings::default();
         let mut unused = Vec::from_iter(
             items(&spec["binary"])
                 .iter()
@@ -85,7 +86,8 @@ impl Destination for Dashboards {
                     findings.errors.push(format!("data.{key}: {what}"));
                 }
                 Ok(dashboard) => {
-                    let (uid, file) = (dashboard.uid(), (json.to_owned(), xxh3_64(json.as_bytes())));
+                    let uid = dashboard.uid();
+                    let file = (json.to_owned(), xxh3_64(json.as_bytes()));
                     if files.insert(uid.to_owned(), file).is_some() {
                         findings
                             .errors
@@ -116,7 +118,8 @@ impl Destination for Dashboards {
         wanted: &Contents<Files>,
     ) -> Result<(Differences<Files>, Problems), ApiError> {
         let known = self.hashes.lock().await.remove(tenant).unwrap_or_default();
-        let (mut hashes, mut copies) = (HashMap::new(), BTreeMap::<Name, BTreeMap<String, u64>>::new());
+        let mut hashes = HashMap::new();
+        let mut copies = BTreeMap::<Name, BTreeMap<String, u64>>::new();
         for summary in self.api.list(tenant).await? {
             let Some(name) = config_map_of(&summary) else {
                 continue;
@@ -144,7 +147,8 @@ impl Destination for Dashboards {
     }
 
     async fn apply(&self, tenant: &str, changes: Differences<Files>) -> Result<Problems, ApiError> {
-        let (changes, mut stored) = (BTreeMap::from_iter(changes), HashMap::new());
+        let changes = BTreeMap::from_iter(changes);
+        let mut stored = HashMap::new();
         // All deletions come first, so that a dashboard can move to another ConfigMap.
         for summary in self.api.list(tenant).await? {
             let owner = config_map_of(&summary);

@@ -46,9 +46,11 @@ impl Destination for Fragments {
     }
 
     async fn apply(&self, tenant: &str, changes: Differences<String>) -> Result<Problems, ApiError> {
-        let (mut changes, mut problems) = (changes.into_iter().peekable(), Problems::new());
+        let mut changes = changes.into_iter().peekable();
+        let mut problems = Problems::new();
         while changes.peek().is_some() {
-            let (mut some, mut bytes) = (BTreeMap::new(), 0);
+            let mut some = BTreeMap::new();
+            let mut bytes = 0;
             while let Some((name, text)) = changes.next_if(|_| bytes < REQUEST_BYTES) {
                 bytes += text.as_ref().map_or(0, |text| text.len());
                 some.insert(name.to_string(), text.as_deref().cloned());

@@ -53,7 +53,8 @@ impl Destination for Rules {
                 file
             })
         });
-        let (mut groups, mut findings) = (Vec::new(), Findings::default());
+        let mut groups = Vec::new();
+        let mut findings = Findings::default();
         // Lines and columns are left out, because users never see this generated text.
         match file {
             Ok(file) => {

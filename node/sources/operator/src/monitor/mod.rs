@@ -216,7 +216,8 @@ fn shared_keys(spec: &mut Fields<'_>) -> Keys {
 }
 
 fn read_job(job: &Keys, config: &Config, may_name_files: bool) -> Result<(FedJob, Vec<String>), Vec<String>> {
-    let (interval, timeout) = (config.operator.scrape_interval, config.operator.scrape_timeout);
+    let interval = config.operator.scrape_interval;
+    let timeout = config.operator.scrape_timeout;
     let global = json!({
         "scrape_interval": format!("{}ms", interval.as_millis()),
         "scrape_timeout": format!("{}ms", timeout.min(interval).as_millis()),

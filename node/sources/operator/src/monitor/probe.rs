@@ -26,9 +26,12 @@ pub(super) fn read(spec: &mut Fields<'_>, context: &mut Context<'_>) -> (Option<
         ];
         Vec::from_iter(job.into_iter().chain(of_target).chain(to_prober))
     };
-    let (mut listed, mut ingress, mut selection) = (None, None, None);
+    let mut listed = None;
+    let mut ingress = None;
+    let mut selection = None;
     if let Some(mut targets) = spec.section("targets") {
-        (listed, ingress) = (targets.section("staticConfig"), targets.section("ingress"));
+        listed = targets.section("staticConfig");
+        ingress = targets.section("ingress");
         targets.finish();
     }
     if let Some(mut listed) = listed {

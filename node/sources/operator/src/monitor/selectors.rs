@@ -24,7 +24,8 @@ pub(super) fn of_ingresses(ingress: &mut Fields<'_>, context: &Context<'_>) -> S
 
 /// Reads which Services a ServiceMonitor selects, or which pods a PodMonitor does.
 pub(super) fn of_endpoints(spec: &mut Fields<'_>, kind: Kind, context: &Context<'_>) -> Selection {
-    let (mut role, config) = (Resource::Pod, context.config);
+    let mut role = Resource::Pod;
+    let config = context.config;
     if kind == Kind::ServiceMonitor {
         let uses_slices = choice(spec, "serviceDiscoveryRole", ["Endpoints", "EndpointSlice"]);
         role = if uses_slices.unwrap_or(config.endpoint_slices) {
@@ -66,10 +67,13 @@ fn choice(fields: &mut Fields<'_>, key: &str, [first, second]: [&str; 2]) -> Opt
 }
 
 fn namespaces(spec: &mut Fields<'_>, needs_no_watch: Option<&str>, context: &Context<'_>) -> Namespaces {
-    let (Owner { tenant, is_trusted }, config) = (context.owner, context.config);
-    let (mut names, mut is_any) = (Vec::new(), false);
+    let Owner { tenant, is_trusted } = context.owner;
+    let config = context.config;
+    let mut names = Vec::new();
+    let mut is_any = false;
     if let Some(mut selector) = spec.section("namespaceSelector") {
-        (names, is_any) = (selector.texts("matchNames"), selector.flag("any") == Some(true));
+        names = selector.texts("matchNames");
+        is_any = selector.flag("any") == Some(true);
         selector.finish();
     }
     match (is_any, is_trusted) {
@@ -78,7 +82,8 @@ fn namespaces(spec: &mut Fields<'_>, needs_no_watch: Option<&str>, context: &Con
         _ if names.is_empty() => names.push(context.name.namespace.clone()),
         _ => {}
     }
-    let (key, watched) = ("namespaceSelector.matchNames", &config.watched_namespaces.0);
+    let key = "namespaceSelector.matchNames";
+    let watched = &config.watched_namespaces.0;
     for name in &names {
         if !is_trusted && config.tenant_of(name) != Some(tenant) {
             spec.error(key, &format!("{name:?} is no namespace of this tenant; only monitors in operator.trusted_namespaces may select it"));
@@ -107,10 +112,8 @@ fn requirements(mut selector: Fields<'_>) -> Vec<Requirement> {
         }
     }
     for mut term in selector.sections("matchExpressions") {
-        let (key, operator) = (
-            term.text("key").unwrap_or_default(),
-            term.text("operator").unwrap_or_default(),
-        );
+        let key = term.text("key").unwrap_or_default();
+        let operator = term.text("operator").unwrap_or_default();
         let values: BTreeSet<String> = term.texts("values").into_iter().collect();
         match (operator.as_str(), values.is_empty()) {
             _ if key.is_empty() => term.error("key", "expected the name of a label"),

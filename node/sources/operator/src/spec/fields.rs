@@ -161,7 +161,8 @@ fn with_snake_case_keys(entries: Keys) -> Keys {
 
 /// The key for a field, as `api_url` for `apiURL`, and `http_sd_configs` for `httpSDConfigs`.
 pub(crate) fn snake_case(field: &str) -> String {
-    let (letters, mut key) = (Vec::from_iter(field.chars()), String::new());
+    let letters = Vec::from_iter(field.chars());
+    let mut key = String::new();
     for (at, letter) in letters.iter().enumerate() {
         let ends_word = at > 0 && !letters[at - 1].is_ascii_uppercase();
         let ends_abbreviation = at > 0 && letters.get(at + 1).is_some_and(char::is_ascii_lowercase);

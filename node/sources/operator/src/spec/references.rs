@@ -197,10 +197,8 @@ impl<'a> References<'a> {
 
     /// The value that a name and a key refer to.
     fn value(&mut self, mut reference: Fields<'_>, kind: SourceKind) -> Option<String> {
-        let (name, key) = (
-            reference.text("name").unwrap_or_default(),
-            reference.text("key").unwrap_or_default(),
-        );
+        let name = reference.text("name").unwrap_or_default();
+        let key = reference.text("key").unwrap_or_default();
         // Programs in Go write an empty reference where there is none.
         if name.is_empty() && key.is_empty() {
             return None;

@@ -77,7 +77,8 @@ impl AlertmanagerDiscovery {
 
     /// Returns what the sources have found so far. This relabels every target, which may take long.
     pub fn found(&mut self) -> FoundAlertmanagers {
-        let (mut found, mut unusable) = (FoundAlertmanagers::default(), Vec::new());
+        let mut found = FoundAlertmanagers::default();
+        let mut unusable = Vec::new();
         let updates = self
             .updates
             .iter_mut()

@@ -54,7 +54,8 @@ pub struct HttpClient {
 impl HttpClient {
     pub(crate) fn read(fields: &mut Fields<'_>, reading: &Reading) -> HttpClient {
         let diagnostics = fields.diagnostics();
-        let (mut has_keys, mut may_read) = (false, true);
+        let mut has_keys = false;
+        let mut may_read = true;
         let config = HttpConfig::take(fields, |key, node| {
             has_keys = true;
             rewrite(
@@ -170,7 +171,9 @@ impl HttpClient {
     #[inline]
     async fn client(&self) -> Result<&Client, Error> {
         let client = self.client.get_or_try_init(async || {
-            let (config, folder, socket) = (self.config.clone(), self.folder.clone(), self.socket.clone());
+            let config = self.config.clone();
+            let folder = self.folder.clone();
+            let socket = self.socket.clone();
             let make = move || match socket {
                 Some(path) => Client::over_socket(&path),
                 None => Client::new(&config, &folder),

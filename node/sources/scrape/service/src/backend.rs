@@ -129,7 +129,8 @@ impl Backend for ClusterBackend {
         let pace = interval.map_or(Pace::Prompt, Pace::AfterIdle);
         let fill = move |limits: &DecodeLimits, batch: &mut Batch| match samples {
             Samples::Request(request) => decode(request, limits, batch),
-            Samples::Values(all) => (all.iter())
+            Samples::Values(all) => all
+                .iter()
                 .try_for_each(|one| batch.push_list(&one.series, (one.time_ms, &one.values), limits)),
         };
         Some(self.write(key, fill, Some(term), pace).boxed())

@@ -202,7 +202,8 @@ impl Scraping {
 
     /// The problems with the configuration as a whole, and with Alertmanagers.
     fn own_problems(&self, tenant: &str) -> Vec<String> {
-        let (node, of_alertmanagers) = (self.peers.own(), self.alertmanagers.list(tenant).problems);
+        let node = self.peers.own();
+        let of_alertmanagers = self.alertmanagers.list(tenant).problems;
         let named = of_alertmanagers
             .iter()
             .map(|problem| format!("{ALERTING}node {node}: {problem}"));

@@ -217,7 +217,8 @@ impl Sampler {
 
     /// Makes the next scrape store its metadata.
     pub(crate) fn resend_metadata(&mut self) {
-        (self.reads_metadata, self.metadata_hash) = (true, 0);
+        self.reads_metadata = true;
+        self.metadata_hash = 0;
     }
 
     /// Adds the report series, with `up` last. The duration is left out, because it is written separately to claim the

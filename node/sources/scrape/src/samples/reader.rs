@@ -62,7 +62,8 @@ impl Sampler {
             keeps_classic: false,
         };
         let error = exposition.and_then(|exposition| reader.read(&exposition)).err();
-        let (mut scrape, layout) = (reader.scrape, reader.layout);
+        let mut scrape = reader.scrape;
+        let layout = reader.layout;
         self.layout = layout.filter(|_| error.is_none());
         if error.is_some() {
             scrape = Scrape {
@@ -112,7 +113,8 @@ impl Reader<'_> {
             .as_ref()
             .and_then(|last| self.read_values(last, &body, format))
         {
-            (self.scrape, self.layout) = (scrape, last);
+            self.scrape = scrape;
+            self.layout = last;
             return Ok(());
         }
         let has_layout = self.collector.is_none() && body.len() <= SMALL_BODY_BYTES;
@@ -158,7 +160,8 @@ impl Reader<'_> {
 
     /// Decides which forms of histograms are stored. The target's labels take precedence over the job's keys.
     fn choose_histograms(&mut self, format: ExpositionFormat) -> ExpositionFormat {
-        let (own, settings) = (self.sampler.target.histograms, &self.sampler.job.settings);
+        let own = self.sampler.target.histograms;
+        let settings = &self.sampler.job.settings;
         self.keeps_classic = own
             .classic_too
             .unwrap_or(settings.always_scrape_classic_histograms);
@@ -234,7 +237,8 @@ impl Reader<'_> {
     ) -> Result<(), ExpositionError> {
         self.scrape.scraped += 1;
         self.check_size().map_err(refused)?;
-        let (sampler, scrape) = (&mut *self.sampler, &mut self.scrape);
+        let sampler = &mut *self.sampler;
+        let scrape = &mut self.scrape;
         // Nobody sees this error, because the exposition is read again.
         let not_small = || ExpositionError::Refused(String::new());
         if self.only_small && scrape.samples.bytes() > SMALL_SAMPLES_BYTES {

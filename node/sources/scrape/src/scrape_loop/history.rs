@@ -17,7 +17,8 @@ const LOOKBACK_MS: i64 = 300_000;
 
 impl ScrapeLoop {
     pub(super) async fn load_last_cycle(&mut self, limit: Duration) -> Result<(), StoreError> {
-        let (up, now_ms) = (self.target.series(UP), self.shared.backend.now_ms());
+        let up = self.target.series(UP);
+        let now_ms = self.shared.backend.now_ms();
         let span_ms = (now_ms - 4 * self.target.interval_ms - LOOKBACK_MS, now_ms);
         let found = self.read(&up, span_ms, limit).await?;
         let Some(mut last) = found.into_iter().find(|stored| stored.labels == up) else {
@@ -36,7 +37,8 @@ impl ScrapeLoop {
             }
         }
         if Some(last.time_ms) != self.last_ms {
-            (self.last_ms, self.live) = (is_alive(&last).then_some(last.time_ms), None);
+            self.last_ms = is_alive(&last).then_some(last.time_ms);
+            self.live = None;
         }
         Ok(())
     }
@@ -78,8 +80,10 @@ impl ScrapeLoop {
             .target
             .labels
             .filter(|name| name == b"job" || name == b"instance");
-        let (kept, last_ms) = (self.target.series(KEPT), self.last_ms.unwrap_or(until_ms));
-        let (from_ms, to_ms) = (last_ms.min(until_ms), last_ms.max(until_ms));
+        let kept = self.target.series(KEPT);
+        let last_ms = self.last_ms.unwrap_or(until_ms);
+        let from_ms = last_ms.min(until_ms);
+        let to_ms = last_ms.max(until_ms);
         let found = self.read(&origin, (from_ms, to_ms), limit).await?;
         let is_of_other = found
             .iter()

@@ -116,7 +116,9 @@ impl ScrapeLoop {
                 if mutant!("stale_markers_at_handover") {
                     Box::pin(self.end_series(term)).await;
                 }
-                (self.sampler, self.last_ms, self.live) = (None, None, None);
+                self.sampler = None;
+                self.last_ms = None;
+                self.live = None;
             }
         }
         self.shared
@@ -190,7 +192,8 @@ impl ScrapeLoop {
             node: shared.options.node,
             ..LastScrape::default()
         };
-        let (key, end_ms) = (self.key.clone(), cycle_ms + self.target.interval_ms);
+        let key = self.key.clone();
+        let end_ms = cycle_ms + self.target.interval_ms;
         let taken_over = watch::Sender::new(false);
         // The next owner fills only the cycle that is open when it begins. One that is over by then has to be finished here.
         let watching = async {

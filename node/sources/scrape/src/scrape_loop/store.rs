@@ -51,7 +51,8 @@ impl ScrapeLoop {
     ) -> Result<bool, StoreError> {
         let takeover = || async { taken_over.subscribe().wait_for(|is| *is).await.is_ok() };
         self.shared.backend.admit().map_err(StoreError::Backend)?;
-        let (cycle_ms, began) = (outcome.time_ms, Instant::now());
+        let cycle_ms = outcome.time_ms;
+        let began = Instant::now();
         // The previous owner may still be finishing the cycle before, whose series decide which ones end in this cycle.
         let follows_late_cycle =
             self.live.is_none() && self.last_ms == Some(cycle_ms - 2 * self.target.interval_ms);
@@ -59,7 +60,8 @@ impl ScrapeLoop {
         let took = began.elapsed();
         // A random jitter below a microsecond makes two claims differ even where clocks are coarse.
         outcome.duration_seconds = (took + Duration::from_nanos(rand::random_range(0..1_000))).as_secs_f64();
-        (outcome.up, outcome.samples) = (scrape.error.is_none(), scrape.scraped as u64);
+        outcome.up = scrape.error.is_none();
+        outcome.samples = scrape.scraped as u64;
 
         let claim = Values::of(cycle_ms, [(&self.key.claim, outcome.duration_seconds)]);
         let grace = self.grace();
@@ -102,7 +104,8 @@ impl ScrapeLoop {
                 tracing::warn!(url = self.target.shown_url, %error, "series that ended in a failover got no stale markers");
             }
         }
-        (self.last_ms, self.live) = (Some(cycle_ms), Some(scrape.live));
+        self.last_ms = Some(cycle_ms);
+        self.live = Some(scrape.live);
         if matches!(scrape.error, Some(ScrapeError::SampleLimit { .. })) {
             self.shared.metrics.exceeded_sample_limit.inc();
         }
@@ -179,7 +182,8 @@ impl ScrapeLoop {
         scrape_took: Duration,
         live: &HashSet<Labels>,
     ) -> Result<(), StoreError> {
-        let (up, before_ms) = (self.target.series(UP), cycle_ms - self.target.interval_ms);
+        let up = self.target.series(UP);
+        let before_ms = cycle_ms - self.target.interval_ms;
         // The owner of the previous cycle began before this cycle, scrapes about as long as this node, and may wait for
         // an abandoned claim.
         let wait_ms = (scrape_took + self.grace() + 2 * POLL_INTERVAL).as_millis() as i64;

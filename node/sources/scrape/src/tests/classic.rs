@@ -24,7 +24,9 @@ fn stored(keys: &str, format: ExpositionFormat, pages: &[impl AsRef<[u8]>]) -> S
         let mut words: Vec<String> = own.map(|label| label.value.clone()).collect();
         words.extend(series.samples.iter().map(|sample| sample.value.to_string()));
         for it in &series.histograms {
-            let (bounds, counts, sum) = (&it.custom_values, &it.positive_counts, it.sum.unwrap());
+            let bounds = &it.custom_values;
+            let counts = &it.positive_counts;
+            let sum = it.sum.unwrap();
             let from = it.positive_spans.first().map_or(0, |span| span.offset);
             words.push(format!("{bounds:?} {from}:{counts:?} {sum}"));
             words.extend((it.timestamp != 9).then(|| format!("@{}", it.timestamp)));
@@ -98,11 +100,10 @@ fn the_series_of_a_histogram_become_one() {
 fn keys_and_labels_say_which_forms_are_stored() {
     let label =
         |name, value| format!("relabel_configs: [{{target_label: __{name}__, replacement: '{value}'}}]");
-    let (classic, native) = ("h_bucket 1.0 1 | h_count 2", "h [1.0] 0:[1.0, 1.0] 0");
-    let (both, rename) = (
-        format!("{classic} | {native}"),
-        "{source_labels: [__name__], regex: h, target_label: __name__, replacement: i}",
-    );
+    let classic = "h_bucket 1.0 1 | h_count 2";
+    let native = "h [1.0] 0:[1.0, 1.0] 0";
+    let both = format!("{classic} | {native}");
+    let rename = "{source_labels: [__name__], regex: h, target_label: __name__, replacement: i}";
     for (keys, expected) in [
         (String::new(), classic),
         (label("convert_classic_histograms_to_nhcb", true), native),

@@ -63,7 +63,8 @@ fn sampler(keys: &str) -> Sampler {
 
 #[test]
 fn from_the_third_scrape_on_only_values_are_read() {
-    let (mut sampler, mut before) = (sampler(""), Arc::<HashSet<Labels>>::default());
+    let mut sampler = sampler("");
+    let mut before = Arc::<HashSet<Labels>>::default();
     for number in 1..6 {
         let page = format!("# TYPE a gauge\na {number}\na 0\nup 1\nb{{x=\"1\"}} 2\n");
         let live = scrape(&mut sampler, &page, number, &before).live;
@@ -80,7 +81,9 @@ proptest! {
         end in select(&["", "\n", "\n# EOF"][..]),
         changes in vec((0..12_usize, select(LINES), 0..8_u8, any::<i64>()), 30),
     ) {
-        let (mut lines, mut warm, mut cold) = (lines, sampler(keys), sampler(keys));
+        let mut lines = lines;
+        let mut warm = sampler(keys);
+        let mut cold = sampler(keys);
         let mut before = Arc::<HashSet<Labels>>::default();
         for (number, (position, line, chance, time_ms)) in changes.into_iter().enumerate() {
             if position < lines.len() {

@@ -43,10 +43,8 @@ fn target(job: &Job) -> Arc<Target> {
 
 /// The samples of a request, as a node reads them.
 fn decode(request: &[u8]) -> Vec<Stored> {
-    let (mut batch, limits) = (
-        quorate_ingest::Batch::new(),
-        quorate_ingest::DecodeLimits::DEFAULT,
-    );
+    let mut batch = quorate_ingest::Batch::new();
+    let limits = quorate_ingest::DecodeLimits::DEFAULT;
     quorate_ingest::decode_write_request(request, &limits, &mut batch).unwrap();
     let samples = batch.iter().map(|series| {
         let mut bytes = Vec::new();

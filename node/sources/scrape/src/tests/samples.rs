@@ -28,7 +28,8 @@ pub(super) fn last_scrape(
     pages: &[impl AsRef<[u8]>],
 ) -> (Sampler, Scrape) {
     let job = read(keys).unwrap().jobs.remove(0);
-    let (mut sampler, mut scrape) = (Sampler::new(job.clone(), target(&job)), Scrape::default());
+    let mut sampler = Sampler::new(job.clone(), target(&job));
+    let mut scrape = Scrape::default();
     for page in pages {
         let page = gzipped(page.as_ref(), format, 500);
         scrape = sampler.read(Ok(page), 9, &scrape.live, &OPTIONS);
@@ -253,7 +254,8 @@ fn native_histograms_get_as_coarse_as_the_job_says() {
             format,
             std::slice::from_ref(&page),
         );
-        let (request, mut batch) = (scrape.samples.all().concat(), quorate_ingest::Batch::new());
+        let request = scrape.samples.all().concat();
+        let mut batch = quorate_ingest::Batch::new();
         let limits = quorate_ingest::DecodeLimits::DEFAULT;
         quorate_ingest::decode_write_request(&request, &limits, &mut batch).unwrap();
         let found = match batch.get(0).and_then(|series| series.histograms().next()) {

@@ -63,7 +63,8 @@ impl Backend for Node {
             self.1.lock().writes_ms.push(self.now_ms());
             let takes = self.1.lock().write_takes;
             sleep(takes).await;
-            let (mut store, mut is_conflict) = (self.1.lock(), false);
+            let mut store = self.1.lock();
+            let mut is_conflict = false;
             for Stored {
                 labels,
                 time_ms,
@@ -161,7 +162,8 @@ impl World {
     }
 
     async fn with_job(keys: &str) -> World {
-        let (store, began) = (Arc::<Mutex<Store>>::default(), Instant::now());
+        let store = Arc::<Mutex<Store>>::default();
+        let began = Instant::now();
         let scrapers =
             ['a', 'b'].map(|name| Scraper::new(Arc::new(Node(name, store.clone(), began)), OPTIONS));
         let world = World(store, scrapers);
@@ -370,7 +372,8 @@ fn with_equal_job(keys: &str) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn equal_targets_of_two_jobs_keep_their_own_cycles_and_series_in_a_failover() {
-    let (world, both) = (World::new().await, with_equal_job("sample_limit: 1"));
+    let world = World::new().await;
+    let both = with_equal_job("sample_limit: 1");
     let config = read(&both).unwrap();
     let targets = [0, 1].map(|at| target(&config.jobs[at]).moved(at == 1));
     let cycles = |target: &Target| -> Vec<(i64, String)> {
@@ -411,10 +414,8 @@ async fn equal_targets_of_two_jobs_keep_their_own_cycles_and_series_in_a_failove
 async fn a_new_job_ends_no_series_of_an_equal_target() {
     let world = World::new().await;
     world.run("a", 1).await;
-    let (target, last_ms) = (
-        target(&read(JOB).unwrap().jobs[0]),
-        *world.0.lock().writers.keys().last().unwrap(),
-    );
+    let target = target(&read(JOB).unwrap().jobs[0]);
+    let last_ms = *world.0.lock().writers.keys().last().unwrap();
     for name in ["m", crate::samples::KEPT] {
         world.0.lock().samples.insert((target.series(name), last_ms), 1.0);
     }

@@ -106,11 +106,9 @@ async fn serve(change: impl FnOnce(&mut Config)) -> Served {
     let mut config = Config::default();
     config.sockets.tenant = "team".into();
     change(&mut config);
-    let (fake, metrics, stop) = (
-        Arc::new(Writes::default()),
-        Metrics::new(&config),
-        CancellationToken::new(),
-    );
+    let fake = Arc::new(Writes::default());
+    let metrics = Metrics::new(&config);
+    let stop = CancellationToken::new();
     let sockets = Sockets::bind(Arc::new(config), Arc::new(Tls::none()))
         .await
         .unwrap();

@@ -56,7 +56,8 @@ async fn a_connection_is_not_read_while_the_cluster_can_not_store() {
     let served = serve_syslog().await;
     let outage = served.begin_outage();
     let mut stream = TcpStream::connect(served.address).await.unwrap();
-    let (message, mut sent_bytes) = (format!("<13>{}\n", "x".repeat(9_995)), 0);
+    let message = format!("<13>{}\n", "x".repeat(9_995));
+    let mut sent_bytes = 0;
     while let Ok(written) = tokio::time::timeout(
         Duration::from_millis(500),
         stream.write(&message.as_bytes()[sent_bytes % 10_000..]),
@@ -102,7 +103,8 @@ async fn each_datagram_is_stored_or_counted() {
     let served = serve_syslog().await;
     let outage = served.begin_outage();
     let udp = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    let (message, mut sent) = (format!("<13>two lines\n{}", "x".repeat(60_000)), 0);
+    let message = format!("<13>two lines\n{}", "x".repeat(60_000));
+    let mut sent = 0;
     while served.drops("overloaded") == 0 {
         for _ in 0..50 {
             udp.send_to(message.as_bytes(), served.address).await.unwrap();
@@ -146,7 +148,8 @@ async fn a_node_that_stops_closes_its_side_and_stores_what_is_on_its_way() {
 #[tokio::test]
 async fn an_idle_connection_is_closed_and_other_protocols_are_refused() {
     let served = serve(|config| {
-        (config.sockets.syslog_listen, config.sockets.idle_timeout) = (ANY_PORT, Duration::from_millis(200));
+        config.sockets.syslog_listen = ANY_PORT;
+        config.sockets.idle_timeout = Duration::from_millis(200);
     })
     .await;
     for start in [&b"POST / HTTP/1.1\r\n\r\n<13>a\n"[..], b"\x16\x03\x01\n"] {

@@ -57,7 +57,8 @@ fn run_all(args: &PromqltestArgs) -> anyhow::Result<()> {
 }
 
 fn run_spread(args: &PromqltestArgs, settings: &Settings, spread: Spread) -> anyhow::Result<()> {
-    let (mut passed, mut failed) = (0, 0);
+    let mut passed = 0;
+    let mut failed = 0;
     for file in &args.files {
         let outcomes = match run_file(file, spread, settings) {
             Ok(outcomes) => outcomes,

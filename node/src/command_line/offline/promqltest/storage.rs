@@ -221,8 +221,10 @@ struct OneShard<'s>(&'s Shard);
 
 impl Source for OneShard<'_> {
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
-        let (limits, needs) = (SelectLimits::default(), request.hints.needs);
-        let (start_ms, end_ms) = (request.start_ms, request.end_ms);
+        let limits = SelectLimits::default();
+        let needs = request.hints.needs;
+        let start_ms = request.start_ms;
+        let end_ms = request.end_ms;
         let mut selected = self
             .0
             .select_needed(TENANT, request.matchers, (start_ms, end_ms), needs, &limits)

@@ -99,7 +99,8 @@ impl<'q, W: Worker<'q>> Ahead<'q, W> {
 
     /// Computes the next series on all threads, if enough work is left.
     fn compute_ahead(&mut self, steps: usize) -> Result<(), EvalError> {
-        let (threads, left) = (self.workers.len(), self.cursors.len());
+        let threads = self.workers.len();
+        let left = self.cursors.len();
         if threads < 2 || self.work < WORK_OF_SERIES || self.work.saturating_mul(left) < WORK_FOR_THREADS {
             return Ok(());
         }

@@ -22,7 +22,8 @@ pub(super) fn invalid_quantile(ctx: &Context<'_>, phi: f64, span: Span) {
 
 /// Warns of a ratio of `limit_ratio` outside of [-1, 1]. `max` is the value that is used instead.
 pub(super) fn invalid_ratio(ctx: &Context<'_>, ratio: f64, max: f64, span: Span) {
-    let (got, max) = (format_number(ratio), format_number(max));
+    let got = format_number(ratio);
+    let max = format_number(max);
     let message = format!("ratio value should be between -1 and 1, got {got}, capping to {max}");
     ctx.warn(message, span);
 }
@@ -46,7 +47,8 @@ pub(super) fn possible_non_counter(ctx: &Context<'_>, name: &str, span: Span) {
 /// Adds an info about a counter whose total is scored instead of its rate.
 pub(super) fn possible_counter(ctx: &Context<'_>, call: &Call, name: &str) {
     if COUNTER_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
-        let (function, name) = (call.func.name, quote(name.as_bytes()));
+        let function = call.func.name;
+        let name = quote(name.as_bytes());
         ctx.info(
             format!("metric might be a counter, apply rate before {function}: {name}"),
             call.span,

@@ -73,7 +73,8 @@ impl Bits {
     pub(super) fn clear(&mut self) {
         let used = self.used();
         self.words[used].fill(0);
-        (self.first, self.end) = (usize::MAX, 0);
+        self.first = usize::MAX;
+        self.end = 0;
     }
 
     #[inline]
@@ -85,7 +86,8 @@ impl Bits {
     #[inline]
     pub(super) fn add(&mut self, word: usize, mask: u64) {
         if self.words[word] == 0 {
-            (self.first, self.end) = (self.first.min(word), self.end.max(word + 1));
+            self.first = self.first.min(word);
+            self.end = self.end.max(word + 1);
         }
         self.words[word] |= mask;
     }

@@ -70,7 +70,8 @@ mod tests {
 
     /// Checks each shifted window against a search. Returns how many there were.
     fn shifted(timestamps: &[i64], step_ms: i64, range_ms: i64) -> usize {
-        let (mut even, mut shifts) = (Even::new(step_ms), 0);
+        let mut even = Even::new(step_ms);
+        let mut shifts = 0;
         let mut before = (0, 0, 0);
         for end_ms in (0..timestamps.len() as i64).map(|step| 3 + step * step_ms) {
             let first = timestamps.partition_point(|t| *t <= end_ms - range_ms);

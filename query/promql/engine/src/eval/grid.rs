@@ -248,7 +248,8 @@ mod tests {
             at_ms in proptest::option::weighted(0.1, 0i64..5_000),
             offset_ms in -300i64..300,
         ) {
-            let (grid, times) = (Grid::range(0, 4_000, step_ms, 5_000).unwrap(), Times { at_ms, offset_ms });
+            let grid = Grid::range(0, 4_000, step_ms, 5_000).unwrap();
+            let times = Times { at_ms, offset_ms };
             let timestamps = Vec::from_iter(timestamps);
             let near: Vec<usize> = grid.steps_near(times, &timestamps, (back_ms, ahead_ms)).flatten().collect();
             prop_assert!(near.is_sorted_by(|a, b| a < b));

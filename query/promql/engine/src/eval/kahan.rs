@@ -90,7 +90,8 @@ impl Mean {
         if !self.incremental {
             let (sum, compensation) = add(value, self.value, self.compensation);
             if !sum.is_infinite() {
-                (self.value, self.compensation) = (sum, compensation);
+                self.value = sum;
+                self.compensation = compensation;
                 return;
             }
             self.incremental = true;
@@ -122,9 +123,11 @@ impl Mean {
                 return;
             }
         }
-        let (own, other) = (self.to_incremental(), other.to_incremental());
+        let own = self.to_incremental();
+        let other = other.to_incremental();
         let count = own.count + other.count;
-        let (own_part, other_part) = (own.count / count, other.count / count);
+        let own_part = own.count / count;
+        let other_part = other.count / count;
         let (value, compensation) = add(
             other_part * other.value,
             own_part * own.value,

@@ -151,7 +151,8 @@ impl Charge<'_> {
     pub(super) fn release(&mut self) {
         give_back(&self.memory.bytes, self.bytes);
         give_back(&self.memory.samples, self.samples);
-        (self.bytes, self.samples) = (0, 0);
+        self.bytes = 0;
+        self.samples = 0;
     }
 }
 

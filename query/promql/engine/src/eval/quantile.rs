@@ -152,7 +152,8 @@ mod tests {
             phi in 0.0..=1.0,
         ) {
             let mut sliding = SlidingQuantile::default();
-            let (mut start, mut end) = (0, 0);
+            let mut start = 0;
+            let mut end = 0;
             for (forward, more) in moves {
                 end = (end + more).min(values.len());
                 start = (start + forward).min(end);

@@ -112,9 +112,12 @@ impl<'q> Worker<'q> for Instants<'q> {
             .grid
             .steps_near(self.times, timestamps, (self.lookback_ms, 0));
         if self.take == Take::Value && samples.histograms.is_empty() {
-            let (grid, times, lookback_ms) = (self.grid, self.times, self.lookback_ms);
+            let grid = self.grid;
+            let times = self.times;
+            let lookback_ms = self.lookback_ms;
             let values = &samples.values[..timestamps.len()];
-            let (mut even, mut is_recent) = (Even::new(grid.shift_ms(times)), false);
+            let mut even = Even::new(grid.shift_ms(times));
+            let mut is_recent = false;
             for steps in near {
                 even.skip();
                 out.fill(steps, |step| {
@@ -138,7 +141,8 @@ impl<'q> Worker<'q> for Instants<'q> {
             let Some(latest) = past.checked_sub(1) else {
                 continue;
             };
-            let (timestamp_ms, value) = (timestamps[latest], samples.values[latest]);
+            let timestamp_ms = timestamps[latest];
+            let value = samples.values[latest];
             if timestamp_ms <= reference_ms.saturating_sub(self.lookback_ms) || is_stale(value) {
                 continue;
             }

@@ -144,7 +144,8 @@ impl<T: Default> Sparse<T> {
     /// value. The others get the default.
     #[inline]
     pub(super) fn run_mut(&mut self, run: &Range<usize>) -> (&mut [T], u64) {
-        let (word, mask) = (run.start / 64, mask_of(run));
+        let word = run.start / 64;
+        let mask = mask_of(run);
         let at = self.find(word).unwrap_or_else(|at| self.add_block(at, word));
         let had = self.blocks[at].present & mask;
         if had != mask {
@@ -265,7 +266,8 @@ mod tests {
     proptest! {
         #[test]
         fn it_holds_what_a_map_would(runs in proptest::collection::vec((0usize..700, 1usize..65), 0..40)) {
-            let (mut sparse, mut map) = (Sparse::<usize>::default(), BTreeMap::new());
+            let mut sparse = Sparse::<usize>::default();
+            let mut map = BTreeMap::new();
             for (number, (first, length)) in runs.into_iter().enumerate() {
                 let run = first..(first + length).min(first / 64 * 64 + 64);
                 let (values, had) = sparse.run_mut(&run);

@@ -63,7 +63,8 @@ impl<'q> Vector<'q> {
         if self.labels.is_sorted() {
             return Ok(self);
         }
-        let (mut all, mut column) = (Vec::new(), Column::new(memory, steps)?);
+        let mut all = Vec::new();
+        let mut column = Column::new(memory, steps)?;
         for labels in std::mem::take(&mut self.labels) {
             self.next(&mut column)?;
             all.push((labels, Packed::of(memory, &column)?));

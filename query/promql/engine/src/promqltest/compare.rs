@@ -24,7 +24,8 @@ fn almost_equal(a: f64, b: f64) -> bool {
     if (a.is_nan() && b.is_nan()) || a == b {
         return true;
     }
-    let (sum, difference) = (a.abs() + b.abs(), (a - b).abs());
+    let sum = a.abs() + b.abs();
+    let difference = (a - b).abs();
     if a == 0.0 || b == 0.0 || sum < f64::MIN_POSITIVE {
         return difference < EPSILON * f64::MIN_POSITIVE;
     }
@@ -87,7 +88,8 @@ fn check_annotations(expect: &Expect, query: &str, got: &Evaluated) -> Result<()
             .map(|annotation| annotation.render(query))
             .collect()
     };
-    let (warnings, infos) = (texts(&got.warnings), texts(&got.infos));
+    let warnings = texts(&got.warnings);
+    let infos = texts(&got.infos);
     ensure!(
         !expect.no_warning || warnings.is_empty(),
         "unexpected warnings {warnings:?}"
@@ -167,7 +169,8 @@ fn check_value(expected: &DescribedValue, value: f64, histogram: Option<&Histogr
 
 /// Compares two histograms without their empty buckets. Only the counts may differ, and only by rounding.
 fn check_histogram(expected: &Histogram, has_hint: bool, found: &Histogram) -> Result<()> {
-    let (mut expected, mut found) = (expected.clone(), found.clone());
+    let mut expected = expected.clone();
+    let mut found = found.clone();
     expected.compact();
     found.compact();
     let all_equal =

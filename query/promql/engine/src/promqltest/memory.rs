@@ -21,7 +21,8 @@ struct Series {
 impl Series {
     /// Adds the sample at `index` of `columns`, and replaces any sample with the same time.
     fn insert(&mut self, columns: &SampleColumns, index: usize) {
-        let (time_ms, value) = (columns.timestamps[index], columns.values[index]);
+        let time_ms = columns.timestamps[index];
+        let value = columns.values[index];
         match self.timestamps.binary_search(&time_ms) {
             Ok(at) => {
                 self.values[at] = value;

@@ -264,7 +264,9 @@ fn read_eval(line: usize, head: &str, body: &[&str]) -> Result<Eval> {
             let (start, rest) = word(keyword(rest, "from")?);
             let (end, rest) = word(keyword(rest, "to")?);
             let (step, query) = word(keyword(rest, "step")?);
-            let (start, end, step) = (duration(start)?, duration(end)?, duration(step)?);
+            let start = duration(start)?;
+            let end = duration(end)?;
+            let step = duration(step)?;
             (EvalTime::Range { start, end, step }, query)
         }
         other => bail!("unknown kind of evaluation {other:?}"),

@@ -57,10 +57,8 @@ fn read_item(item: &str, out: &mut Vec<Option<i64>>) -> Result<()> {
         .skip(1)
         .find(|(_, next)| matches!(next, '+' | '-'));
     let (first, step) = described.split_at(sign.map_or(described.len(), |(at, _)| at));
-    let (first, step) = (
-        signed_ms(first)?,
-        if step.is_empty() { 0 } else { signed_ms(step)? },
-    );
+    let first = signed_ms(first)?;
+    let step = if step.is_empty() { 0 } else { signed_ms(step)? };
     let offsets = (0..=repeats).map(|repeat| Some(first + step * repeat as i64));
     out.extend(offsets);
     Ok(())

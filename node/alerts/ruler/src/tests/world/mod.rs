@@ -252,7 +252,8 @@ impl World {
     /// Lets leaders fail the given number of times, and waits until everything has calmed down.
     pub(super) async fn fail_leaders(&self, failures: usize) {
         self.state.lock().steps_left = 20;
-        let (began, mut failed) = (Instant::now(), 0);
+        let began = Instant::now();
+        let mut failed = 0;
         // A storm uses up the steps of many leaders.
         while failed < failures || began.elapsed().as_millis() < u128::from(2 * PERIOD_MS.unsigned_abs()) {
             sleep(Duration::from_secs(1)).await;
@@ -336,7 +337,8 @@ impl World {
     }
 
     pub(super) async fn put_rules(&self, tenant: &str, rules: &str) {
-        let (namespace, group) = ("rules".to_owned(), super::group(rules));
+        let namespace = "rules".to_owned();
+        let group = super::group(rules);
         self.message(tenant, RulerRequest::PutRules { namespace, group })
             .await
             .unwrap();
@@ -453,7 +455,8 @@ impl World {
     /// Begins or ends the failures of leaders.
     pub(super) fn let_leaders_fail(&self, may_fail: bool) {
         let mut state = self.state.lock();
-        (state.is_calm, state.steps_left) = (!may_fail, 20);
+        state.is_calm = !may_fail;
+        state.steps_left = 20;
     }
 
     /// Waits until all nodes run and are well, and one of them leads.
@@ -619,7 +622,8 @@ impl State {
     fn lead(&mut self, node: usize) {
         self.leader = Some(node);
         self.term += 1;
-        let (term, node) = (self.term, node as u64);
+        let term = self.term;
+        let node = node as u64;
         self.elected.send_replace(Election { term, node });
     }
 

@@ -11,7 +11,8 @@ use crate::advise::run::NAME;
 pub(super) fn readings(dashboard: &Dashboard) -> (Vec<Reading>, Reading) {
     let queries = dashboard.queries();
     let variables = Variables::new(&queries.variables);
-    let (mut readings, mut shared) = (Vec::new(), Reading::default());
+    let mut readings = Vec::new();
+    let mut shared = Reading::default();
     for label in &queries.added_labels {
         shared.label(label, &variables);
     }
@@ -38,7 +39,9 @@ pub(super) fn readings(dashboard: &Dashboard) -> (Vec<Reading>, Reading) {
         };
         if query.is_foreign {
             // The braces of LogQL select no metrics. Names still count, as an unknown plugin may speak PromQL.
-            (reading.selections).retain(|(selection, _)| matches!(selection, Selection::Name(_)));
+            reading
+                .selections
+                .retain(|(selection, _)| matches!(selection, Selection::Name(_)));
         }
         readings.push(reading);
     }

@@ -115,7 +115,10 @@ impl Mentions {
             .map_err(|error| ApiError::new(ErrorCode::Internal, format!("{}: {error}", quoted(uid))))?;
         let user = format!("the dashboard {} ({uid})", quoted(parsed.title())).into();
         let (readings, shared) = dashboard::readings(&parsed);
-        (readings.iter().chain([&shared])).try_for_each(|reading| self.add(&user, reading, &shared))
+        readings
+            .iter()
+            .chain([&shared])
+            .try_for_each(|reading| self.add(&user, reading, &shared))
     }
 
     fn add_templates(&mut self, parsed: &ParsedRule) -> Result<(), ApiError> {
@@ -203,7 +206,8 @@ impl Uses {
         rules: &Rules,
         names: &BTreeSet<String>,
     ) -> Result<Uses, ApiError> {
-        let (mut mentions, deadline) = (Mentions::of_web_ui(), run.caller.deadline);
+        let mut mentions = Mentions::of_web_ui();
+        let deadline = run.caller.deadline;
         off_worker(true, || {
             rules
                 .all
@@ -211,7 +215,9 @@ impl Uses {
                 .try_for_each(|parsed| mentions.add_templates(parsed))
         })?;
         let reading = mentions.read_dashboards(api, &run.caller.tenant);
-        (tokio::time::timeout_at(deadline.into(), reading).await).map_err(|_| too_slow())??;
+        tokio::time::timeout_at(deadline.into(), reading)
+            .await
+            .map_err(|_| too_slow())??;
         let (mut uses, selectors) = off_worker(true, || Uses::of(mentions, names, deadline))?;
         for (selector, of_selector) in selectors {
             match run.values(NAME, vec![selector], run.now_ms - DAY_MS).await {

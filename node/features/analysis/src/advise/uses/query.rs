@@ -128,7 +128,8 @@ impl Reading {
                 self.labels.insert(ANY.into());
             } else if has_reference(written) {
                 // A variable may hold several labels, or whole matchers.
-                (self.labels).extend(tokens(&label).iter().filter_map(text_of).map(str::to_owned));
+                self.labels
+                    .extend(tokens(&label).iter().filter_map(text_of).map(str::to_owned));
             }
             self.labels.insert(label);
         }
@@ -142,10 +143,13 @@ impl Reading {
         variables: &Variables<'_>,
         may_sum: bool,
     ) -> usize {
-        let (mut found, mut conditions, mut at) = (Vec::new(), Vec::new(), start);
+        let mut found = Vec::new();
+        let mut conditions = Vec::new();
+        let mut at = start;
         if let Token::Word(word) = tokens[at] {
             at += 1;
-            let is_called = (tokens.get(at))
+            let is_called = tokens
+                .get(at)
                 .is_some_and(|next| *next == Token::Sign('(') || is_among(next, &GROUPING[..2]));
             found = self.word(word, variables);
             if is_called {
@@ -262,7 +266,9 @@ fn pattern(value: &str, op: MatchOp) -> Option<String> {
         MatchOp::Eq => regex_syntax::escape(part),
         _ => part.to_owned(),
     });
-    (value.contains(char::is_alphanumeric)).then(|| Vec::from_iter(parts).join("(?:.*)"))
+    value
+        .contains(char::is_alphanumeric)
+        .then(|| Vec::from_iter(parts).join("(?:.*)"))
 }
 
 fn selection(name: &str, op: MatchOp) -> Selection {
@@ -287,7 +293,9 @@ fn names(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<Selecti
 /// Returns what a selector may read if its metric name is absent or unknown. If only a variable of unknown value
 /// narrows it, the result is the metrics for the values saved in the dashboard's file, plus unknown others.
 fn without_name(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<Selection> {
-    let (mut certain, mut saved, mut negative) = (Vec::new(), Vec::new(), Vec::new());
+    let mut certain = Vec::new();
+    let mut saved = Vec::new();
+    let mut negative = Vec::new();
     let mut has_unknown = false;
     for &Condition { label, op, value } in conditions {
         let matcher = |op: MatchOp, value: &str| {
@@ -328,7 +336,8 @@ fn is_summed(mut before: &[Token<'_>], mut after: &[Token<'_>]) -> bool {
         (before, after)
         && is_among(function, &ADDITIVE)
     {
-        (before, after) = (earlier, later);
+        before = earlier;
+        after = later;
     }
     let ([earlier @ .., Token::Sign('(')], [Token::Sign(')'), ..]) = (before, after) else {
         return false;

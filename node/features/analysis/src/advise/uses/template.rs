@@ -29,7 +29,8 @@ pub(super) fn readings(template: &str) -> Vec<Reading> {
 
 /// Returns the code between `{{` and `}}` without its strings, and those strings.
 fn actions(mut template: &str) -> (String, Vec<String>) {
-    let (mut code, mut strings) = (String::new(), Vec::new());
+    let mut code = String::new();
+    let mut strings = Vec::new();
     while let Some((_, action)) = template.split_once("{{") {
         template = action;
         if action.trim_start_matches(['-', ' ']).starts_with("/*") {
@@ -54,7 +55,8 @@ fn actions(mut template: &str) -> (String, Vec<String>) {
 /// there.
 fn with_gaps(string: &str) -> String {
     let is_joint = |sign: char| sign == '_' || sign == ':';
-    let (mut query, mut signs) = (String::new(), string.chars());
+    let mut query = String::new();
+    let mut signs = string.chars();
     query.extend(string.starts_with(is_joint).then_some(ANY));
     while let Some(sign) = signs.next() {
         match sign {

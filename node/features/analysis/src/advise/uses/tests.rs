@@ -168,7 +168,8 @@ fn a_short_fixed_range_needs_its_samples() {
 
 #[test]
 fn queries_count_wherever_the_file_has_them() {
-    let (loki, target) = (json!({"type": "loki"}), json!([{"expr": "a", "hide": true}]));
+    let loki = json!({"type": "loki"});
+    let target = json!([{"expr": "a", "hide": true}]);
     for (file, expected) in [
         (
             json!({"panels": [{"type": "row", "collapsed": true, "panels": [{"targets": target}]}]}),

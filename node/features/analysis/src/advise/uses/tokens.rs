@@ -22,7 +22,8 @@ pub(super) enum Token<'q> {
 
 pub(super) fn tokens(mut query: &str) -> Vec<Token<'_>> {
     const MATCHES: [MatchOp; 4] = [MatchOp::Re, MatchOp::Nre, MatchOp::Ne, MatchOp::Eq];
-    let (mut tokens, mut has_strings) = (Vec::new(), true);
+    let mut tokens = Vec::new();
+    let mut has_strings = true;
     loop {
         query = query.trim_start();
         let Some(first) = query.chars().next() else {

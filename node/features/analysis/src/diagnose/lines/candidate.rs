@@ -125,10 +125,8 @@ fn has_word(text: &str, word: &str) -> bool {
 
 /// The patterns that have risen, the likeliest cause first.
 pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candidate<'a>> {
-    let (mut services_of, mut novelties) = (
-        HashMap::<&str, BTreeSet<&str>>::new(),
-        HashMap::<&str, BTreeSet<usize>>::new(),
-    );
+    let mut services_of = HashMap::<&str, BTreeSet<&str>>::new();
+    let mut novelties = HashMap::<&str, BTreeSet<usize>>::new();
     // At the start of the history, every pattern looks new.
     let settled = (history.first + history.earliest) / 2 + 1..history.earliest;
     for one in history.patterns {
@@ -144,7 +142,8 @@ pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candid
         }
     }
     let candidate = |pattern: &'a LinePattern| {
-        let (rise, service) = (history.rise(pattern)?, service_of(pattern));
+        let rise = history.rise(pattern)?;
+        let service = service_of(pattern);
         let lower = pattern.pattern.to_lowercase();
         let has_failed_reason = FAILED_REASONS.iter().any(|reason| lower.contains(reason));
         let is_symptom = has_failed_reason || has_failed_status(&pattern.pattern);

@@ -81,7 +81,8 @@ async fn count(
     max_lines: f64,
     warnings: &mut Vec<String>,
 ) -> Result<Option<Counted>, ApiError> {
-    let (end_ms, own_steps) = (grid.end_ms(), grid.len as i64);
+    let end_ms = grid.end_ms();
+    let own_steps = grid.len as i64;
     // Step 0 must not begin before 1970.
     if end_ms < own_steps * grid.step_ms {
         return Ok(None);
@@ -161,7 +162,9 @@ fn query_within(
 ) -> String {
     let cost = |volume: &Volume| volume.lines / if is_serious(&volume.level) { 10.0 } else { 1.0 };
     volumes.order_by(|one, other| cost(other).total_cmp(&cost(one)));
-    let (mut query, mut left, mut names) = (streams.to_owned(), total(&volumes), Vec::new());
+    let mut query = streams.to_owned();
+    let mut left = total(&volumes);
+    let mut names = Vec::new();
     for Volume {
         service,
         level,

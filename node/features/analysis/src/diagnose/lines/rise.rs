@@ -78,7 +78,9 @@ fn deviations(before: u64, after: u64, exposure: f64) -> f64 {
 
 impl<'a> History<'a> {
     pub(super) fn of(counted: &'a Counted, grid: Grid, time_ms: i64) -> History<'a> {
-        let (patterns, start_ms, step_ms) = (&counted.patterns[..], counted.start_ms, grid.step_ms);
+        let patterns = &counted.patterns[..];
+        let start_ms = counted.start_ms;
+        let step_ms = grid.step_ms;
         let steps = ((grid.end_ms() - start_ms) / step_ms) as usize;
         let step_of = |time_ms: i64| (((time_ms - start_ms) / step_ms).max(0) as usize).min(steps - 1);
         let change = step_of(time_ms);
@@ -122,13 +124,16 @@ impl<'a> History<'a> {
             });
         }
         let (onset, before) = self.onset(pattern, end)?;
-        let (after, past, length) = (pattern.lines - before, onset - self.first, end - onset);
+        let after = pattern.lines - before;
+        let past = onset - self.first;
+        let length = end - onset;
         let exposure = length as f64 / past as f64;
         if deviations(before, after, exposure) < MIN_DEVIATIONS {
             return None;
         }
         let growth = self.growth(pattern, onset..end);
-        let (expected, width) = (before as f64 * exposure * growth, length.min(past));
+        let expected = before as f64 * exposure * growth;
+        let width = length.min(past);
         let peak =
             busiest(&self.counts(pattern)[self.first..onset], width) as f64 * length as f64 / width as f64;
         let deviations = deviations(before, after, exposure * growth);

@@ -173,7 +173,8 @@ async fn a_notification_begins_with_its_doubts() {
     let mut world = world();
     world.gauge("lag{pod=\"a\"}", 0.1, since(-78, |_| 60.0));
     world.rule("Behind", "lag > 5", &["pod=\"a\""]);
-    let (diagnoser, alert) = (world.diagnoser(), labels("{alertname=\"Behind\"}"));
+    let diagnoser = world.diagnoser();
+    let alert = labels("{alertname=\"Behind\"}");
     let text = diagnoser
         .summarize(caller(Duration::from_secs(60)), alert)
         .await

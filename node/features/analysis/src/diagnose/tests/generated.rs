@@ -64,10 +64,12 @@ impl Injected {
     /// Returns the seconds that the fault adds to a request of `service`, and the share of those requests that it makes
     /// fail.
     fn effect(&self, service: usize, second: i64) -> (f64, f64) {
-        let (mut at, mut size) = (Some(self.service), self.size);
+        let mut at = Some(self.service);
+        let mut size = self.size;
         while let Some(callee) = at.filter(|at| *at != service) {
             // Only some of a caller's requests reach the callee.
-            (at, size) = (SERVICES[callee].1, size * 0.6);
+            at = SERVICES[callee].1;
+            size = size * 0.6;
         }
         match self.fault {
             _ if at.is_none() || !self.during.contains(&second) => (0.0, 0.0),
@@ -106,9 +108,11 @@ impl Shop {
         if mean > 20.0 {
             return (mean + mean.sqrt() * self.normal()).round().max(0.0);
         }
-        let (mut count, mut product) = (0.0, self.random.unit());
+        let mut count = 0.0;
+        let mut product = self.random.unit();
         while product > (-mean).exp() {
-            (count, product) = (count + 1.0, product * self.random.unit());
+            count = count + 1.0;
+            product = product * self.random.unit();
         }
         count
     }
@@ -118,7 +122,8 @@ impl Shop {
         // Half of the services never fail by themselves, so their counter of errors appears with the first one.
         let usual_errors = if service.is_multiple_of(2) { 0.002 } else { 0.0 };
         let usual_latency = if service < FIRST_LEAF { 0.1 } else { 0.03 };
-        let (mut totals, mut garbage) = ([0.0; 4], self.random.unit());
+        let mut totals = [0.0; 4];
+        let mut garbage = self.random.unit();
         let mut rows = Vec::new();
         for (nth, traffic) in self.world.samples.clone().zip(self.traffic.clone()) {
             let second = nth * interval_s;
@@ -160,7 +165,8 @@ impl Shop {
             }
             rows.push(row);
         }
-        let (job, first) = (SERVICES[service].0, self.world.samples.start);
+        let job = SERVICES[service].0;
+        let first = self.world.samples.start;
         let names = [
             "up{",
             "requests_total{code=\"200\",",
@@ -230,7 +236,8 @@ fn incident(setting: Setting, run: u64) -> (World, String, i64, &'static str) {
         _ => {}
     }
     shop.faults.extend((injected.size > 0.0).then_some(injected));
-    let (born, replaced) = (-shop.minutes(8.0, 30.0), 1 + shop.random.below(7) as usize);
+    let born = -shop.minutes(8.0, 30.0);
+    let replaced = 1 + shop.random.below(7) as usize;
     for service in 0..SERVICES.len() {
         let rollout = -shop.minutes(1.0, 15.0);
         for pod in 0..2 {

@@ -59,7 +59,8 @@ async fn the_culprit_leads_its_callers_at_any_interval() {
             "{interval_s} s: {:#?}",
             queries(&diagnosis)
         );
-        let (first, subject) = (&diagnosis.changes[0], diagnosis.subject.as_ref().unwrap());
+        let first = &diagnosis.changes[0];
+        let subject = diagnosis.subject.as_ref().unwrap();
         assert!(
             first.correlation > 0.95 && first.before < 0.04 && is_near(first.after, 0.42),
             "{first:?}"
@@ -226,7 +227,8 @@ async fn histograms_and_summaries_are_quantiles_and_means() {
     }
     world.counter("rpc_duration_sum{job=\"summary\"}", 0.05, step(1.0, 30.0));
     world.counter("rpc_duration_count{job=\"summary\"}", 0.0, |_| 10.0);
-    let (mut samples, mut counts) = (SampleColumns::new(), [0.0; 2]);
+    let mut samples = SampleColumns::new();
+    let mut counts = [0.0; 2];
     for nth in world.samples.clone() {
         counts[usize::from(nth >= 0)] += 10.0;
         let histogram = Histogram {

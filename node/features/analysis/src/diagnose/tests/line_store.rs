@@ -46,7 +46,8 @@ impl LineApi for LineStore {
             }
             self.failure.clone().map_or(Ok(()), Err)?;
             let query = parse_lines(&search.query, false).unwrap();
-            let (filter, window) = (query.filter(), search.steps.window);
+            let filter = query.filter();
+            let window = search.steps.window;
             let mut counter = PatternCounter::new(&query, search.steps, usize::MAX).unwrap();
             for lines in self.lines.chunks(100) {
                 let selected = lines

@@ -18,10 +18,8 @@ const AFTER: Range<i64> = 0..300;
 
 /// Logs a line every `period_s` seconds. `#` becomes a number.
 fn log(world: &mut World, (service, level): (&str, &str), seconds: Range<i64>, period_s: usize, text: &str) {
-    let (stream, metadata) = (
-        format!("service_name={service}"),
-        format!("detected_level={level}"),
-    );
+    let stream = format!("service_name={service}");
+    let metadata = format!("detected_level={level}");
     for second in seconds.step_by(period_s) {
         // Of the lines of one second, those that are added later are newer.
         let time_ms = (ONSET_MS + second * 1_000) as u64;
@@ -168,7 +166,8 @@ async fn lines_that_cannot_be_read_are_a_warning_and_a_tenant_without_any_is_not
     );
 
     world.lines.hangs = true;
-    let (diagnoser, params) = (world.diagnoser(), params(Subject::Time(ONSET_MS)));
+    let diagnoser = world.diagnoser();
+    let params = params(Subject::Time(ONSET_MS));
     let diagnosis = diagnoser
         .diagnose(caller(Duration::from_secs(3)), params)
         .await

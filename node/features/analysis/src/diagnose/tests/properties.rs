@@ -61,7 +61,8 @@ proptest! {
         let mut world = World::new(15, -20..20);
         let names = ["x", "y", "a_total", "h_bucket{le=\"1\"}", "h_bucket{le=\"+Inf\"}", "h_sum"];
         for (name, steps) in names.into_iter().zip(all) {
-            let (mut samples, mut time_ms) = (SampleColumns::new(), world.time_ms(-20));
+            let mut samples = SampleColumns::new();
+            let mut time_ms = world.time_ms(-20);
             for (step_ms, value) in steps {
                 time_ms += step_ms;
                 samples.push(time_ms, value);

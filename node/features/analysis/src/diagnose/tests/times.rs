@@ -69,7 +69,8 @@ async fn the_start_of_a_young_gauge_does_not_hide_its_step() {
 async fn a_rollout_does_not_hide_the_step_of_a_sum_or_of_one_pod() {
     let mut world = world();
     for (nth, replaced) in [-60, -50, -40].into_iter().enumerate() {
-        let (old, new) = (format!("old{nth}"), format!("new{nth}"));
+        let old = format!("old{nth}");
+        let new = format!("new{nth}");
         world.pod("api", &old, -999..replaced + 4);
         world.pod("api", &new, replaced..99);
         let until_replaced = |at| if at < replaced + 4 { 50.0 } else { NONE };

@@ -50,7 +50,8 @@ pub(super) fn since(first: i64, value: impl Fn(i64) -> f64 + Copy) -> impl Fn(i6
 }
 
 pub(super) fn query(query: &str) -> Subject {
-    let (query, time_ms) = (query.to_owned(), ONSET_MS);
+    let query = query.to_owned();
+    let time_ms = ONSET_MS;
     Subject::Query { query, time_ms }
 }
 

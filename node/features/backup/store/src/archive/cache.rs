@@ -142,7 +142,8 @@ impl DiskCache {
         if file.write_all_at(bytes, offset).is_err() {
             return false;
         }
-        let (checksum, mut state) = (crc32c::crc32c(bytes), self.state.lock());
+        let checksum = crc32c::crc32c(bytes);
+        let mut state = self.state.lock();
         let is_kept = state
             .segments
             .iter()
@@ -205,7 +206,8 @@ mod tests {
 
     #[test]
     fn it_keeps_the_newest_frames_within_its_size_and_gives_way_to_the_node() {
-        let (dir, headroom) = (tempfile::tempdir().unwrap(), Arc::new(AtomicU64::new(1 << 30)));
+        let dir = tempfile::tempdir().unwrap();
+        let headroom = Arc::new(AtomicU64::new(1 << 30));
         let cache = cache(&dir, &headroom);
         for frame in 0..200 {
             assert!(cache.put(([0; 16], frame), &[frame as u8; 500], false));
@@ -225,7 +227,8 @@ mod tests {
     #[test]
     fn a_damaged_frame_is_a_miss() {
         let dir = tempfile::tempdir().unwrap();
-        let (cache, key) = (cache(&dir, &Arc::new(AtomicU64::new(1 << 30))), ([0; 16], 0));
+        let cache = cache(&dir, &Arc::new(AtomicU64::new(1 << 30)));
+        let key = ([0; 16], 0);
         cache.put(key, b"rows", false);
         cache.state.lock().segments[0].file.write_all_at(b"x", 1).unwrap();
         assert_eq!((cache.get(&key), cache.has(&key)), (None, false));

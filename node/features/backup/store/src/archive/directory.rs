@@ -38,9 +38,11 @@ pub(super) struct OpenDirectory {
 
 impl OpenDirectory {
     pub(super) fn of(stored: &StoredDirectory) -> OpenDirectory {
-        let (mut starts, mut frames) = (Directory::default(), Vec::new());
+        let mut starts = Directory::default();
+        let mut frames = Vec::new();
         for (object, (_, layout)) in stored.objects.iter().enumerate() {
-            let (mut sealed, mut rows) = (0..FIRST_FRAME_AT, 0..0);
+            let mut sealed = 0..FIRST_FRAME_AT;
+            let mut rows = 0..0;
             for (number, (frame, value_bytes)) in (0..).zip(&layout.frames) {
                 sealed = sealed.end..sealed.end + frame.sealed_bytes;
                 rows = rows.end..rows.end + frame.rows_bytes;

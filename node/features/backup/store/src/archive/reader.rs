@@ -441,7 +441,9 @@ impl Shared {
         let Some(first) = run.places().first() else {
             return Ok(Vec::new());
         };
-        let (path, run, shared) = (&run.directory.objects[first.object].0.path(), &run, &*self);
+        let path = &run.directory.objects[first.object].0.path();
+        let run = &run;
+        let shared = &*self;
         let mut rows = self
             .request(path, |store| shared.read_frames(store, path, run))
             .await?;
@@ -460,7 +462,8 @@ impl Shared {
         run: &FrameRun,
     ) -> Result<Vec<Bytes>, StoreError> {
         let places = run.places();
-        let (first, last) = (&places[0], &places[places.len() - 1]);
+        let first = &places[0];
+        let last = &places[places.len() - 1];
         let range = first.sealed.start..last.sealed.end;
         let sealed = store.backend.get_range(path, range.clone()).await?;
         self.counters.read_bytes.fetch_add(sealed.len() as u64, Relaxed);

@@ -127,8 +127,10 @@ impl BackupStore {
     }
 
     async fn read_back(&self, object: ObjectRef) -> Result<Checked, StoreError> {
-        let (path, keys) = (object.path(), self.keys.clone());
-        let (sealed, place) = (self.backend.get(&path).await?, self.backend.place(&path));
+        let path = object.path();
+        let keys = self.keys.clone();
+        let sealed = self.backend.get(&path).await?;
+        let place = self.backend.place(&path);
         let object = ObjectRef {
             bytes: sealed.len() as u64,
             ..object

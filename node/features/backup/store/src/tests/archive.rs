@@ -157,7 +157,8 @@ async fn an_item_shares_the_objects_of_a_backup_and_mends_a_damaged_one() {
 
 #[tokio::test]
 async fn a_store_that_is_away_is_not_taken_for_a_loss() {
-    let (fixture, other) = (Fixture::new(), Fixture::new());
+    let fixture = Fixture::new();
+    let other = Fixture::new();
     let (item, _) = upload(&fixture.writable().await, &[rows(1)]).await;
     other.writable().await;
     let away = StoreUrl::Directory(fixture.dir.path().join("unmounted"));
@@ -173,10 +174,8 @@ async fn a_store_that_is_away_is_not_taken_for_a_loss() {
 async fn the_collector_keeps_items_for_as_long_as_a_backup_names_them() {
     let fixture = Fixture::new();
     let store = fixture.writable().await;
-    let (kept, replaced) = (
-        upload(&store, &[rows(1)]).await.0,
-        upload(&store, &[rows(2)]).await.0,
-    );
+    let kept = upload(&store, &[rows(1)]).await.0;
+    let replaced = upload(&store, &[rows(2)]).await.0;
     name(&store, START_MS, (&[], &[kept, replaced]), &check(Recheck::NONE)).await;
     for hour in 1..4 {
         name(
@@ -239,7 +238,8 @@ async fn a_lost_object_is_reported_and_spoils_no_backup() {
 
 #[tokio::test]
 async fn a_backup_to_a_copy_brings_the_items_there() {
-    let (fixture, other) = (Fixture::new(), Fixture::new());
+    let fixture = Fixture::new();
+    let other = Fixture::new();
     let store = fixture.writable().await;
     let item = upload(&store, &[rows(1), rows(2)]).await.0;
     let copy = store.open_copy(&other.config, &other.url).await.unwrap();

@@ -17,7 +17,9 @@ async fn copy(
 
 #[tokio::test]
 async fn a_copy_sends_only_what_is_missing_and_refuses_another_store() {
-    let (source, target, other) = (Fixture::new(), Fixture::new(), Fixture::new());
+    let source = Fixture::new();
+    let target = Fixture::new();
+    let other = Fixture::new();
     let store = source.writable().await;
     let written = back_up(&store, START_MS, &[1, 2], Recheck::NONE).await.unwrap();
     let backups = [BackupId(START_MS)];
@@ -45,8 +47,10 @@ async fn a_copy_sends_only_what_is_missing_and_refuses_another_store() {
 
 #[tokio::test]
 async fn a_deleted_backup_that_is_copied_back_stays() {
-    let (own, offsite) = (Fixture::new(), Fixture::new());
-    let (store, first) = (own.writable().await, [BackupId(START_MS)]);
+    let own = Fixture::new();
+    let offsite = Fixture::new();
+    let store = own.writable().await;
+    let first = [BackupId(START_MS)];
     for time_ms in [START_MS, START_MS + 1] {
         back_up(&store, time_ms, &[1], Recheck::NONE).await.unwrap();
     }
@@ -95,7 +99,8 @@ async fn a_copy_takes_all_but_the_object_that_is_damaged() {
 
 #[tokio::test]
 async fn a_copy_changes_the_key_only_of_a_store_without_an_owner() {
-    let (own, offsite) = (Fixture::new(), Fixture::new());
+    let own = Fixture::new();
+    let offsite = Fixture::new();
     let store = own.writable().await;
     let backups = three_backups(&store).await;
     copy(&store, &offsite, &backups, Recheck::NONE).await.unwrap();
@@ -109,7 +114,8 @@ async fn a_copy_changes_the_key_only_of_a_store_without_an_owner() {
 
 #[tokio::test]
 async fn a_copy_follows_deletions_except_of_what_is_held_there() {
-    let (own, offsite) = (Fixture::new(), Fixture::new());
+    let own = Fixture::new();
+    let offsite = Fixture::new();
     let store = own.writable().await;
     let backups = three_backups(&store).await;
     copy(&store, &offsite, &backups, Recheck::NONE).await.unwrap();
@@ -146,12 +152,15 @@ async fn a_copy_follows_deletions_except_of_what_is_held_there() {
 
 #[tokio::test]
 async fn deletions_go_neither_to_a_clusters_store_nor_to_a_newer_copy() {
-    let (own, older, newer) = (Fixture::new(), Fixture::new(), Fixture::new());
+    let own = Fixture::new();
+    let older = Fixture::new();
+    let newer = Fixture::new();
     let store = own.writable().await;
     let backups = three_backups(&store).await;
     copy(&store, &older, &backups[..1], Recheck::NONE).await.unwrap();
     copy(&store, &newer, &backups, Recheck::NONE).await.unwrap();
-    let (older, newer) = (older.open().await.unwrap(), newer.open().await.unwrap());
+    let older = older.open().await.unwrap();
+    let newer = newer.open().await.unwrap();
 
     assert!(matches!(
         newer.pass_deletions_on(&store).await,

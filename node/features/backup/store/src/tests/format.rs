@@ -85,7 +85,8 @@ proptest! {
         fields in prop::collection::vec((prop::collection::vec(any::<u8>(), 0..30), 0..200_000_usize), 0..6),
         cut in any::<prop::sample::Index>(),
     ) {
-        let (keys, mut rows) = (Keys::new([7; 32]), Rows::default());
+        let keys = Keys::new([7; 32]);
+        let mut rows = Rows::default();
         let fields: Vec<_> = fields.into_iter().map(|(key, length)| (key, vec![length as u8; length])).collect();
         fields.iter().for_each(|(key, value)| rows.push(key, value));
         let object = rows.seal(&keys, "a", [2; 32]).unwrap();

@@ -10,7 +10,8 @@ async fn the_collector_deletes_only_what_no_backup_has_named_for_a_day() {
     let [.., newest] = three_backups(&store).await;
     let foreign = fixture.dir.path().join("store/objects/1/notes.txt");
     std::fs::write(&foreign, "not ours").unwrap();
-    let (zero, moment) = (Duration::ZERO, Duration::from_millis(1));
+    let zero = Duration::ZERO;
+    let moment = Duration::from_millis(1);
     let steps = [
         (zero, (0, 0)),
         (DAY, (1, 0)),
@@ -112,7 +113,8 @@ async fn manifests_show_where_a_history_ends() {
     // A recovery, and then disks that were set back.
     for (at, log_index) in (1..).zip([4, 9, 5, 20]) {
         let mut next = manifest(START_MS + at, index);
-        (next.cluster, next.groups[0].log_index) = ("c/1.2".into(), log_index);
+        next.cluster = "c/1.2".into();
+        next.groups[0].log_index = log_index;
         store.commit(&next).await.unwrap();
     }
     for _ in 0..3 {

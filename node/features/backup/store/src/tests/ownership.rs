@@ -24,8 +24,11 @@ async fn a_store_has_one_owner() {
 
 #[tokio::test]
 async fn lost_headers_come_back_only_from_the_stores_own_key() {
-    let (fixture, copy, other) = (Fixture::new(), Fixture::new(), Fixture::new());
-    let (store, foreign) = (fixture.writable().await, other.writable().await);
+    let fixture = Fixture::new();
+    let copy = Fixture::new();
+    let other = Fixture::new();
+    let store = fixture.writable().await;
+    let foreign = other.writable().await;
     let open_by = |header| BackupStore::open_by_header(&fixture.config, &fixture.url, header);
     let lose = |names: &[&str]| {
         for name in names {

@@ -91,7 +91,8 @@ impl<'a> Flat<'a> {
     /// Adds the panels of a layout. The recursion is safe because the parser bounds the depth.
     fn add(&mut self, layout: &'a Value, around: &Around<'a>) {
         let spec = &layout["spec"];
-        let (rows, tabs) = (list(&spec["rows"]), list(&spec["tabs"]));
+        let rows = list(&spec["rows"]);
+        let tabs = list(&spec["tabs"]);
         for row in rows {
             self.add_section(&row["spec"], row["spec"]["collapse"] == true, around);
         }
@@ -132,7 +133,8 @@ impl<'a> Flat<'a> {
         let has_row = !(self.panels.is_empty() && around.title.is_empty() && around.repeat.is_empty());
         let place = json!({"x": 0, "y": self.top, "w": COLUMNS, "h": 1});
         self.top += u64::from(has_row);
-        let (mut panels, mut bottom) = (Vec::new(), self.top);
+        let mut panels = Vec::new();
+        let mut bottom = self.top;
         for (at, item) in list(&layout["spec"]["items"]).iter().enumerate() {
             if item["kind"] == "GridLayoutRow" {
                 continue;
@@ -191,7 +193,8 @@ fn automatic_place(grid: &Value, at: u64) -> ([u64; 4], Option<u64>) {
         "custom" => number(&grid["rowHeight"]).unwrap_or(320),
         _ => 320,
     };
-    let (height, edge) = (pixels.div_ceil(ROW_PX), |column: u64| column * COLUMNS / columns);
+    let height = pixels.div_ceil(ROW_PX);
+    let edge = |column: u64| column * COLUMNS / columns;
     let column = at % columns;
     (
         [

@@ -48,7 +48,8 @@ fn transformation(step: &Value) -> Value {
 /// Converts a panel, without its position on the grid.
 pub(super) fn panel(element: &Value) -> Value {
     let spec = &element["spec"];
-    let (data, visualisation) = (&spec["data"]["spec"], &spec["vizConfig"]);
+    let data = &spec["data"]["spec"];
+    let visualisation = &spec["vizConfig"];
     let mut panel = object(&data["queryOptions"]);
     for key in [
         "id",
@@ -86,7 +87,8 @@ pub(super) fn panel(element: &Value) -> Value {
         for (key, value) in keys {
             panel[key] = value.clone();
         }
-        (panel["type"], panel["options"]) = (old["autoMigrateFrom"].clone(), Value::Null);
+        panel["type"] = old["autoMigrateFrom"].clone();
+        panel["options"] = Value::Null;
     }
     without_nulls(panel)
 }
@@ -150,7 +152,8 @@ pub(super) fn annotation(given: &Value) -> Value {
     layer["datasource"] = source_of(&spec["query"], spec);
     layer["target"] = spec["query"]["spec"].clone();
     if spec["builtIn"] == true {
-        (layer["builtIn"], layer["type"]) = (1.into(), "dashboard".into());
+        layer["builtIn"] = 1.into();
+        layer["type"] = "dashboard".into();
     }
     without_nulls(layer)
 }

@@ -62,7 +62,8 @@ impl Filter {
     }
 
     fn wants(&self, routed: &DispatchedAlert) -> bool {
-        let (silenced, inhibited) = (!routed.silenced_by.is_empty(), routed.inhibited_by.is_some());
+        let silenced = !routed.silenced_by.is_empty();
+        let inhibited = routed.inhibited_by.is_some();
         let any_receiver = self.receiver.is_none() && self.labelled.is_none();
         (self.active || silenced || inhibited)
             && (self.silenced || !silenced)

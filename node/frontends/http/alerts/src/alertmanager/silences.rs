@@ -88,7 +88,8 @@ async fn stored(app: &App, call: &RulerCall) -> Result<BTreeMap<String, Silence>
 pub(crate) async fn all(State(app): State<App>, request: Request) -> Response {
     let all = async {
         let call = RulerCall::read_for_list(&app, request).await?;
-        let (params, now_ms) = (call.params()?, app.clock.now_ms());
+        let params = call.params()?;
+        let now_ms = app.clock.now_ms();
         let silences = stored(&app, &call).await?;
         let list = off_worker(true, move || show_all(&params, &silences, now_ms))?;
         call.charge_list(&app, list)

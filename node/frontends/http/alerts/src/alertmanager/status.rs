@@ -143,7 +143,8 @@ fn read_receivers(text: &str) -> Vec<Receiver> {
     let nodes = Fields::of(&root, &diagnostics).list("receivers");
     let read = |node: &Node| {
         let mut fields = Fields::of(node, &diagnostics);
-        let (name, mut labels) = (fields.text("name"), fields.map("labels"));
+        let name = fields.text("name");
+        let mut labels = fields.map("labels");
         labels.insert("name".to_owned(), name.clone());
         Receiver { name, labels }
     };

@@ -108,7 +108,8 @@ pub(crate) async fn preview(State(app): State<App>, request: Request) -> JsonRes
     if rules.is_empty() {
         return Err(ApiError::new(ErrorCode::BadData, "the group has no alerting rule").into());
     }
-    let (apis, timeout) = (app.backend.apis()?, app.limits.query_timeout);
+    let apis = app.backend.apis()?;
+    let timeout = app.limits.query_timeout;
     let settings = apis.ruler.evaluation_settings(&call.grant.tenant, &group);
     let ticks = ticks(
         &call.params()?,
@@ -141,7 +142,8 @@ pub(crate) async fn preview(State(app): State<App>, request: Request) -> JsonRes
             }
             error
         })?;
-    let (mut periods, mut warnings) = (past.periods, past.warnings);
+    let mut periods = past.periods;
+    let mut warnings = past.warnings;
     let config = off_worker(true, || state.read_config())?;
     let notified = match &config {
         Some(config) => {
@@ -151,10 +153,8 @@ pub(crate) async fn preview(State(app): State<App>, request: Request) -> JsonRes
         None => Vec::new(),
     };
     off_worker(true, || {
-        let (all, fired) = (
-            periods.len(),
-            periods.iter().filter(|period| has_fired(period)).count(),
-        );
+        let all = periods.len();
+        let fired = periods.iter().filter(|period| has_fired(period)).count();
         periods.order_by_key(|period| (!has_fired(period), period.alert.active_at_ms));
         periods.truncate(MAX_LISTED);
         periods.order_by_key(|period| period.alert.active_at_ms);

@@ -95,7 +95,9 @@ impl<'a> Past<'a> {
         mut left: Ticks,
     ) -> Result<(), ApiError> {
         let max_ticks = if sees_the_range(&rule.expr) { 1 } else { PIECE.1 };
-        let (mut replay, mut count, mut failures) = (Replay::new(group, rule), 1, Failures::default());
+        let mut replay = Replay::new(group, rule);
+        let mut count = 1;
+        let mut failures = Failures::default();
         while left.count > 0 {
             let piece = Ticks {
                 count: left.count.min(count),
@@ -115,10 +117,13 @@ impl<'a> Past<'a> {
                 }
                 Err(error) => failures.add(piece.first_ms, error.message),
             }
-            (left.first_ms, left.count) = (piece.last_ms() + piece.step_ms, left.count - piece.count);
+            left.first_ms = piece.last_ms() + piece.step_ms;
+            left.count = left.count - piece.count;
         }
         if let Some((time_ms, error)) = failures.first {
-            let (name, count, time) = (&rule.name, failures.count, show_time_ms(time_ms));
+            let name = &rule.name;
+            let count = failures.count;
+            let time = show_time_ms(time_ms);
             self.warnings.push(format!(
                 "{name} would have failed at {count} evaluations, first at {time}: {error:.500}"
             ));
@@ -133,7 +138,9 @@ impl<'a> Past<'a> {
         expr: &str,
         ticks: Ticks,
     ) -> Result<Vec<Vec<VectorSample>>, ApiError> {
-        let (apis, read, query) = (self.app.backend.apis()?, ReadOptions::default(), expr.to_owned());
+        let apis = self.app.backend.apis()?;
+        let read = ReadOptions::default();
+        let query = expr.to_owned();
         let [start_ms, end_ms] = [ticks.first_ms, ticks.last_ms()]
             .map(|tick_ms| tick_ms.saturating_sub(self.settings.query_offset_ms));
         let step_ms = ticks.step_ms;

@@ -156,7 +156,9 @@ async fn long_lines_are_cut_and_a_lower_limit_shows_more_of_each() {
         node.call("query_logs", json!({"query": "{a=\"b\"}", "limit": limit}))
             .await
     };
-    let (one, some, most) = (ask(1).await, ask(20).await, ask(100).await);
+    let one = ask(1).await;
+    let some = ask(20).await;
+    let most = ask(100).await;
     assert_eq!(one["lines"][0]["line"].as_str().unwrap().len(), 5_002);
     assert_eq!(length(&some["lines"]), 20);
     assert_eq!(some["common_labels"], json!({"service_name": "shop"}));
@@ -236,7 +238,8 @@ fn the_largest_trace_shows_its_errors_and_where_its_time_went() {
 #[tokio::test]
 async fn a_storm_of_alerts_hides_no_other_alert_and_no_failing_rule() {
     let node = node();
-    let (mut rules, mut states) = (Vec::new(), Vec::new());
+    let mut rules = Vec::new();
+    let mut states = Vec::new();
     for (name, count, state) in [
         ("Storm", 5_000, AlertState::Firing),
         ("Lone", 1, AlertState::Firing),

@@ -52,8 +52,11 @@ fn node() -> Node {
 fn node_with(change: impl FnOnce(&mut Config)) -> Node {
     let mut config = Config::default();
     change(&mut config);
-    let (backend, metrics, clock) = (Backend::new(), Metrics::new(&config), Arc::new(FixedClock));
-    let (fake, lines) = (Arc::new(Fake::default()), Arc::new(FakeLines::default()));
+    let backend = Backend::new();
+    let metrics = Metrics::new(&config);
+    let clock = Arc::new(FixedClock);
+    let fake = Arc::new(Fake::default());
+    let lines = Arc::new(FakeLines::default());
     backend.open(Apis {
         lines: lines.clone(),
         ..fake.apis()

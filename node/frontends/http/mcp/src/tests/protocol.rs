@@ -92,7 +92,8 @@ async fn modern_requests_stand_alone_and_their_headers_must_agree() {
             "quorate"
         );
     }
-    let (method, name) = (("mcp-method", "tools/call"), ("mcp-name", "query"));
+    let method = ("mcp-method", "tools/call");
+    let name = ("mcp-name", "query");
     for (headers, expected) in [
         (&[MODERN, method, name][..], (200, 0)),
         (&[MODERN, method, ("mcp-name", "=?base64?cXVlcnk=?=")], (200, 0)),
@@ -205,7 +206,8 @@ async fn only_listed_pages_may_call() {
 
 #[tokio::test]
 async fn tokens_and_tenants_apply_and_refusals_are_audited_with_their_tool() {
-    let (node, mut tokens) = (node(), Tokens::new());
+    let node = node();
+    let mut tokens = Tokens::new();
     let [reader, writer] = ["read@a", "write@a"].map(|scope| {
         let NewSecret { id, hash, text, .. } = NewSecret::random();
         let token = Token {

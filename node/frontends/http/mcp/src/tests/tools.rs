@@ -19,7 +19,8 @@ async fn schemas_are_plain_and_the_reference_has_their_arguments_and_bounds() {
         listed.to_string().len()
     );
     for tool in listed["result"]["tools"].as_array().unwrap() {
-        let (name, schema) = (tool["name"].as_str().unwrap(), &tool["inputSchema"]);
+        let name = tool["name"].as_str().unwrap();
+        let schema = &tool["inputSchema"];
         assert_eq!(tool["annotations"]["readOnlyHint"], true);
         assert_eq!(schema["additionalProperties"], false);
         // Some providers of models refuse a longer description.

@@ -70,7 +70,8 @@ impl Arguments for ListMetrics {
             family: None,
             read: params.read,
         };
-        let (query, caller) = (&call.apis.query, &call.caller);
+        let query = &call.apis.query;
+        let caller = &call.caller;
         let names = query.label_values(caller.clone(), "__name__".into(), params);
         let (names, metadata) = try_join(names, query.metadata(caller.clone(), all)).await?;
         let found = off_worker(names.value.len() > MANY_NAMES, || {
@@ -180,7 +181,8 @@ async fn of_metrics(
     selector: Option<String>,
     range: Range,
 ) -> Result<Found, ApiError> {
-    let (caller, params) = (call.caller.clone(), meta_params(call, selector, range).await?);
+    let caller = call.caller.clone();
+    let params = meta_params(call, selector, range).await?;
     let response = match label {
         Some(label) => call.apis.query.label_values(caller, label, params).await?,
         None => call.apis.query.label_names(caller, params).await?,
@@ -198,7 +200,8 @@ async fn of_logs(
         query: selector.unwrap_or_else(|| "{}".into()),
         window: range.window(),
     };
-    let (lines, read) = (&call.apis.lines, ReadOptions::default());
+    let lines = &call.apis.lines;
+    let read = ReadOptions::default();
     let listed = match label {
         Some(label) => lines.label_values(&call.caller, label, selection, read).await,
         None => lines.label_names(&call.caller, selection, read).await,
@@ -219,7 +222,8 @@ async fn of_traces(
         window: range.window(),
         query,
     };
-    let (traces, read) = (&call.apis.traces, ReadOptions::default());
+    let traces = &call.apis.traces;
+    let read = ReadOptions::default();
     let Some(label) = label else {
         let listed = traces.keys(&call.caller, selection, read).await;
         let listed = listed.map_err(|error| about(error, "match"))?;

@@ -147,7 +147,8 @@ impl<'a> Tree<'a> {
     /// Returns the time within a span in which none of its children ran. If spans were ranked by duration instead, the
     /// slowest would all be the ancestors of one span.
     fn self_ns(&self, span: &Span) -> u64 {
-        let (mut own_ns, mut covered_to_ns) = (0, span.start_ns);
+        let mut own_ns = 0;
+        let mut covered_to_ns = span.start_ns;
         for child in self.children(span) {
             own_ns += child.start_ns.min(span.end_ns()).saturating_sub(covered_to_ns);
             covered_to_ns = covered_to_ns.max(child.end_ns());

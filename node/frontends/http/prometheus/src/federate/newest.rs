@@ -14,7 +14,8 @@ pub(super) struct Newest {
 }
 
 pub(super) fn newest(mut series: RawSeries) -> Option<Newest> {
-    let (time_ms, value) = (*series.samples.timestamps.last()?, *series.samples.values.last()?);
+    let time_ms = *series.samples.timestamps.last()?;
+    let value = *series.samples.values.last()?;
     let last = series.samples.len() - 1;
     let histogram = series
         .samples

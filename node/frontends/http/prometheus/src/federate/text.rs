@@ -51,7 +51,8 @@ fn push_line(out: &mut String, name: &str, one: &Newest, bound: Option<f64>, val
         pairs.push("instance=\"\"".to_owned());
     }
     pairs.extend(bound.map(|bound| format!("le=\"{}\"", format_number(bound))));
-    let (value, time_ms) = (format_number(value), one.time_ms);
+    let value = format_number(value);
+    let time_ms = one.time_ms;
     let _infallible = writeln!(out, "{{{}}} {value} {time_ms}", pairs.join(","));
 }
 

@@ -10,7 +10,9 @@ use quorate_tsdb_chunks::encode::histogram::{chunk_length, encode};
 
 /// Every chunk read back: times and histograms.
 fn read_back(all: &[(i64, Arc<Histogram>)]) -> (Vec<(i64, Histogram)>, usize) {
-    let (mut found, mut at, mut chunks) = (Vec::new(), 0, 0);
+    let mut found = Vec::new();
+    let mut at = 0;
+    let mut chunks = 0;
     while at < all.len() {
         let length = chunk_length(all[at..].iter().map(|(_, h)| h));
         let samples: Vec<_> = all[at..at + length].iter().map(|(t, h)| (*t, h)).collect();
@@ -18,7 +20,8 @@ fn read_back(all: &[(i64, Arc<Histogram>)]) -> (Vec<(i64, Histogram)>, usize) {
         decode_histogram_chunk(3, &encode(&samples), &mut sent).unwrap();
         assert_eq!(sent.len(), length);
         found.extend(sent.iter().map(|h| (h.timestamp, histogram(h))));
-        (at, chunks) = (at + length, chunks + 1);
+        at = at + length;
+        chunks = chunks + 1;
     }
     (found, chunks)
 }

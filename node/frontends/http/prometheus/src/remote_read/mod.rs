@@ -42,7 +42,8 @@ pub(super) async fn read(State(app): State<App>, request: Request) -> Response {
 
 async fn respond(app: &App, request: Request) -> Result<Response, ApiError> {
     let (mut parts, body) = request.into_parts();
-    let (limits, budget) = (app.limits.query_body, app.metrics.read_bytes_in_flight());
+    let limits = app.limits.query_body;
+    let budget = app.metrics.read_bytes_in_flight();
     let (bytes, _charge) = body::read_charged(&parts.headers, body, limits, budget).await?;
     let request = decode(&bytes, limits.max_bytes)?;
     // The body is not a form, so only the parameters of the URL are read.
@@ -196,7 +197,8 @@ fn streamed(results: Vec<Vec<RawSeries>>) -> Response {
 
 fn frames(series: RawSeries, query_index: i64) -> impl Iterator<Item = Vec<u8>> {
     let labels = labels(&series);
-    let (mut at, mut histograms) = (0, 0);
+    let mut at = 0;
+    let mut histograms = 0;
     std::iter::from_fn(move || {
         let mut chunks = Vec::new();
         let mut size = 0;
@@ -327,7 +329,9 @@ mod tests {
                 _ => mixed.samples.push(at, at as f64),
             }
         }
-        let (mut at, mut histograms, mut found) = (0, 0, Vec::new());
+        let mut at = 0;
+        let mut histograms = 0;
+        let mut found = Vec::new();
         while at < mixed.samples.len() {
             let chunk = next_chunk(&mixed.samples, &mut at, &mut histograms);
             found.push((chunk.encoding, chunk.min_time_ms, chunk.max_time_ms));

@@ -55,8 +55,10 @@ async fn respond(app: &App, index: Option<String>, request: Request) -> Response
 }
 
 async fn store(app: &App, index: Option<String>, request: Request) -> Result<Response, ApiError> {
-    let (started, (head, body)) = (Instant::now(), request.into_parts());
-    let (parameters, takes_gzip) = (parameters(&head, index), body::takes_gzip(&head.headers));
+    let started = Instant::now();
+    let (head, body) = request.into_parts();
+    let parameters = parameters(&head, index);
+    let takes_gzip = body::takes_gzip(&head.headers);
     let described =
         check_media(&head).and_then(|()| Ok((Filter::of(&parameters)?, encoding(&head.headers)?)));
     let (filter, mut request, body) = records::read(app, described, Request::from_parts(head, body)).await?;

@@ -124,7 +124,9 @@ impl Line<'_> {
         let (first, last) = blanks
             .filter(|(first, last)| first < last)
             .ok_or(HeadError::NotHttp)?;
-        let (method, target, version) = (&line[..first], &line[first + 1..last], &line[last + 1..]);
+        let method = &line[..first];
+        let target = &line[first + 1..last];
+        let version = &line[last + 1..];
         if Method::from_bytes(method).is_err() || !version.starts_with(b"HTTP/") {
             Err(HeadError::NotHttp)
         } else if !matches!(version, b"HTTP/1.1" | b"HTTP/1.0") {
@@ -192,7 +194,8 @@ pub(super) fn check(bytes: &[u8]) -> Result<Option<(usize, Framing)>, HeadError>
 }
 
 fn framing(request: &httparse::Request<'_, '_>) -> Result<Framing, HeadError> {
-    let (mut length, mut coding) = (None, None);
+    let mut length = None;
+    let mut coding = None;
     for header in &*request.headers {
         if header.name.len() > MAX_TARGET_BYTES {
             return Err(HeadError::Header);

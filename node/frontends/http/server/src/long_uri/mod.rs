@@ -189,13 +189,15 @@ impl<S> Heads<S> {
         match self.take_head() {
             Ok(is_ready) => is_ready,
             Err(error @ (HeadError::TooLarge | HeadError::NoRoom)) => {
-                (self.next, self.charge) = (Next::Refused(error), None);
+                self.next = Next::Refused(error);
+                self.charge = None;
                 self.look()
             }
             Err(HeadError::Version) if self.held.starts_with(b"PRI * HTTP/2.0") => {
                 // Hyper stops at the preface without a response, and leaves the connection open for this module's
                 // response.
-                (self.next, self.ready) = (Next::Http2, HTTP2_PREFACE.into());
+                self.next = Next::Http2;
+                self.ready = HTTP2_PREFACE.into();
                 self.held.clear();
                 true
             }
@@ -231,8 +233,11 @@ impl<S> Heads<S> {
         };
         let head = with_fit_target(&self.held.split_to(end))?;
         let (_, framing) = malformed::check(&head)?.ok_or(HeadError::Header)?;
-        (self.next, self.ready) = (framing.into(), head);
-        (self.searched, self.has_line, self.charge) = (0, false, None);
+        self.next = framing.into();
+        self.ready = head;
+        self.searched = 0;
+        self.has_line = false;
+        self.charge = None;
         let mut held = std::mem::take(&mut self.held);
         let on = self.follow(&held);
         self.ready.extend_from_slice(&held.split_to(on));
@@ -243,7 +248,9 @@ impl<S> Heads<S> {
     }
 
     fn refuse(&mut self, error: HeadError) {
-        (self.next, self.held, self.charge) = (Next::Unknown, BytesMut::new(), None);
+        self.next = Next::Unknown;
+        self.held = BytesMut::new();
+        self.charge = None;
         let request = format!(
             "GET {} HTTP/1.1\r\nhost: -\r\nconnection: close\r\n\r\n",
             error.path()
@@ -288,7 +295,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for Heads<S> {
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         if this.upgrade.get().is_some() {
-            (this.next, this.charge) = (Next::Unknown, None);
+            this.next = Next::Unknown;
+            this.charge = None;
             this.ready.unsplit(this.held.split());
         }
         loop {
@@ -339,7 +347,8 @@ fn empty_line(bytes: &[u8], from: usize) -> Option<usize> {
 fn with_fit_target(head: &[u8]) -> Result<BytesMut, HeadError> {
     let end = memchr::memchr(b'\n', head).ok_or(HeadError::NotHttp)?;
     let line = Line::read(&head[..end])?;
-    let (mut target, mut long_query) = (escaped(line.target), Vec::new());
+    let mut target = escaped(line.target);
+    let mut long_query = Vec::new();
     if target.len() > MAX_TARGET_BYTES
         && let Some(at) = memchr::memchr(b'?', line.target)
     {

@@ -86,7 +86,8 @@ proptest! {
         rest in prop::sample::select(vec!["", "GET /cut", "\r\n\r\n"]),
     ) {
         let query = "q".repeat(70_000);
-        let (long, moved) = (long_get(&query), format!("GET /a HTTP/1.1\r\n{QUERY_HEADER}: {query}\r\nhost: x\r\n\r\n"));
+        let long = long_get(&query);
+        let moved = format!("GET /a HTTP/1.1\r\n{QUERY_HEADER}: {query}\r\nhost: x\r\n\r\n");
         let sent = requests.concat().replace("long", &long) + rest;
         let expected = requests.concat().replace("long", &moved).replace(TYPED, ESCAPED);
         let mut cuts: Vec<usize> = cuts.iter().map(|cut| (cut * sent.len() as f64) as usize).collect();

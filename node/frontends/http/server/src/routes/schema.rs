@@ -70,7 +70,8 @@ impl Schema {
             Schema::Enum(words) => json!({"type": "string", "enum": words}),
             Schema::Array(item) => json!({"type": "array", "items": inner(item)}),
             Schema::Tuple(items) => {
-                let (length, items) = (items.len(), Value::from_iter(items.iter().map(inner)));
+                let length = items.len();
+                let items = Value::from_iter(items.iter().map(inner));
                 json!({"type": "array", "prefixItems": items, "minItems": length, "maxItems": length})
             }
             Schema::Map(value) => json!({"type": "object", "additionalProperties": inner(value)}),

@@ -108,7 +108,8 @@ fn fields_are_detected_in_metadata_json_and_logfmt() {
 
 #[test]
 fn the_labels_at_one_time_are_those_of_its_millisecond() {
-    let (logs, time) = (logs(Vec::new()), "1700000000123000000");
+    let logs = logs(Vec::new());
+    let time = "1700000000123000000";
     logs.json_with("labels", &[("start", time), ("end", time)], &[]);
     assert_eq!(
         logs.asked(),

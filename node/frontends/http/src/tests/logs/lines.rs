@@ -100,7 +100,8 @@ fn a_response_is_shorter_than_its_limit_only_at_the_end() {
 
 #[test]
 fn a_follower_gets_each_line_once_from_its_position() {
-    let (logs, query) = (short_pages(at_seconds([1, 2])), ("query", r#"{a="b"}"#));
+    let logs = short_pages(at_seconds([1, 2]));
+    let query = ("query", r#"{a="b"}"#);
     let mut data = logs.json("follow", &[query, ("start", "0"), ("limit", "1")])["data"].take();
     assert_eq!(texts(&data["streams"]), ["2"]);
     logs.lines.entries.lock().extend(at_seconds([3, 4, 0]));

@@ -58,12 +58,15 @@ impl Piece {
             SAMPLE_BYTES + labels.sum::<usize>().min(MAX_EXEMPLAR_LABELS_BYTES)
         });
         let histograms = series.histograms().map(histogram_bytes);
-        let (mut sizes, mut to) = (numbers.chain(histograms).chain(exemplars).peekable(), 0);
+        let mut sizes = numbers.chain(histograms).chain(exemplars).peekable();
+        let mut to = 0;
         std::iter::from_fn(move || {
-            let (from, mut bytes) = (to, sizes.next()?);
+            let from = to;
+            let mut bytes = sizes.next()?;
             to += 1;
             while let Some(size) = sizes.next_if(|size| bytes + size <= PIECE_BYTES) {
-                (to, bytes) = (to + 1, bytes + size);
+                to = to + 1;
+                bytes = bytes + size;
             }
             Some(Piece::of(from..to))
         })
@@ -126,7 +129,8 @@ impl<'a> PartSplitter<'a> {
         if let Some(at) = self.last_of(shard).filter(has_room) {
             return &mut self.all[at];
         }
-        let (index, at) = (shard as usize, self.all.len());
+        let index = shard as usize;
+        let at = self.all.len();
         self.last.resize(self.last.len().max(index + 1), 0);
         self.last[index] = at + 1;
         self.all.push(ShardPart {

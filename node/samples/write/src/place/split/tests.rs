@@ -69,7 +69,8 @@ fn samples_by_every_way(batch: &Batch) -> u64 {
 
 #[test]
 fn one_series_is_split_whatever_it_has_much_of() {
-    let (mut batch, counts) = (Batch::new(), vec![0.1; MAX_HISTOGRAM_CELLS - 1]);
+    let mut batch = Batch::new();
+    let counts = vec![0.1; MAX_HISTOGRAM_CELLS - 1];
     batch.push_series(LABELS, costly(250_000), &LIMITS).unwrap();
     let spans = [BucketSpan {
         offset: 0,
@@ -130,7 +131,8 @@ fn single_samples_and_deltas_are_split() {
 
 #[test]
 fn metadata_is_split() {
-    let (mut batch, help) = (Batch::new(), [b'h'; MAX_METADATA_BYTES]);
+    let mut batch = Batch::new();
+    let help = [b'h'; MAX_METADATA_BYTES];
     for family in (0..10_000).map(|at| format!("m{at}")) {
         let sent = MetadataRef {
             kind: 1,
@@ -148,7 +150,8 @@ fn metadata_is_split() {
 
 #[test]
 fn labels_that_no_shard_can_store_are_refused_alone() {
-    let (bench, mut batch) = (Bench::new(), Batch::new());
+    let bench = Bench::new();
+    let mut batch = Batch::new();
     // The other labels and all lengths take 25 bytes.
     for bytes in [900 << 10, MAX_LABELS_BYTES - 25, MAX_LABELS_BYTES - 24] {
         let long = "x".repeat(bytes);

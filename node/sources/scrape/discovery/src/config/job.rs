@@ -59,7 +59,8 @@ impl Settings {
         new.interval_ms = fields.duration_ms("scrape_interval").or(self.interval_ms);
         let timeout_ms = fields.duration_ms("scrape_timeout");
         if let Some(ms) = timeout_ms.filter(|ms| *ms > new.interval_ms()) {
-            let (timeout, interval) = (format_duration(ms), format_duration(new.interval_ms()));
+            let timeout = format_duration(ms);
+            let interval = format_duration(new.interval_ms());
             fields.error(format!(
                 "`scrape_timeout` is longer than `scrape_interval`: {timeout} > {interval}"
             ));
@@ -79,7 +80,8 @@ impl Settings {
             new.protocols = protocols;
         }
         if let Some(scheme) = fields.one_of("metric_name_validation_scheme", &["utf8", "legacy"]) {
-            (new.validation_scheme, new.escaping_scheme) = (Some(scheme), None);
+            new.validation_scheme = Some(scheme);
+            new.escaping_scheme = None;
         }
         let schemes = ["allow-utf-8", "underscores", "dots", "values"];
         new.escaping_scheme = fields

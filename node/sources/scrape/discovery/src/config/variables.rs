@@ -16,7 +16,8 @@ pub(super) fn expand(
     text: &str,
     mut value_of: impl FnMut(&str) -> String,
 ) -> Result<String, MalformedVariable> {
-    let (mut out, mut rest) = (String::new(), text);
+    let mut out = String::new();
+    let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
         let name;
         (name, rest) = match after.strip_prefix('{') {

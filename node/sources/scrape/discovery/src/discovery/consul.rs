@@ -48,11 +48,9 @@ impl Consul {
             fields.text("path_prefix").trim_matches('/')
         );
         let mut client = HttpClient::read(fields, reading);
-        let (token, username, password) = (
-            fields.text("token"),
-            fields.text("username"),
-            fields.text("password"),
-        );
+        let token = fields.text("token");
+        let username = fields.text("username");
+        let password = fields.text("password");
         if !token.is_empty() {
             let values = HeaderValues {
                 secrets: vec![Secret::new(token)],

@@ -108,7 +108,8 @@ impl Dns {
     }
 
     fn target(&self, name: &str, record: &RData<'_>) -> Option<Labels> {
-        let (mut meta, mut port) = (Meta::new("__meta_dns_"), self.port);
+        let mut meta = Meta::new("__meta_dns_");
+        let mut port = self.port;
         meta.set("name", name);
         let (label, host) = match record {
             RData::A(record) => (None, Ipv4Addr::from(record.address).to_string()),

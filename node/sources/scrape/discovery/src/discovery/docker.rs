@@ -50,7 +50,8 @@ struct Addressing {
 
 impl Docker {
     pub(super) fn read(fields: &mut Fields<'_>, reading: &Reading) -> Docker {
-        let (host, given) = (fields.text("host"), HttpClient::read(fields, reading));
+        let host = fields.text("host");
+        let given = HttpClient::read(fields, reading);
         let mut warnings = Vec::new();
         if !host.starts_with("http") && given.config != HttpConfig::default() {
             warnings.push("the keys for logins, TLS and proxies are ignored unless `host` begins with http:// or https://".into());
@@ -125,7 +126,8 @@ impl Docker {
 
     /// The base URL with the daemon's own API version. Daemons refuse both older and newer versions.
     async fn api(&self, max_bytes: usize) -> Result<String, HttpError> {
-        let (get, url) = ((Method::GET, Bytes::new()), format!("{}/_ping", self.base));
+        let get = (Method::GET, Bytes::new());
+        let url = format!("{}/_ping", self.base);
         let response = self.client.send(get, &url, &[], TIMEOUT, max_bytes).await?;
         let version = response
             .headers
@@ -155,7 +157,8 @@ impl Addressing {
         networks: &[Value],
         max_bytes: usize,
     ) -> Result<Vec<Labels>, DockerError> {
-        let (all, networks) = (by_id(containers), by_id(networks));
+        let all = by_id(containers);
+        let networks = by_id(networks);
         let mut found = Inventory::new(max_bytes);
         for container in containers.iter().filter(|it| !items(it, "/Names").is_empty()) {
             let mut common = Meta::new("__meta_docker_");

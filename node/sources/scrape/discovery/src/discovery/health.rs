@@ -88,7 +88,9 @@ impl DiscoveryHealth {
 
     /// Counts the failing providers, and returns when the next provider becomes stale.
     fn count(&self) -> (FailingProviders, Option<Instant>) {
-        let (mut failing, mut next, now) = (FailingProviders::default(), None::<Instant>, Instant::now());
+        let mut failing = FailingProviders::default();
+        let mut next = None::<Instant>;
+        let now = Instant::now();
         for failure in self.0.borrow().by_provider.values() {
             match *failure {
                 Failure::Unread => failing.unread += 1,

@@ -23,7 +23,8 @@ pub enum JsonError {
 
 impl From<serde_json::Error> for JsonError {
     fn from(error: serde_json::Error) -> JsonError {
-        let (line, column) = (error.line(), error.column());
+        let line = error.line();
+        let column = error.column();
         if error.is_data() {
             JsonError::Shape { line, column }
         } else {

@@ -194,7 +194,8 @@ type Contents = BTreeMap<PathBuf, (u64, Vec<Labels>)>;
 
 impl Files {
     pub(super) fn read(fields: &mut Fields<'_>, reading: &Reading) -> Files {
-        let (names, mut patterns) = (fields.texts("files"), Vec::new());
+        let names = fields.texts("files");
+        let mut patterns = Vec::new();
         if names.is_empty() {
             fields.error("expected `files`");
         }
@@ -227,7 +228,8 @@ impl Files {
     pub(super) async fn follow(&self, discoverer: &Discoverer) {
         let mut contents = Contents::new();
         loop {
-            let (files, max_bytes) = (self.clone(), discoverer.options.max_body_bytes);
+            let files = self.clone();
+            let max_bytes = discoverer.options.max_body_bytes;
             let problem;
             (problem, contents) =
                 blocking(move || (files.refresh(&mut contents, max_bytes).err(), contents)).await;
@@ -242,7 +244,8 @@ impl Files {
 
     /// Reads the files again. A file that can't be read keeps its targets, and doesn't keep others from being read.
     fn refresh(&self, contents: &mut Contents, max_bytes: usize) -> Result<(), FilesError> {
-        let (mut old, mut outcome) = (std::mem::take(contents), Ok(()));
+        let mut old = std::mem::take(contents);
+        let mut outcome = Ok(());
         for (folder, pattern) in &self.patterns {
             let entries =
                 std::fs::read_dir(folder).and_then(|entries| entries.collect::<Result<Vec<_>, _>>());
@@ -304,7 +307,8 @@ mod tests {
     use super::*;
 
     fn read(name: &str, bytes: &[u8]) -> Result<Vec<String>, ListError> {
-        let (folder, mut content) = (tempfile::tempdir().unwrap(), Default::default());
+        let folder = tempfile::tempdir().unwrap();
+        let mut content = Default::default();
         let path = folder.path().join(name);
         std::fs::write(&path, bytes).unwrap();
         read_file(&path, &mut content, 1_000)?;

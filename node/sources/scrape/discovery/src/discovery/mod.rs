@@ -152,7 +152,8 @@ impl Discovery {
         failures: Counter,
         health: &DiscoveryHealth,
     ) -> Arc<Discovery> {
-        let (updates, text) = (watch::Sender::default(), source.text.clone());
+        let updates = watch::Sender::default();
+        let text = source.text.clone();
         let discoverer = Discoverer {
             key: source.key,
             options,

@@ -81,7 +81,8 @@ pub(super) fn evaluate<'q>(
                 histograms.insert((series, step), Arc::clone(histogram));
             }
         }
-        let (mut bytes, mut samples) = (0, 0);
+        let mut bytes = 0;
+        let mut samples = 0;
         column.for_each_run(|run, values| {
             for (step, (heap, value)) in run.clone().zip(heaps.run_mut(&run).0.iter_mut().zip(values)) {
                 let picked = Picked {

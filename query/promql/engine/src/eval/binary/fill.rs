@@ -32,7 +32,8 @@ pub(super) fn evaluate<'q>(
     let (_, _, swapped) = sides(expr, matching);
     // Prometheus swaps the sides of `group_right` before it fills, but doesn't swap the fill values. So `fill_left`
     // always applies to the "many" side.
-    let (many_fill, one_fill) = (matching.fill_left, matching.fill_right);
+    let many_fill = matching.fill_left;
+    let one_fill = matching.fill_right;
     let (many_labels, mut many) = many.split();
     one.read(grid.count)?;
     let mut groups = Groups::new(ctx, &one)?;

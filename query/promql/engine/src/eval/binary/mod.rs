@@ -131,10 +131,8 @@ fn with_scalar<'q>(
         }
         let numbers: Vec<(usize, f64)> = column.iter().collect();
         column.map_histograms(false, |step, histogram| {
-            let (own, number) = (
-                Cell::Histogram(Arc::clone(histogram)),
-                Cell::Number(scalar.get(step)),
-            );
+            let own = Cell::Histogram(Arc::clone(histogram));
+            let number = Cell::Number(scalar.get(step));
             if scalar_is_left {
                 operation.apply_cells(&number, &own)
             } else {

@@ -53,7 +53,8 @@ pub(super) fn evaluate<'q>(
             let time_ms = ctx.times(Some(at), None)?.reference_ms(0);
             let inner = ctx.within(&expr);
             let found = results.of(&inner, &expr, grid_of(time_ms, 0, 1)?)?;
-            let ((warnings, infos), stats) = (inner.take_annotations(), inner.stats());
+            let (warnings, infos) = inner.take_annotations();
+            let stats = inner.stats();
             ctx.adopt_annotations(warnings, infos);
             ctx.count_read(stats.series_read as usize, stats.samples_read as usize);
             found
@@ -78,9 +79,11 @@ fn at_points<'a>(
     charge: &mut Charge<'a>,
 ) -> Result<HashMap<Labels, Vec<f64>>, EvalError> {
     let time_ms = |point: i64| point.saturating_mul(POINT_MS);
-    let (first_ms, last_ms) = (time_ms(points.start), time_ms(points.end - 1));
+    let first_ms = time_ms(points.start);
+    let last_ms = time_ms(points.end - 1);
     let count = Grid::range(first_ms, last_ms, POINT_MS, ctx.options.max_steps)?.count;
-    let (mut all, mut left) = (HashMap::<Labels, Vec<f64>>::new(), vec![(0usize, count)]);
+    let mut all = HashMap::<Labels, Vec<f64>>::new();
+    let mut left = vec![(0usize, count)];
     while let Some((first, end)) = left.pop() {
         let grid = grid_of(time_ms(points.start + first as i64), POINT_MS, end - first)?;
         let mut read = || -> Result<(), EvalError> {
@@ -189,14 +192,17 @@ impl<'q> Results<'q> {
             options: ctx.options,
         };
         let fits = fits(ctx, &request)?;
-        let (mut columns, mut unfitted, mut unusable) = (Vec::new(), false, false);
+        let mut columns = Vec::new();
+        let mut unfitted = false;
+        let mut unusable = false;
         for (series, at_steps) in observed.into_iter().enumerate() {
             let before = before.get(&labels[series]);
             ctx.work(self.steps * RECENT)?;
             let mut out = Packed::new(&self.ctx.memory, false)?;
             for step in 0..self.steps {
                 let looked = step.min(grid.count - 1);
-                let (time_ms, value) = (grid.time_ms(looked), at_steps.numbers().get(looked).copied());
+                let time_ms = grid.time_ms(looked);
+                let value = at_steps.numbers().get(looked).copied();
                 let Some(fit) = &fits[ends.partition_point(|end| *end < end_at(time_ms))][series] else {
                     unfitted |= value.is_some();
                     continue;
@@ -279,10 +285,8 @@ fn fits(ctx: &Context<'_>, request: &FitRequest<'_>) -> Result<Fits, EvalError> 
     }
     // The annotations of the history are not those of the query.
     let ctx = &ctx.within(request.expr);
-    let (points, mut charge) = (
-        ends[0] - HISTORY as i64..ends[ends.len() - 1],
-        ctx.memory.nothing(),
-    );
+    let points = ends[0] - HISTORY as i64..ends[ends.len() - 1];
+    let mut charge = ctx.memory.nothing();
     let is_wanted = |labels: &Labels| series.binary_search(labels).is_ok();
     let histories = at_points(ctx, request.expr, is_wanted, points, &mut charge)?;
     let fit = |labels: &Labels, end: i64| {

@@ -61,7 +61,8 @@ fn interpolate(phi: f64, buckets: &[Bucket]) -> f64 {
     if index == 0 && bucket.upper_bound <= 0.0 {
         return bucket.upper_bound;
     }
-    let (mut start, mut count) = (0.0, bucket.count);
+    let mut start = 0.0;
+    let mut count = bucket.count;
     if let Some(before) = index.checked_sub(1) {
         start = below[before].upper_bound;
         count -= below[before].count;

@@ -84,7 +84,8 @@ pub(super) fn outliers<'q>(
     let mut is_complete = true;
     for step in 0..grid.count {
         let (start_ms, end_ms) = input.bounds_ms(grid.time_ms(step));
-        let (mut present, mut shapes) = (Vec::new(), Vec::new());
+        let mut present = Vec::new();
+        let mut shapes = Vec::new();
         for series in &order {
             let window = all[*series].window((start_ms, end_ms));
             ctx.work(window.map_or(0, |window| window.values.len() + MAX_PEERS))?;
@@ -136,7 +137,9 @@ pub(super) fn pairs<'q>(
         only.push(windows.next().filter(|_| windows.next().is_none()));
     }
     let mut left = RangeVector::open(ctx, &call.args[0], grid, Some(call.func))?;
-    let (labels, mut columns, mut is_complete) = (left.labels.clone(), Vec::new(), true);
+    let labels = left.labels.clone();
+    let mut columns = Vec::new();
+    let mut is_complete = true;
     for labels in &labels {
         let numbers = Numbers::next(ctx, call, &mut left)?;
         let same = by_labels.get(&drop_metadata(labels));

@@ -109,7 +109,8 @@ pub(super) fn quantile(phi: f64, histogram: &Histogram) -> (f64, Option<NanObser
     if histogram.uses_custom_buckets() || (bucket.lower <= 0.0 && bucket.upper >= 0.0) {
         return (bucket.lower + (bucket.upper - bucket.lower) * share, effect);
     }
-    let (log_lower, log_upper) = (bucket.lower.abs().log2(), bucket.upper.abs().log2());
+    let log_lower = bucket.lower.abs().log2();
+    let log_upper = bucket.upper.abs().log2();
     let value = if bucket.lower > 0.0 {
         (log_lower + (log_upper - log_lower) * share).exp2()
     } else {
@@ -121,7 +122,8 @@ pub(super) fn quantile(phi: f64, histogram: &Histogram) -> (f64, Option<NanObser
 /// Returns the bucket that holds the observation of this rank, or else the last one, and the cumulative count up to and
 /// including that bucket.
 fn bucket_at(rank: f64, buckets: impl Iterator<Item = Bucket>) -> (Option<Bucket>, f64) {
-    let (mut last, mut count) = (None, 0.0);
+    let mut last = None;
+    let mut count = 0.0;
     for bucket in buckets {
         last = Some(bucket);
         if bucket.count == 0.0 {
@@ -156,7 +158,8 @@ pub(super) fn fraction(lower: f64, upper: f64, histogram: &Histogram) -> (f64, O
         return (0.0, None);
     }
     let mut rank = 0.0;
-    let (mut lower_rank, mut upper_rank) = (None, None);
+    let mut lower_rank = None;
+    let mut upper_rank = None;
     for mut bucket in histogram.ascending() {
         let reaches_zero = bucket.lower <= 0.0 && bucket.upper >= 0.0;
         if reaches_zero {
@@ -202,7 +205,8 @@ fn rank_within(bucket: &Bucket, rank: f64, value: f64, is_linear: bool) -> f64 {
         // The operations are in Prometheus's order, because the last bits depend on it.
         return rank + bucket.count * ((value - bucket.lower) / (bucket.upper - bucket.lower));
     }
-    let (log_lower, log_upper) = (bucket.lower.abs().log2(), bucket.upper.abs().log2());
+    let log_lower = bucket.lower.abs().log2();
+    let log_upper = bucket.upper.abs().log2();
     let log_value = value.abs().log2();
     let share = if value > 0.0 {
         (log_value - log_lower) / (log_upper - log_lower)

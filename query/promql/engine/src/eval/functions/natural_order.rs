@@ -4,7 +4,8 @@ use std::cmp::Ordering;
 
 /// Compares run by run: two runs of digits as numbers, other runs as text; a prefix comes first.
 pub(super) fn compare(a: &str, b: &str) -> Ordering {
-    let (mut rest_a, mut rest_b) = (a, b);
+    let mut rest_a = a;
+    let mut rest_b = b;
     loop {
         let (run_a, after_a) = split_run(rest_a);
         let (run_b, after_b) = split_run(rest_b);
@@ -15,7 +16,8 @@ pub(super) fn compare(a: &str, b: &str) -> Ordering {
         if order.is_ne() || (after_a.is_empty() && after_b.is_empty()) {
             return order;
         }
-        (rest_a, rest_b) = (after_a, after_b);
+        rest_a = after_a;
+        rest_b = after_b;
     }
 }
 

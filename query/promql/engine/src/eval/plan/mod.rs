@@ -30,7 +30,8 @@ pub(super) fn is_step_invariant(expr: &Expr) -> bool {
 /// The selectors whose histograms are used only for their count and sum, by functions such as `histogram_count`. A
 /// selector is left out if it also occurs where buckets are needed, since both occurrences may share one read.
 pub(super) fn of_totals_only(expr: &Expr) -> Vec<&VectorSelector> {
-    let (mut found, mut others) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut others = Vec::new();
     collect_of_totals_only(expr, false, &mut found, &mut others);
     if !found.is_empty() && !others.is_empty() {
         let others: HashSet<String> = others.iter().map(|selector| selector.to_string()).collect();

@@ -71,7 +71,8 @@ impl Extended {
         let smoothed = self.boundary == Boundary::Smoothed;
         let end = points.len() - 1;
         let between = |from: usize, time_ms: i64| {
-            let (from_ms, to_ms) = (times[from], times[from + 1]);
+            let from_ms = times[from];
+            let to_ms = times[from + 1];
             let share = (time_ms - from_ms) as f64 / (to_ms - from_ms) as f64;
             let between = interpolate_histograms(&points[from], &points[from + 1], share, self.is_counter);
             if between.is_none() {
@@ -187,7 +188,8 @@ impl Kernel for Extended {
     }
 
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64> {
-        let (times, values) = (window.timestamps(), window.values());
+        let times = window.timestamps();
+        let values = window.values();
         let smoothed = self.boundary == Boundary::Smoothed;
         let (first, last) = self.ends(window)?;
         let at = |index: usize| (times[index], values[index]);

@@ -194,7 +194,8 @@ impl Placement {
     #[inline(always)]
     fn of(window: &Window<'_>) -> Placement {
         let timestamps = window.timestamps();
-        let (first_ms, last_ms) = (timestamps[0], timestamps[timestamps.len() - 1]);
+        let first_ms = timestamps[0];
+        let last_ms = timestamps[timestamps.len() - 1];
         Placement {
             to_first_ms: first_ms - window.start_ms,
             sampled_ms: last_ms - first_ms,

@@ -249,13 +249,16 @@ impl<'q, K: Kernel + 'q> Rolling<'q, K> {
         };
         let timestamps = samples.timestamps.as_slice();
         self.kernel.begin(samples);
-        let (mut first, mut end) = (0, 0);
+        let mut first = 0;
+        let mut end = 0;
         let mut any_number = false;
         let mut work = 0;
         let mut seen = timestamps;
         if !self.kernel.looks_at_all() && self.outside_ms == (0, 0) && all.histograms.is_empty() {
             slide_plain(&mut self.kernel, all, (self.grid, self.times, self.range_ms), out);
-            (any_number, work, seen) = (out.present().last().is_some(), self.grid.count, &[]);
+            any_number = out.present().last().is_some();
+            work = self.grid.count;
+            seen = &[];
         }
         let reach_ms = (self.range_ms.saturating_add(before_ms), after_ms);
         for step in self.grid.steps_near(self.times, seen, reach_ms).flatten() {
@@ -314,13 +317,15 @@ fn slide_plain(
     (grid, times, range_ms): (Grid, Times, i64),
     out: &mut Column<'_>,
 ) {
-    let (mut first, mut end) = (0, 0);
+    let mut first = 0;
+    let mut end = 0;
     let mut even = Even::new(grid.shift_ms(times));
     for steps in grid.steps_near(times, &samples.timestamps, (range_ms, 0)) {
         even.skip();
         out.fill(steps, |step| {
             if let Some(samples_on) = even.shift() {
-                (first, end) = (first + samples_on, end + samples_on);
+                first = first + samples_on;
+                end = end + samples_on;
                 if let Some(value) = kernel.evaluate_shifted(&samples.values[first..end]) {
                     return Some(value);
                 }

@@ -182,7 +182,9 @@ impl<const LARGEST: bool> Kernel for Extreme<LARGEST> {
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64> {
         if window.first >= self.next {
             // None of this window's samples was seen before, and a single window needs no first part.
-            (self.turn, self.next, self.after) = (window.first, window.first, f64::NAN);
+            self.turn = window.first;
+            self.next = window.first;
+            self.after = f64::NAN;
         } else if window.first > self.turn {
             self.turn(window);
             self.next = window.end;
@@ -219,7 +221,8 @@ impl<'q> Columns<'q> for AbsentOverTime<'q> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         let mut found = Bits::new(self.grid.count);
         let _charge = self.ctx.memory.charge(Bits::bytes(self.grid.count), 0)?;
-        let (times, range_ms) = (self.input.times, self.input.range_ms);
+        let times = self.input.times;
+        let range_ms = self.input.range_ms;
         for _ in 0..self.input.labels.len() {
             let samples = self.input.next()?;
             let mut past = 0;

@@ -9,8 +9,10 @@ use crate::eval::scalar::Scalar;
 /// Slope per second, and value at `origin_ms`, of the least-squares line.
 fn linear_regression(window: &Window<'_>, origin_ms: i64) -> (f64, f64) {
     let values = window.values();
-    let (mut sum_x, mut sum_y, mut sum_xy, mut sum_x2) =
-        (Sum::default(), Sum::default(), Sum::default(), Sum::default());
+    let mut sum_x = Sum::default();
+    let mut sum_y = Sum::default();
+    let mut sum_xy = Sum::default();
+    let mut sum_x2 = Sum::default();
     for (timestamp_ms, y) in window.timestamps().iter().zip(values) {
         let x = timestamp_ms.saturating_sub(origin_ms) as f64 / 1e3;
         sum_x.add(x);
@@ -26,7 +28,10 @@ fn linear_regression(window: &Window<'_>, origin_ms: i64) -> (f64, f64) {
         };
     }
     let n = values.len() as f64;
-    let (sum_x, sum_y, sum_xy, sum_x2) = (sum_x.total(), sum_y.total(), sum_xy.total(), sum_x2.total());
+    let sum_x = sum_x.total();
+    let sum_y = sum_y.total();
+    let sum_xy = sum_xy.total();
+    let sum_x2 = sum_x2.total();
     let covariance = sum_xy - sum_x * sum_y / n;
     let variance = sum_x2 - sum_x * sum_x / n;
     let slope = covariance / variance;
@@ -74,7 +79,8 @@ impl Kernel for DoubleExponentialSmoothing<'_> {
         if values.len() < 2 {
             return None;
         }
-        let (smoothing, trend_factor) = (self.smoothing.get(window.step), self.trend.get(window.step));
+        let smoothing = self.smoothing.get(window.step);
+        let trend_factor = self.trend.get(window.step);
         let mut smoothed = values[0];
         let mut trend = values[1] - values[0];
         let mut before = 0.0;

@@ -14,7 +14,9 @@ use crate::eval::scalar::Scalar;
 
 /// The population variance: Welford's method with compensated sums.
 pub(super) fn variance(window: &Window<'_>) -> f64 {
-    let (mut count, mut mean, mut squares) = (0.0, Sum::default(), Sum::default());
+    let mut count = 0.0;
+    let mut mean = Sum::default();
+    let mut squares = Sum::default();
     for value in window.values() {
         count += 1.0;
         let delta = value - mean.total();

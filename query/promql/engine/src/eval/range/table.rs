@@ -93,7 +93,8 @@ enum Gain {
 #[inline(never)] // keeps the stack frames of nested expressions small
 fn gain<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid, gain: Gain) -> Result<Vector<'q>, EvalError> {
     let input = open(ctx, call, grid)?;
-    let (is_counter, is_rate) = (gain != Gain::OfGauge, gain == Gain::PerSecond);
+    let is_counter = gain != Gain::OfGauge;
+    let is_rate = gain == Gain::PerSecond;
     match boundary_of(&call.args[0]) {
         Some(boundary) => {
             let kernel = Extended {

@@ -94,7 +94,8 @@ fn replay<'q>(
 /// Returns the positions at which an expression and its descendants begin. Equal expressions list them in the same
 /// order.
 fn starts(expr: &Expr) -> Vec<u32> {
-    let (mut starts, mut open) = (Vec::new(), vec![expr]);
+    let mut starts = Vec::new();
+    let mut open = vec![expr];
     while let Some(expr) = open.pop() {
         starts.push(expr.span().start);
         open.extend(expr.children());

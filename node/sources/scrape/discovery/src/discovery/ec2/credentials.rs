@@ -81,8 +81,11 @@ enum Origin {
 impl Identity {
     pub(super) fn read(fields: &mut Fields<'_>, reading: &Reading, warnings: &mut Vec<String>) -> Identity {
         let mut given = |key| Some(fields.text(key)).filter(|text| !text.is_empty());
-        let (access_key, secret_key, profile) = (given("access_key"), given("secret_key"), given("profile"));
-        let (role_arn, external_id) = (given("role_arn"), given("external_id"));
+        let access_key = given("access_key");
+        let secret_key = given("secret_key");
+        let profile = given("profile");
+        let role_arn = given("role_arn");
+        let external_id = given("external_id");
         if access_key.is_some() != secret_key.is_some() {
             warnings.push("one of `access_key` and `secret_key` is ignored without the other".into());
         }
@@ -184,7 +187,8 @@ impl Identity {
                     proxy_from_environment: Some(true),
                     ..HttpConfig::default()
                 });
-                let (url, token) = (environment.sts_url(region), read(Path::new(file)).await?);
+                let url = environment.sts_url(region);
+                let token = read(Path::new(file)).await?;
                 let call = Call::assume_role_with_token(&url, region, role_arn, token.trim());
                 return of_role(&client, &call, None).await;
             }
@@ -233,7 +237,8 @@ async fn of_machine(url: &str) -> Result<Credentials, Ec2Error> {
         ..HttpConfig::default()
     });
     let request = async |method, path: &str, header: (&'static str, &str)| {
-        let (url, headers) = (format!("{url}/latest/{path}"), [header]);
+        let url = format!("{url}/latest/{path}");
+        let headers = [header];
         let response = client
             .send(
                 (method, Bytes::new()),
@@ -254,10 +259,8 @@ async fn of_machine(url: &str) -> Result<Credentials, Ec2Error> {
         ("x-aws-ec2-metadata-token-ttl-seconds", "60"),
     )
     .await?;
-    let (token, roles) = (
-        ("x-aws-ec2-metadata-token", &*token),
-        "meta-data/iam/security-credentials/",
-    );
+    let token = ("x-aws-ec2-metadata-token", &*token);
+    let roles = "meta-data/iam/security-credentials/";
     let role = request(Method::GET, roles, token)
         .await
         .map_err(Ec2Error::NoRole)?;

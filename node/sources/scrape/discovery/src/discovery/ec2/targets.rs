@@ -81,7 +81,9 @@ impl Region {
 
 /// Sets the labels of an instance in a VPC, and returns the IPv6 address to use for it.
 fn describe_interfaces<'a>(meta: &mut Meta, instance: &'a Value) -> Option<&'a str> {
-    let (mut subnets, mut all, mut primary) = (Vec::new(), Vec::new(), Vec::new());
+    let mut subnets = Vec::new();
+    let mut all = Vec::new();
+    let mut primary = Vec::new();
     let mut seen = HashSet::new();
     for interface in items(instance, "/networkInterfaceSet") {
         let Some(subnet) = interface["subnetId"].as_str() else {

@@ -153,7 +153,8 @@ pub struct Api {
 impl Api {
     /// Gets the object at a path, whose parts must be escaped already.
     pub async fn get(&self, path: &str, max_bytes: usize) -> Result<Value, ApiError> {
-        let (url, headers) = (format!("{}{path}", self.url), [("accept", "application/json")]);
+        let url = format!("{}{path}", self.url);
+        let headers = [("accept", "application/json")];
         let get = (Method::GET, Bytes::new());
         let response = self.client.send(get, &url, &headers, TIMEOUT, max_bytes).await?;
         if response.status != StatusCode::OK {
@@ -180,7 +181,8 @@ impl Api {
     }
 
     async fn change(&self, method: Method, path: &str, media: &str, body: &Value) -> Result<(), ApiError> {
-        let (url, request) = (format!("{}{path}", self.url), (method, body.to_string().into()));
+        let url = format!("{}{path}", self.url);
+        let request = (method, body.to_string().into());
         let headers = [("accept", "application/json"), ("content-type", media)];
         let sent = self
             .client
@@ -204,7 +206,9 @@ impl Api {
         collection: &Collection,
         convert: impl Fn(Value) -> T + Copy + Send + 'static,
     ) -> Result<(Vec<T>, String), ApiError> {
-        let (mut objects, mut next, mut limit) = (Vec::new(), String::new(), OBJECTS_PER_PAGE);
+        let mut objects = Vec::new();
+        let mut next = String::new();
+        let mut limit = OBJECTS_PER_PAGE;
         loop {
             let path = collection.path_with(&[("limit", &limit.to_string()), ("continue", &next)]);
             let mut page = match self.get(&path, collection.max_bytes).await {

@@ -49,7 +49,8 @@ impl Reflectors {
                 },
                 updates: sender.clone(),
             };
-            let (api, resource) = (api.clone(), cache.resource);
+            let api = api.clone();
+            let resource = cache.resource;
             let run = reflector.run(
                 move || ready(Ok(api.clone())),
                 move |object| entry(resource, object),

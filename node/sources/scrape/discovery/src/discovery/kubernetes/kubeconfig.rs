@@ -97,8 +97,10 @@ impl Kubeconfig {
         if let Some(key) = UNSUPPORTED.into_iter().find(|key| user.get(key).is_some()) {
             return Err(user.error(key, KeyProblem::Unsupported));
         }
-        let (token, token_file) = (user.text("token")?, self.file(user, "tokenFile")?);
-        let (username, password) = (user.text("username")?, user.text("password")?);
+        let token = user.text("token")?;
+        let token_file = self.file(user, "tokenFile")?;
+        let username = user.text("username")?;
+        let password = user.text("password")?;
         let is_basic = username.is_some() || password.is_some();
         if is_basic && (token.is_some() || token_file.is_some()) {
             return Err(user.error("password", KeyProblem::ConflictsWithToken));

@@ -67,7 +67,8 @@ fn read_role(fields: &mut Fields<'_>) -> Resource {
 
 impl Kubernetes {
     pub(super) fn read(fields: &mut Fields<'_>, reading: &Reading) -> Kubernetes {
-        let (diagnostics, role) = (fields.diagnostics(), read_role(fields));
+        let diagnostics = fields.diagnostics();
+        let role = read_role(fields);
         let kubeconfig_file = fields
             .scalar("kubeconfig_file")
             .filter(|(_, name)| !name.is_empty());
@@ -127,7 +128,9 @@ impl Kubernetes {
     }
 
     fn read_selector(&mut self, mut fields: Fields<'_>) {
-        let (of, label, field) = (read_role(&mut fields), fields.text("label"), fields.text("field"));
+        let of = read_role(&mut fields);
+        let label = fields.text("label");
+        let field = fields.text("field");
         let terms = field.replace("\\,", "");
         if let Some(term) = terms
             .split(',')
@@ -186,9 +189,13 @@ impl Kubernetes {
             let api = api.as_ref().expect("a renewal that succeeds leaves an API");
             Reflectors::start(caches, api, max_bytes)
         };
-        let (mut reflectors, mut renew_at) = (start(&caches, &api), Instant::now() + RETRY);
-        let (mut found, mut collect_for, mut setup_error) = (Vec::new(), MIN_COLLECT, None);
-        let (mut has_changed, mut shown) = (false, None);
+        let mut reflectors = start(&caches, &api);
+        let mut renew_at = Instant::now() + RETRY;
+        let mut found = Vec::new();
+        let mut collect_for = MIN_COLLECT;
+        let mut setup_error = None;
+        let mut has_changed = false;
+        let mut shown = None;
         loop {
             has_changed |= collect(&mut reflectors, &mut caches, discoverer, renew_at, collect_for).await;
             if Instant::now() >= renew_at {
@@ -207,7 +214,9 @@ impl Kubernetes {
             }
             let problem = setup_error.clone().or_else(|| cache::problems(&caches));
             if std::mem::take(&mut has_changed) {
-                let (began, role, objects) = (Instant::now(), self.role, cache::usable(&caches, self.role));
+                let began = Instant::now();
+                let role = self.role;
+                let objects = cache::usable(&caches, self.role);
                 let selects_nodes =
                     self.resources.contains(&Resource::Node) && self.selectors.contains_key(&Resource::Node);
                 found = blocking(move || targets_of(role, &objects, selects_nodes)).await;
@@ -258,7 +267,8 @@ async fn collect(
     mut deadline: Instant,
     collect_for: Duration,
 ) -> bool {
-    let (mut has_changed, mut is_first) = (false, true);
+    let mut has_changed = false;
+    let mut is_first = true;
     while let Ok((at, update)) = timeout_at(deadline, reflectors.next()).await {
         if std::mem::take(&mut is_first) {
             deadline = Instant::now() + collect_for;

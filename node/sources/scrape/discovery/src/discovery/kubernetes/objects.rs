@@ -128,7 +128,8 @@ pub fn trim(resource: Resource, object: &mut Value) {
 /// The keys of the objects whose labels the targets of this one take: its service, its pods, and their nodes. Pods of
 /// other namespaces are left out, because whoever writes Endpoints could read their labels that way.
 pub fn related(resource: Resource, object: &Value) -> BTreeSet<(Resource, String, String)> {
-    let (namespace, mut keys) = (text(object, "/metadata/namespace"), BTreeSet::new());
+    let namespace = text(object, "/metadata/namespace");
+    let mut keys = BTreeSet::new();
     let mut add = |resource, name: &str| {
         let namespace = if resource == Resource::Node {
             ""

@@ -70,7 +70,8 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
         connect: impl Fn() -> F,
         convert: impl Fn(Value) -> T + Copy + Send + 'static,
     ) {
-        let (mut progress, mut retries) = (Progress::default(), BACKOFF.retries());
+        let mut progress = Progress::default();
+        let mut retries = BACKOFF.retries();
         loop {
             let api = match connect().await {
                 Ok(api) => api,
@@ -81,7 +82,8 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
                 }
             };
             progress.position.take_if(|(known, _)| !Arc::ptr_eq(known, &api));
-            let (began, is_resumed) = (Instant::now(), progress.position.is_some());
+            let began = Instant::now();
+            let is_resumed = progress.position.is_some();
             let result = self.watch(&api, &mut progress, convert).await;
             let lasted = progress.watching_since.take().map(|since| since.elapsed());
             let has_worked = std::mem::take(&mut progress.has_events) || lasted >= Some(MIN_WATCH);
@@ -94,7 +96,8 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
                 Ok(()) => {
                     progress.short_watches += 1;
                     if progress.short_watches == MAX_SHORT_WATCHES {
-                        (progress.position, progress.short_watches) = (None, 0);
+                        progress.position = None;
+                        progress.short_watches = 0;
                     }
                     sleep(retries.next_pause()).await;
                 }

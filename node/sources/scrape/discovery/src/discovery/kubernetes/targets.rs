@@ -230,10 +230,8 @@ impl<'a> TargetBuilder<'a> {
 
     /// Adds a target with the labels of the node and the pod behind it.
     fn endpoint(&mut self, mut meta: Meta, endpoint: &Value, host: &str, number: &Value) {
-        let (kind, name) = (
-            text(endpoint, "/targetRef/kind"),
-            text(endpoint, "/targetRef/name"),
-        );
+        let kind = text(endpoint, "/targetRef/kind");
+        let name = text(endpoint, "/targetRef/name");
         self.add_node(
             &mut meta,
             &text(
