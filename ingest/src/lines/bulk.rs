@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::builder::{Builder, MAX_VALUE_BYTES, SERVICE_LABELS, Source};
 use super::decoded::DecodedLines;
 use super::index_name::without_date;
-use super::json_lines::{self, Options, Sources, Wanted};
+use super::json_lines::{self, Options, PathValue, Sources};
 use crate::DecodeError;
 use crate::canonical::shown;
 use crate::push::json::{Json, of_request};
@@ -240,7 +240,7 @@ type Candidates = std::ops::Range<usize>;
 
 /// Makes lines of documents.
 struct Reader<'a> {
-    wanted: Vec<Wanted<'a>>,
+    wanted: Vec<PathValue<'a>>,
     times: Candidates,
     messages: Candidates,
     labels: Vec<(&'a str, Candidates)>,

@@ -123,7 +123,7 @@ fn lines_of(body: &str) -> impl Iterator<Item = &str> {
 }
 
 /// A path, and its value in the current line.
-pub(super) type Wanted<'a> = (&'a [u8], Option<Json<'a>>);
+pub(super) type PathValue<'a> = (&'a [u8], Option<Json<'a>>);
 
 /// The streams of a request, keyed by the raw text of their label values.
 #[derive(Default)]
@@ -160,7 +160,7 @@ struct Reader<'a, 'b> {
     options: &'a Options<'a>,
     builder: &'b mut Builder,
     /// The paths of the time, the message and the labels, in this order.
-    wanted: Vec<Wanted<'a>>,
+    wanted: Vec<PathValue<'a>>,
     sources: Sources,
     buffer: Vec<u8>,
 }
@@ -198,7 +198,7 @@ impl<'a> Reader<'a, '_> {
 pub(super) fn find_all<'a>(
     object: Option<Json<'a>>,
     buffer: &mut Vec<u8>,
-    wanted: &mut [Wanted<'a>],
+    wanted: &mut [PathValue<'a>],
 ) -> Result<(), PushError> {
     wanted.iter_mut().for_each(|(_, value)| *value = None);
     buffer.clear();
@@ -210,7 +210,7 @@ fn find<'a>(
     object: Json<'a>,
     path: &mut Vec<u8>,
     depth: usize,
-    wanted: &mut [Wanted<'a>],
+    wanted: &mut [PathValue<'a>],
 ) -> Result<(), PushError> {
     let length = path.len();
     let mut buffer = Vec::new();
@@ -231,7 +231,7 @@ fn find<'a>(
 
 /// Returns the labels from a line's fields, followed by the fixed ones.
 pub(super) fn labels<'a>(
-    of_line: impl Iterator<Item = Wanted<'a>>,
+    of_line: impl Iterator<Item = PathValue<'a>>,
     extra_labels: &[&str],
     builder: &mut Builder,
 ) -> Result<Vec<Label>, DecodeError> {
@@ -250,7 +250,7 @@ pub(super) fn labels<'a>(
 
 /// Returns the first valid time and the field that has it, or else the first invalid time.
 pub(super) fn time<'a>(
-    candidates: &[Wanted<'a>],
+    candidates: &[PathValue<'a>],
     is_guessed: bool,
     buffer: &mut Vec<u8>,
 ) -> (Time, Option<Json<'a>>) {

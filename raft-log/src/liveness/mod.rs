@@ -10,9 +10,9 @@
 //! its followers keep confirming. In any doubt, the group falls back to Raft's own heartbeats or to an election
 //! (`group/quiescence.rs`).
 
+mod failures;
 mod receiver;
 mod sender;
-mod silence;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -28,9 +28,9 @@ use crate::group::{Group, GroupInner, NodeHeartbeats, Standing};
 use crate::net::frame::GroupHeartbeat;
 use crate::net::{Network, Target};
 use crate::position::ReplicaId;
+use failures::Peer;
 pub(crate) use receiver::HeartbeatReceiver;
 use sender::{HeartbeatRound, HeartbeatSender, NodeHeartbeat};
-use silence::Peer;
 
 /// How long the task sleeps while there is no group.
 const WITHOUT_GROUPS: Duration = Duration::from_secs(60);

@@ -10,7 +10,7 @@ use openraft::AsyncRuntime;
 use parking_lot::Mutex;
 use quorate_fault::mutant;
 
-use super::silence::{Peer, Silence};
+use super::failures::{FailingPeers, Peer};
 use crate::activity::{Activity, SharedTime};
 use crate::config::GroupConfig;
 use crate::group::GroupInner;
@@ -114,7 +114,7 @@ pub(super) struct HeartbeatSender<R: AsyncRuntime> {
     activity: Arc<Activity>,
     /// The peers whose version is known to take node heartbeats.
     responsive: Mutex<BTreeSet<Peer>>,
-    silence: Mutex<Silence<R::Instant>>,
+    failing: Mutex<FailingPeers<R::Instant>>,
 }
 
 impl<R: AsyncRuntime> HeartbeatSender<R> {
@@ -123,16 +123,18 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
             network,
             activity,
             responsive: Mutex::default(),
-            silence: Mutex::new(Silence::new()),
+            failing: Mutex::new(FailingPeers::new()),
         }
     }
 
     pub(super) fn down_peers(&self, now: R::Instant) -> BTreeSet<Peer> {
-        self.silence.lock().down(now)
+        self.failing.lock().down(now)
     }
 
     pub(super) fn peer_of(&self, target: Target) -> Peer {
-        self.network.node(target).ok_or(target)
+        self.network
+            .node(target)
+            .map_or(Peer::Replica(target), Peer::Node)
     }
 
     /// Sends a new round. Each group learns of each response.
@@ -164,7 +166,7 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
                         R::timeout_at(sent + message.lease, call).await
                     && !mutant!("late_heartbeat_ignored")
                 {
-                    sender.silence.lock().note_response(message.peer);
+                    sender.failing.lock().note_response(message.peer);
                     sender.activity.note_change();
                     message.notify_groups(&response, sent, sender.may_be_older(message.peer, &response));
                 }
@@ -186,11 +188,11 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
         let may_be_older = self.may_be_older(message.peer, response);
         let is_silent = response.is_err() && !may_be_older;
         if is_silent {
-            self.silence
+            self.failing
                 .lock()
                 .note_failure(message.peer, sent, message.lease);
         } else {
-            self.silence.lock().note_response(message.peer);
+            self.failing.lock().note_response(message.peer);
         }
         if message.is_down {
             if !is_silent {

@@ -226,8 +226,13 @@ pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64,
         })?;
     }
     let mut is_stored = |entry: &Entry| {
-        let count = stored.get_mut(entry).filter(|count| **count > 0);
-        count.map(|count| *count -= 1).is_some() && !mutant!("restored_lines_doubled")
+        if let Some(count) = stored.get_mut(entry)
+            && *count > 0
+        {
+            *count -= 1;
+            return !mutant!("restored_lines_doubled");
+        }
+        false
     };
     let mut seen = HashSet::new();
     let mut streams = HashMap::new();

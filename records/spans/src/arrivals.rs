@@ -21,7 +21,7 @@ pub type VisitTrace<'a> = dyn FnMut(&str, &[(Arrival, Span)]) + 'a;
 
 /// What is read of a tenant's spans.
 #[derive(Debug, Clone, Copy)]
-pub enum Wanted<'a> {
+pub enum SpanProjection<'a> {
     /// The spans are skipped.
     Nothing,
     /// The spans and their resources have only the attributes with these keys, and no scope, events, links, trace state
@@ -114,7 +114,7 @@ impl Spans<'_> {
     pub fn visit_arrivals<'a>(
         &self,
         arrivals: &Arrivals,
-        wanted_of: &dyn Fn(&str) -> Wanted<'a>,
+        wanted_of: &dyn Fn(&str) -> SpanProjection<'a>,
         visit: &mut VisitTrace<'_>,
     ) -> Result<(), StoreError> {
         let scanner = self.store.scanner();
@@ -125,7 +125,7 @@ impl Spans<'_> {
         let is_in_range = |extent: &Extent| arrivals.may_be_in(extent);
         scanner.each_source(is_in_range, |source| {
             let only = wanted_of(source.tenant());
-            if matches!(only, Wanted::Nothing) {
+            if matches!(only, SpanProjection::Nothing) {
                 return Ok(());
             }
             let traces = tenants.entry(source.tenant().clone()).or_default();
@@ -181,13 +181,13 @@ pub(crate) fn decoder<'a>(
     scanner: &Scanner,
     source: &Source,
     table: &'a Table,
-    only: Wanted<'a>,
+    only: SpanProjection<'a>,
     selection: &mut [bool],
 ) -> Result<Option<SpanDecoder<'a>>> {
     let only = match only {
-        Wanted::Nothing => return Ok(None),
-        Wanted::Attributes(keys) => Some(keys),
-        Wanted::Everything => None,
+        SpanProjection::Nothing => return Ok(None),
+        SpanProjection::Attributes(keys) => Some(keys),
+        SpanProjection::Everything => None,
     };
     scanner.mask(source).keep_visible(table, selection)?;
     if !mutant!("restored_spans_counted") {
@@ -205,7 +205,7 @@ pub(crate) fn decoder<'a>(
 fn add_new(
     scanner: &Scanner,
     source: &Source,
-    only: Wanted<'_>,
+    only: SpanProjection<'_>,
     traces: &mut Traces,
     wanted: &Arrivals,
 ) -> Result<()> {
@@ -241,7 +241,7 @@ fn add_new(
 fn add_earlier(
     scanner: &Scanner,
     source: &Source,
-    only: Wanted<'_>,
+    only: SpanProjection<'_>,
     traces: &mut Traces,
     max_spans: usize,
     wanted: impl Fn(&Trace, &Arrival) -> bool,

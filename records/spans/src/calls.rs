@@ -8,7 +8,7 @@ use quorate_records::select::selected;
 use quorate_records::{Arrival, Dictionary, Extent, Result, RunKeys, StoreError, Table};
 use quorate_span::{Kind, Span};
 
-use crate::arrivals::{Wanted, decoder};
+use crate::arrivals::{SpanProjection, decoder};
 use crate::fields::{PARENT_IDS, SPAN_IDS, property};
 use crate::store::Spans;
 
@@ -45,7 +45,7 @@ impl Spans<'_> {
     pub fn visit_unanswered<'a>(
         &self,
         calls: Calls<'_>,
-        wanted_of: &dyn Fn(&str) -> Wanted<'a>,
+        wanted_of: &dyn Fn(&str) -> SpanProjection<'a>,
         visit: &mut dyn FnMut(&str, Arrival, &Span),
     ) -> Result<(), StoreError> {
         let scanner = self.store.scanner();
@@ -54,7 +54,7 @@ impl Spans<'_> {
             extent.index.max.min(calls.through_index) >= extent.index.min.max(calls.after_index + 1)
         };
         scanner.each_source(has_calls, |source| {
-            if matches!(wanted_of(source.tenant()), Wanted::Nothing) {
+            if matches!(wanted_of(source.tenant()), SpanProjection::Nothing) {
                 return Ok(());
             }
             let open = tenants.entry(source.tenant().clone()).or_default();

@@ -14,7 +14,7 @@ mod rows;
 mod sources;
 mod store;
 
-pub use arrivals::{Arrivals, VisitTrace, Wanted, may_be_unfinished};
+pub use arrivals::{Arrivals, SpanProjection, VisitTrace, may_be_unfinished};
 pub use calls::Calls;
 pub use fields::{SPANS, stored_filter};
 pub use gather::{Outlines, TraceLimits};

@@ -126,7 +126,7 @@ impl Reader {
         max_spans: usize,
         max_bytes: usize,
     ) -> Result<(Vec<Span>, u64), StoreError> {
-        self.read_trace(id, max_spans, max_bytes, None, FarSpans::Wanted)
+        self.read_trace(id, max_spans, max_bytes, None, FarSpans::SpanProjection)
     }
 
     /// Like [`Reader::trace`], but for a search, so a missing parent is not looked up in the archive. With `only`, it

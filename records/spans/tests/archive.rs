@@ -11,7 +11,7 @@ use quorate_golden as golden;
 use quorate_memory_archive::MemoryArchive;
 use quorate_records::{Command, Need, Options, Store, StoreError, describe_entry, encode_entry};
 use quorate_span::{Field, Filter, Span, SpanId, TraceId};
-use quorate_span_store::{Arrivals, Reader, SPANS, Spans, Wanted};
+use quorate_span_store::{Arrivals, Reader, SPANS, SpanProjection, Spans};
 
 use crate::random::Random;
 use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, span};
@@ -485,7 +485,7 @@ fn reads_of_local_times_make_no_request() {
     assert!(spans.missing(TENANT, &recent).unwrap().is_empty());
     let counted = spans.visit_arrivals(
         &Arrivals::new(last - 1, last, 60_000),
-        &|_| Wanted::Everything,
+        &|_| SpanProjection::Everything,
         &mut |_, _| (),
     );
     counted.unwrap();

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_attribute::{Attribute, Stream, Window};
 use quorate_records::{Arrival, Command, Options, PartOutcome, Store, StoreError};
 use quorate_span::{Event, Field, Filter, Scope, Span, Status, TraceId};
-use quorate_span_store::{Arrivals, MAX_FURTHER_FAILED_SPANS, Reader, SPANS, Spans, Wanted};
+use quorate_span_store::{Arrivals, MAX_FURTHER_FAILED_SPANS, Reader, SPANS, SpanProjection, Spans};
 
 use crate::replica::{Replica, TENANT, at, part, reader, small, span};
 
@@ -290,7 +290,11 @@ fn arrivals_are_taken_in_steps_with_a_bounded_lookback() {
             ..Spans::of(&replica.store)
         };
         spans
-            .visit_arrivals(&Arrivals::new(8, 9, HOUR_MS), &|_| Wanted::Everything, &mut visit)
+            .visit_arrivals(
+                &Arrivals::new(8, 9, HOUR_MS),
+                &|_| SpanProjection::Everything,
+                &mut visit,
+            )
             .unwrap();
         assert_eq!(indexes, [7, 8, 9]);
         replica.flush();
@@ -438,7 +442,7 @@ fn large_resources_count_for_the_memory_of_a_trace_and_are_left_out_of_arrivals(
     Spans::of(&replica.store)
         .visit_arrivals(
             &Arrivals::new(0, u64::MAX, 0),
-            &|_| Wanted::Attributes(&["kept"]),
+            &|_| SpanProjection::Attributes(&["kept"]),
             &mut visit,
         )
         .unwrap();

@@ -10,7 +10,7 @@ use quorate_records::{
     Checkpoint, Command, Extension, Options, PartOutcome, Signal, Store, StoreError, encode_entry,
 };
 use quorate_span::{Event, Field, Filter, Kind, Link, Scope, Span, SpanId, Status, TraceId};
-use quorate_span_store::{Arrivals, SPANS, Spans, Wanted, decode_spans, encode_spans, stored_filter};
+use quorate_span_store::{Arrivals, SPANS, SpanProjection, Spans, decode_spans, encode_spans, stored_filter};
 
 use crate::random::Random;
 use crate::replica::{Replica, TENANT, at, chunks, part, reader, scrub, small, span};
@@ -290,7 +290,7 @@ fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
     Spans::of(&replica.store)
         .visit_arrivals(
             &Arrivals::new(0, u64::MAX, 0),
-            &|_| Wanted::Everything,
+            &|_| SpanProjection::Everything,
             &mut |_, _| (),
         )
         .unwrap();

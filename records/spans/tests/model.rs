@@ -13,7 +13,7 @@ use quorate_attribute::{RecordField, Value, ValueRef, Window, find};
 use quorate_memory_archive::MemoryArchive;
 use quorate_records::{Arrival, Checkpoint, Command, Extension, Options, PartOutcome, Store, encode_entry};
 use quorate_span::{Field, Filter, Scope, Span, Status, TraceId};
-use quorate_span_store::{Arrivals, SPANS, Spans, TraceLimits, Wanted, stored_filter};
+use quorate_span_store::{Arrivals, SPANS, SpanProjection, Spans, TraceLimits, stored_filter};
 
 use crate::random::{Random, TRACES, trace_id};
 use crate::replica::{Replica, at, part, reader, scrub, small};
@@ -452,7 +452,7 @@ impl Model {
         Spans::of(store)
             .visit_arrivals(
                 &Arrivals::new(after, through, lookback_ms),
-                &|_| Wanted::Everything,
+                &|_| SpanProjection::Everything,
                 &mut visit,
             )
             .unwrap();

@@ -2,7 +2,7 @@
 
 use quorate_records::{Arrival, Command, Omitted, PartOutcome, StoreError};
 use quorate_span::{Field, Filter, Kind, Span};
-use quorate_span_store::{Arrivals, Spans, Wanted};
+use quorate_span_store::{Arrivals, SpanProjection, Spans};
 
 use crate::replica::{Replica, TENANT, part, small, span};
 
@@ -21,7 +21,7 @@ fn counted(replica: &Replica) -> Vec<u64> {
     Spans::of(&replica.store)
         .visit_arrivals(
             &Arrivals::new(0, u64::MAX, 0),
-            &|_| Wanted::Everything,
+            &|_| SpanProjection::Everything,
             &mut visit,
         )
         .unwrap();

@@ -17,13 +17,13 @@ use crate::error::StorageError;
 
 /// What is needed to find the rows of a series in the archive.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Wanted {
+pub(super) struct ArchiveLookup {
     pub(super) key: SeriesKey,
     pub(super) life_ms: (i64, i64),
     pub(super) with_histograms: bool,
 }
 
-impl Wanted {
+impl ArchiveLookup {
     /// Returns the indexes of the `days`, which are ascending, that overlap the life of the series. `times` returns the
     /// first and the last time of a day.
     fn days_among<T>(&self, days: &[T], times: impl Fn(&T) -> (i64, i64)) -> Range<usize> {
@@ -55,7 +55,7 @@ pub(super) struct ArchivedView {
     window_ms: (i64, i64),
     /// The archived days in the window, ascending. There is at least one.
     days: Vec<ArchivedDay>,
-    selected: Mutex<Vec<Wanted>>,
+    selected: Mutex<Vec<ArchiveLookup>>,
     opened: OnceLock<Result<Opened, StorageError>>,
 }
 
@@ -79,12 +79,12 @@ impl ArchivedView {
         })
     }
 
-    fn may_have(&self, series: &Wanted) -> bool {
+    fn may_have(&self, series: &ArchiveLookup) -> bool {
         !series.listed_days(&self.days).is_empty()
     }
 
     /// Notes a series of the selection.
-    pub(super) fn select(&self, series: Wanted) {
+    pub(super) fn select(&self, series: ArchiveLookup) {
         if self.may_have(&series) {
             self.selected.lock().push(series);
         }
@@ -93,7 +93,7 @@ impl ArchivedView {
     /// Calls `read` for each day that may have samples of a series, in order.
     pub(super) fn each_day(
         &self,
-        series: Wanted,
+        series: ArchiveLookup,
         mut read: impl FnMut(&ArchivedRows, Window<'_>) -> Result<(), StorageError>,
     ) -> Result<(), StorageError> {
         if !self.may_have(&series) {
@@ -137,7 +137,7 @@ impl ArchivedView {
     }
 
     /// Prefetches the frames that `series`, which must be in the order of their keys, have in `days`.
-    fn prefetch(&self, days: &[ArchivedRows], series: &[Wanted]) -> Result<bool, StorageError> {
+    fn prefetch(&self, days: &[ArchivedRows], series: &[ArchiveLookup]) -> Result<bool, StorageError> {
         let (Some(first), Some(last)) = (days.first(), days.last()) else {
             return Ok(true);
         };

@@ -7,7 +7,7 @@ use quorate_series::SampleColumns;
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
-use super::archived::{ArchivedView, Wanted, drop_repeats};
+use super::archived::{ArchiveLookup, ArchivedView, drop_repeats};
 use crate::damage::DamageNote;
 use crate::disk::block::Block;
 use crate::disk::flushed::Flushed;
@@ -201,11 +201,11 @@ impl Held {
 }
 
 impl SeriesWindow {
-    fn in_archive(&self) -> Option<(&ArchivedView, Wanted)> {
+    fn in_archive(&self) -> Option<(&ArchivedView, ArchiveLookup)> {
         let archived = self.view.archived.as_ref()?;
         Some((
             archived,
-            Wanted {
+            ArchiveLookup {
                 key: self.key?,
                 life_ms: self.life_ms,
                 with_histograms: self.with_histograms,

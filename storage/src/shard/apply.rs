@@ -275,10 +275,8 @@ impl Shard {
         let registry = (&mut state.table, &mut state.activity, &mut state.changes);
         let sums = run.deltas(registration, tenant, registry, &mut outcome)?;
         let late_bytes = run.late * LATE_BYTES + run.histogram_bytes;
-        if part.exemplars.len() + part.metadata.len() > 0 {
-            let time = run.rules.watermark_ms..=run.rules.ahead_ms;
-            exemplars_and_metadata::apply(state, part, &time, &mut outcome);
-        }
+        let accepted_times = run.rules.watermark_ms..=run.rules.ahead_ms;
+        exemplars_and_metadata::apply(state, part, &accepted_times, &mut outcome);
         state.head_samples += outcome.stored + sums;
         state.head_bytes += (outcome.stored + sums) * SAMPLE_BYTES + late_bytes;
         outcome.unknown_ids.sort_unstable();

@@ -7,7 +7,7 @@ use quorate_attribute::Attribute;
 use quorate_records::field::Filter as StoredFilter;
 use quorate_records::{Result, Signal, Store, TableBuilder};
 use quorate_span::{Field, Filter, Scope, Span, SpanId, TraceId};
-use quorate_span_store::{Arrivals, Reader, SPANS, Spans, Wanted, span_table, stored_filter};
+use quorate_span_store::{Arrivals, Reader, SPANS, SpanProjection, Spans, span_table, stored_filter};
 
 use super::record::{Choice, Shown, SimulatedSignal, name_of, shade_of, time_ns_of};
 
@@ -56,7 +56,7 @@ impl SimulatedSignal for SimulatedSpans {
         let no_lookback_ms = i64::MIN;
         Spans::of(store).visit_arrivals(
             &Arrivals::new(after, through, no_lookback_ms),
-            &|_| Wanted::Everything,
+            &|_| SpanProjection::Everything,
             &mut |tenant, spans| {
                 for (arrival, found) in spans {
                     let number = found.span_id.0;

@@ -42,7 +42,7 @@ enum Action {
 }
 
 /// The placement, and what else decides which replicas this node keeps.
-struct Wanted<'a> {
+struct KeptReplicas<'a> {
     view: &'a View,
     /// Replica ids from this one on were allotted after this meta state.
     next_replica: ReplicaId,
@@ -51,7 +51,7 @@ struct Wanted<'a> {
     meta_replica: ReplicaId,
 }
 
-impl Wanted<'_> {
+impl KeptReplicas<'_> {
     fn action(&self, replica: LogKey, has_log: bool) -> Action {
         let LogKey { group, replica } = replica;
         let info = self.view.groups.get(&group);
@@ -128,7 +128,7 @@ impl Departures {
             tracing::error!(%error, "can't list the replicas on this disk; those that left this node stay on it");
             return false;
         }
-        let wanted = Wanted {
+        let wanted = KeptReplicas {
             view,
             next_replica,
             meta_replica: self.meta.replica,
@@ -158,7 +158,7 @@ impl Departures {
 
     /// Closes the replicas that have left their groups, and opens those that are still leaving and have to take part
     /// until then.
-    async fn close_left(&mut self, wanted: &Wanted<'_>) {
+    async fn close_left(&mut self, wanted: &KeptReplicas<'_>) {
         let leaving = self.replicas.iter().filter_map(|(replica, stage)| {
             let (is_open, has_log) = match stage {
                 Stage::Open => (true, true),
@@ -276,7 +276,7 @@ mod tests {
         cluster.groups.insert(SHARD + 1, learning);
         cluster.next_replica = 1_003;
         let view = View::new(&cluster).unwrap();
-        let wanted = Wanted {
+        let wanted = KeptReplicas {
             view: &view,
             next_replica: cluster.next_replica,
             meta_replica: 1_000,

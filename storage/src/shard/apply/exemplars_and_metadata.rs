@@ -15,6 +15,9 @@ pub(super) fn apply(
     time: &RangeInclusive<i64>,
     outcome: &mut PartOutcome,
 ) {
+    if part.exemplars.is_empty() && part.metadata.is_empty() {
+        return;
+    }
     let limits = state.clock.limits();
     let tenant = state.table.tenant(part.tenant);
     for exemplar in &part.exemplars {

@@ -53,7 +53,7 @@ use lines::{Clues, OwnLog};
 use request::{Request, blocking};
 use scan::{ScanLimits, Selection};
 use score::Scorer;
-use subject::{DEFAULT_INTERVAL_MS, Wanted};
+use subject::{DEFAULT_INTERVAL_MS, SubjectQuery};
 
 /// The most series that one diagnosis compares.
 const MAX_SERIES: usize = 250_000;
@@ -294,7 +294,7 @@ impl Diagnoser {
         request: &Request,
         topic: Topic,
         warnings: &mut Vec<String>,
-    ) -> Result<Wanted, ApiError> {
+    ) -> Result<SubjectQuery, ApiError> {
         let (quantities, labels, time_ms) = match topic {
             Topic::Expression(quantities, time_ms) => (quantities, None, time_ms),
             Topic::Time(time_ms) => (Vec::new(), None, time_ms),
@@ -311,7 +311,7 @@ impl Diagnoser {
                 )
             }
         };
-        Ok(Wanted {
+        Ok(SubjectQuery {
             quantities,
             labels,
             time_ms,

@@ -34,7 +34,7 @@ const HALF_SURPRISE: f64 = 3.0;
 const BASELINE_POINTS: usize = 120;
 
 /// What is to be evaluated.
-pub(super) struct Wanted {
+pub(super) struct SubjectQuery {
     /// The quantities, in the order in which they are tried.
     pub(super) quantities: Vec<Quantity>,
     /// The labels of the alert. Without an alert, the series that changed most is chosen.
@@ -71,7 +71,7 @@ struct Search {
 /// The series of the subject whose change is to be explained, or why there is none.
 pub(super) async fn find(
     request: &Request,
-    wanted: Wanted,
+    wanted: SubjectQuery,
     warnings: &mut Vec<String>,
 ) -> Result<Result<Found, Missing>, ApiError> {
     let mut best: Option<(Quantity, Search, SubjectSeries)> = None;

@@ -115,11 +115,11 @@ pub(crate) async fn buckets(State(app): State<App>, uri: Uri) -> Response {
 
 pub(crate) async fn create_bucket(State(app): State<App>, request: Request) -> Response {
     #[derive(serde::Deserialize)]
-    struct Wanted {
+    struct NewBucket {
         name: String,
     }
     match read(&app, request).await {
-        Ok((_, body, _charge)) => match serde_json::from_slice::<Wanted>(body.as_ref()) {
+        Ok((_, body, _charge)) => match serde_json::from_slice::<NewBucket>(body.as_ref()) {
             Ok(wanted) => respond(StatusCode::CREATED, bucket(&wanted.name)),
             Err(_) => respond(
                 StatusCode::BAD_REQUEST,

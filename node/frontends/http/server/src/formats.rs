@@ -58,17 +58,17 @@ fn parts(offer: &str) -> impl Iterator<Item = &str> {
 
 /// What a response is written in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Wanted {
+pub struct Representation {
     /// The format of the response.
     pub format: Format,
     /// How names are escaped in it.
     pub escaping: Escaping,
 }
 
-impl Wanted {
+impl Representation {
     /// Chooses the client's most preferred format among `formats`, or else text. Names are escaped with underscores
     /// unless the client says that it reads other names.
-    pub fn of(headers: &HeaderMap, formats: &[Format]) -> Wanted {
+    pub fn of(headers: &HeaderMap, formats: &[Format]) -> Representation {
         let values = headers.get_all(ACCEPT).iter();
         let mut offers: Vec<(f32, &str)> = values
             .filter_map(|value| value.to_str().ok())
@@ -77,7 +77,7 @@ impl Wanted {
             .filter(|(weight, _)| *weight > 0.0)
             .collect();
         offers.order_by(|(a, _), (b, _)| b.total_cmp(a));
-        let mut wanted = Wanted {
+        let mut wanted = Representation {
             format: Format::Text,
             escaping: Escaping::Underscores,
         };
@@ -122,10 +122,10 @@ mod tests {
     const PROTOBUF: &str =
         "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited";
 
-    fn wanted(accept: &str, formats: &[Format]) -> Wanted {
+    fn wanted(accept: &str, formats: &[Format]) -> Representation {
         let mut headers = HeaderMap::new();
         headers.insert(ACCEPT, accept.parse().unwrap());
-        Wanted::of(&headers, formats)
+        Representation::of(&headers, formats)
     }
 
     #[test]

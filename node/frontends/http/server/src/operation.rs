@@ -12,7 +12,7 @@ use quorate_proto::WRITES_ARE_REFUSED;
 
 use crate::app::App;
 use crate::backend::{NO_QUORUM, SHARDS_WITHOUT_QUORUM};
-use crate::formats::{Format, Wanted};
+use crate::formats::{Format, Representation};
 use crate::long_uri::HeadError;
 use crate::routes::description::Body::{self, Empty, Media};
 use crate::routes::description::{ErrorFormat, Parameter, required};
@@ -47,7 +47,7 @@ async fn ready(State(app): State<App>, uri: http::Uri) -> Response {
 
 async fn metrics(State(app): State<App>, headers: HeaderMap) -> Response {
     let formats = [Format::OpenMetrics1, Format::OpenMetrics0, Format::Text];
-    let wanted = Wanted::of(&headers, &formats);
+    let wanted = Representation::of(&headers, &formats);
     let rendered = match wanted.format {
         Format::Text => app.metrics.render_text(),
         _ => app.metrics.render(),

@@ -7,7 +7,7 @@ use quorate_cluster::level;
 use quorate_cluster::meta::Documents;
 use quorate_proto::ErrorCode;
 use quorate_records::{Checkpoint, Extension, Store, StoreError};
-use quorate_span_store::{Arrivals, Calls, Spans, Wanted};
+use quorate_span_store::{Arrivals, Calls, SpanProjection, Spans};
 
 use super::copies::Bounds;
 use super::count::{Counted, Counter, PAIRING_MS, PEER, SERVER_KEYS, keys};
@@ -158,8 +158,8 @@ impl Step {
             counters.insert(tenant.clone(), Counter::new(bounds, settings));
         }
         let wanted_of = |tenant: &str| match keys_of.get(tenant) {
-            Some(keys) => Wanted::Attributes(keys),
-            None => Wanted::Nothing,
+            Some(keys) => SpanProjection::Attributes(keys),
+            None => SpanProjection::Nothing,
         };
         let arrivals = self.arrivals();
         Spans::of(store).visit_arrivals(&arrivals, &wanted_of, &mut |tenant, spans| {

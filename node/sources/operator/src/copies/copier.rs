@@ -12,7 +12,7 @@ use quorate_proto::ErrorCode;
 use quorate_scrape_discovery::kubernetes;
 use tokio::sync::watch;
 
-use super::{Copies, Destination, Differences, Outcome, Problems, Wanted};
+use super::{Copies, DesiredCopies, Destination, Differences, Outcome, Problems};
 use crate::connection::{Connection, RETRY, RequestError};
 use crate::entries::Entries;
 use crate::leadership::Leadership;
@@ -26,7 +26,7 @@ pub(crate) struct Copier<D: Destination> {
     config: Arc<Config>,
     connection: Arc<Connection>,
     leadership: Leadership,
-    wanted: watch::Receiver<Arc<Wanted<D::Content>>>,
+    wanted: watch::Receiver<Arc<DesiredCopies<D::Content>>>,
     outcome: watch::Sender<Outcome>,
 }
 
@@ -38,7 +38,7 @@ impl<D: Destination> Copier<D> {
         connection: &Arc<Connection>,
         leadership: &Leadership,
     ) -> (Copier<D>, Copies<D>) {
-        let wanted = watch::Sender::new(Arc::new(Wanted {
+        let wanted = watch::Sender::new(Arc::new(DesiredCopies {
             tenants: BTreeMap::new(),
             digests: BTreeMap::new(),
             uncertain: [String::new()].into(),
@@ -92,7 +92,7 @@ impl<D: Destination> Copier<D> {
     }
 
     /// Brings the copies of a tenant up to date.
-    async fn copy(&self, tenant: &str, wanted: &Wanted<D::Content>) -> Result<Problems, ApiError> {
+    async fn copy(&self, tenant: &str, wanted: &DesiredCopies<D::Content>) -> Result<Problems, ApiError> {
         let (mut changes, mut problems) = self.destination.compare(tenant, &wanted.tenants[tenant]).await?;
         changes.retain(|(name, _)| !wanted.uncertain.contains(&name.namespace));
         let confirmed = self.keep_confirmed(tenant, wanted, &mut changes).await;
@@ -121,7 +121,7 @@ impl<D: Destination> Copier<D> {
     async fn keep_confirmed(
         &self,
         tenant: &str,
-        wanted: &Wanted<D::Content>,
+        wanted: &DesiredCopies<D::Content>,
         changes: &mut Differences<D::Content>,
     ) -> Result<(), RequestError> {
         let config = &self.config.operator;

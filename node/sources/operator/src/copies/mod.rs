@@ -66,7 +66,7 @@ fn differences<C, S>(
 }
 
 /// What a destination should have.
-struct Wanted<C> {
+struct DesiredCopies<C> {
     tenants: BTreeMap<String, Contents<C>>,
     /// The [digest](crate::object::Object::digest) of each wanted object.
     digests: BTreeMap<Name, u64>,
@@ -87,7 +87,7 @@ pub(crate) struct Outcome {
 /// The objects of one kind in mapped namespaces.
 pub(crate) struct Copies<D: Destination> {
     entries: Entries<Arc<D::Content>>,
-    wanted: watch::Sender<Arc<Wanted<D::Content>>>,
+    wanted: watch::Sender<Arc<DesiredCopies<D::Content>>>,
     pub outcome: watch::Receiver<Outcome>,
 }
 
@@ -124,7 +124,7 @@ impl<D: Destination> Copies<D> {
         if !has_changed && self.wanted.borrow().uncertain == uncertain {
             return;
         }
-        let mut wanted = Wanted {
+        let mut wanted = DesiredCopies {
             tenants: tenants
                 .iter()
                 .map(|tenant| (tenant.to_string(), Contents::new()))

@@ -1,6 +1,6 @@
 //! Decides whether a diagnosis compares Quorate's own log, which changes with every alert that it handles.
 
-use crate::diagnose::subject::Wanted;
+use crate::diagnose::subject::SubjectQuery;
 use crate::related::identity::services;
 
 /// The `job` of the nodes' metrics, and the `service_name` of their log.
@@ -16,7 +16,7 @@ pub(in crate::diagnose) enum OwnLog {
 
 impl OwnLog {
     /// The log is compared if the subject is about Quorate, or if there is only a time.
-    pub(in crate::diagnose) fn for_subject(wanted: &Wanted) -> OwnLog {
+    pub(in crate::diagnose) fn for_subject(wanted: &SubjectQuery) -> OwnLog {
         let is_bare_time = wanted.quantities.is_empty() && wanted.labels.is_none();
         let mut of_alert = wanted.labels.iter().flat_map(|labels| services(&labels.all));
         let selectors = wanted

@@ -12,7 +12,7 @@ use http::header::CONTENT_ENCODING;
 use quorate_api::parsing::parse_matches;
 use quorate_api::{ApiError, RawParams};
 use quorate_http_server::app::App;
-use quorate_http_server::formats::{Format, Wanted};
+use quorate_http_server::formats::{Format, Representation};
 use quorate_http_server::response::refused;
 use quorate_http_server::{body, query_call};
 use quorate_sorting::Order as _;
@@ -21,7 +21,7 @@ use super::federate::newest::{Newest, name_of, newest};
 
 pub(super) async fn federate(State(app): State<App>, request: Request) -> Response {
     let gzip = body::takes_gzip(request.headers());
-    let wanted = Wanted::of(request.headers(), &[Format::Protobuf, Format::Text]);
+    let wanted = Representation::of(request.headers(), &[Format::Protobuf, Format::Text]);
     match latest(&app, request).await {
         Ok(series) if wanted.format == Format::Protobuf => {
             write(wanted, protobuf::families(&series, wanted.escaping), gzip)
@@ -39,7 +39,7 @@ pub(super) async fn federate(State(app): State<App>, request: Request) -> Respon
     }
 }
 
-fn write(wanted: Wanted, families: Vec<Vec<u8>>, gzip: bool) -> Response {
+fn write(wanted: Representation, families: Vec<Vec<u8>>, gzip: bool) -> Response {
     let (body, compressed) = body::write(families.into_iter(), gzip);
     let mut response = Response::new(body);
     let headers = response.headers_mut();

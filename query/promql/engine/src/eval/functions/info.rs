@@ -32,7 +32,7 @@ pub(super) fn evaluate<'q>(
     grid: Grid,
 ) -> Result<Vector<'q>, EvalError> {
     let args = call.args.as_slice();
-    let wanted = Wanted::new(args.get(1))?;
+    let wanted = InfoSelector::new(args.get(1))?;
     let mut base = ctx.vector(&args[0], grid)?;
     let base_labels = std::mem::take(&mut base.labels);
     let described: Vec<bool> = base_labels
@@ -112,20 +112,20 @@ impl Enriched<'_> {
 }
 
 /// What the second argument asks for.
-struct Wanted<'q> {
+struct InfoSelector<'q> {
     /// The matchers of the info metric's name.
     names: Vec<Matcher>,
     /// The matchers of the labels to add. If there are none, all labels are added.
     data: BTreeMap<&'q str, Vec<&'q Matcher>>,
 }
 
-impl<'q> Wanted<'q> {
-    fn new(selector: Option<&'q Expr>) -> Result<Wanted<'q>, EvalError> {
+impl<'q> InfoSelector<'q> {
+    fn new(selector: Option<&'q Expr>) -> Result<InfoSelector<'q>, EvalError> {
         let written: &[Matcher] = match selector.map(Expr::without_parens) {
             Some(Expr::VectorSelector(selector)) => &selector.matchers,
             _ => &[],
         };
-        let mut wanted = Wanted {
+        let mut wanted = InfoSelector {
             names: Vec::new(),
             data: BTreeMap::new(),
         };

@@ -7,8 +7,14 @@ use openraft::Instant;
 
 use crate::net::Target;
 
-/// The id of a peer's node. A replica on an unknown node counts as a node of its own.
-pub(super) type Peer = Result<u64, Target>;
+/// The receiver of a node heartbeat.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Peer {
+    /// The node with this id.
+    Node(u64),
+    /// A replica whose node is unknown. It counts as a node of its own.
+    Replica(Target),
+}
 
 /// Until a peer has been silent for this long, groups try everything to reach it. Failovers are over by then.
 const DOWN_AFTER: Duration = Duration::from_secs(2);
@@ -22,9 +28,9 @@ struct Failures<I> {
 }
 
 /// The peers whose last heartbeat has failed.
-pub(super) struct Silence<I>(BTreeMap<Peer, Failures<I>>);
+pub(super) struct FailingPeers<I>(BTreeMap<Peer, Failures<I>>);
 
-impl<I: Instant> Silence<I> {
+impl<I: Instant> FailingPeers<I> {
     pub(super) fn new() -> Self {
         Self(BTreeMap::new())
     }
@@ -65,17 +71,17 @@ mod tests {
         let start = Moment::now();
         let lease = Duration::from_millis(375);
         let at = |beat: u32| start + Duration::from_millis(250) * beat;
-        let mut silence = Silence::new();
+        let mut failing = FailingPeers::new();
         let mut is_down_after = |beats: std::ops::RangeInclusive<u32>, now| {
-            beats.for_each(|beat| silence.note_failure(Ok(2), at(beat), lease));
-            silence.down(at(now)).contains(&Ok(2))
+            beats.for_each(|beat| failing.note_failure(Peer::Node(2), at(beat), lease));
+            failing.down(at(now)).contains(&Peer::Node(2))
         };
         assert!(!is_down_after(0..=7, 8));
         assert!(is_down_after(8..=8, 9));
         assert!(!is_down_after(9..=9, 12), "nobody has asked it lately");
         assert!(!is_down_after(12..=19, 20));
         assert!(is_down_after(20..=20, 20));
-        silence.note_response(Ok(2));
-        assert!(silence.down(at(20)).is_empty());
+        failing.note_response(Peer::Node(2));
+        assert!(failing.down(at(20)).is_empty());
     }
 }
