@@ -15,7 +15,7 @@ readonly DISK_MIB=3000
 
 here=$(dirname "${BASH_SOURCE[0]}")
 target=${CARGO_TARGET_DIR:?}
-! compgen -G "$target/debug/build/librocksdb-sys-*/out/librocksdb.a" >/dev/null || exit 0
+! compgen -G "$target/debug/build/librocksdb-sys/*/out/librocksdb.a" >/dev/null || exit 0
 
 refuse() {
     echo "$1 To try it anyway, add CHECK_MACHINE=0 to the make command." >&2

@@ -42,10 +42,8 @@ jobs:
         with:
           path: |
             /usr/local/cargo/registry
-            /var/cache/quorate/target/debug/.fingerprint
-            /var/cache/quorate/target/debug/build
-            /var/cache/quorate/target/debug/deps/*
-            !/var/cache/quorate/target/debug/deps/*quorate*
+            /var/cache/quorate/target/debug/build/*
+            !/var/cache/quorate/target/debug/build/quorate-*
           key: rust-1.100-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.cargo/config.toml') }}
           restore-keys: rust-1.100-
       - uses: taiki-e/install-action@v2

@@ -118,7 +118,7 @@ impl<'a> Node<'a> {
         let stored = self.metric(SAMPLES)?;
         let config = ureq::Agent::config_builder().http_status_as_error(false);
         let agent: ureq::Agent = config.build().into();
-        let url: _ = format!("http://{}/api/v1/write", self.http);
+        let url = format!("http://{}/api/v1/write", self.http);
         let mut random = Random::new(1);
         let mut encoder = snap::raw::Encoder::new();
         for request in 0..rounds * SERIES {

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
+use quorate_test_support::process::programs_directory;
 
 /// Held while a test has its turn.
 #[derive(Debug)]
@@ -17,7 +18,7 @@ pub const LOCK_VARIABLE: &str = "QUORATE_TEST_LOCK";
 pub fn take() -> Result<Turn> {
     let path = match std::env::var_os(LOCK_VARIABLE) {
         Some(path) => PathBuf::from(path),
-        None => std::env::current_exe()?.with_file_name("quorate-tests.lock"),
+        None => programs_directory()?.join("quorate-tests.lock"),
     };
     let file = File::create(&path).with_context(|| path.display().to_string())?;
     file.lock()?;

@@ -95,7 +95,7 @@ fn labels_of_deleted_series_leave_the_disk_too() {
             )
         };
         let id: String = (1..64).map(noise).collect();
-        let kept: _ = (number % 5 == 0).to_string();
+        let kept = (number % 5 == 0).to_string();
         float_series(
             &[("__name__", "noise"), ("id", &id), ("kept", &kept)],
             [(now_ms, 1.0)],

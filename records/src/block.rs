@@ -202,7 +202,7 @@ impl Summary {
 }
 
 pub(crate) fn encode_directory(row_groups: &[RowGroup], tenants: &BTreeMap<Text, Holding>) -> Vec<u8> {
-    let mut out: _ = Vec::new();
+    let mut out = Vec::new();
     let tenants: Vec<&Text> = tenants.keys().collect();
     put_u64(&mut out, row_groups.len() as u64);
     for row_group in row_groups {

@@ -90,7 +90,7 @@ pub(crate) fn joinable<'a>(
     let mut best = 0;
     for (count, block) in (1..=MAX_JOINED).zip(blocks) {
         let first_ms = *first_ms.get_or_insert(block.extent.arrival_ms.min);
-        bytes = bytes + block.bytes();
+        bytes += block.bytes();
         largest = block.bytes().max(largest);
         if bytes > max_bytes || block.extent.arrival_ms.max.abs_diff(first_ms) > MAX_ARRIVAL_MS {
             break;

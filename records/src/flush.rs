@@ -99,8 +99,8 @@ impl Store {
             let mut records = 0;
             let mut bytes = 0;
             for (place, part) in parts.iter().enumerate() {
-                records = records + part.extent.records;
-                bytes = bytes + part.decoded_bytes;
+                records += part.extent.records;
+                bytes += part.decoded_bytes;
                 if records >= max_records || bytes >= self.sort_bytes() || place + 1 == parts.len() {
                     self.write_row_groups(&mut writer, tenant, &parts[from..=place], masks)?;
                     from = place + 1;
@@ -176,8 +176,8 @@ fn split_into_blocks<'a, 'b>(parts: &'a [&'b Part], max_bytes: u64) -> Vec<&'a [
             from = to;
             bytes = 0;
         }
-        to = to + entry.len();
-        bytes = bytes + entry_bytes;
+        to += entry.len();
+        bytes += entry_bytes;
     }
     pieces.extend((to > from).then(|| &parts[from..to]));
     pieces

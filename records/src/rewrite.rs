@@ -138,8 +138,8 @@ impl Rewriter<'_> {
                 let mut records = 0;
                 let mut bytes = 0;
                 let fitting = members.iter().take_while(|Member { row_group, .. }| {
-                    records = records + row_group.extent.records;
-                    bytes = bytes + row_group.plain_bytes;
+                    records += row_group.extent.records;
+                    bytes += row_group.plain_bytes;
                     records <= options.row_group_records as u64 && bytes <= options.row_group_bytes
                 });
                 let (group, later) = members.split_at(fitting.count().max(1));

@@ -39,7 +39,7 @@ fn directory_for(list: &Path) -> Result<PathBuf> {
     let mut hasher = DefaultHasher::new();
     hasher.write(&content);
     let name = format!("packages-{:016x}", hasher.finish());
-    Ok(std::env::current_exe()?.with_file_name(name))
+    Ok(crate::process::programs_directory()?.join(name))
 }
 
 /// Creates `directory` with what `fill` writes, unless it exists. Other processes never see it half filled.

@@ -287,8 +287,18 @@ pub(crate) fn listening_on(address: &str) -> Result<u32> {
     bail!("the process that listens on {address} is not to be seen")
 }
 
-/// Where the `quorate` binary is: `QUORATE_BIN`, else beside the test's own directory, where
-/// `cargo test --workspace` puts it.
+/// Returns the directory with the programs of the build that the running program or test belongs to.
+pub fn programs_directory() -> Result<PathBuf> {
+    let own = std::env::current_exe()?;
+    let is_test = own.parent().is_some_and(|directory| directory.ends_with("out"));
+    // Cargo puts a test into `build/PACKAGE/HASH/out` below the programs.
+    let levels = if is_test { 5 } else { 1 };
+    let directory = own.ancestors().nth(levels);
+    let directory = directory.with_context(|| format!("{} is not in a build of Cargo", own.display()))?;
+    Ok(directory.to_owned())
+}
+
+/// Returns the path of the `quorate` binary: `QUORATE_BIN`, or else the one that `cargo test --workspace` builds.
 pub fn quorate_binary() -> Result<PathBuf> {
     if let Some(path) = std::env::var_os("QUORATE_BIN") {
         let path = PathBuf::from(path);
@@ -299,19 +309,13 @@ pub fn quorate_binary() -> Result<PathBuf> {
         );
         return Ok(path);
     }
-    let own = std::env::current_exe()?;
-    let candidates = own
-        .ancestors()
-        .skip(1)
-        .take(2)
-        .map(|directory| directory.join("quorate"));
-    let found = candidates.into_iter().find(|path| path.is_file());
-    found.with_context(|| {
-        format!(
-            "no quorate binary beside {}: run `cargo build -p quorate-node` or set QUORATE_BIN",
-            own.display()
-        )
-    })
+    let path = programs_directory()?.join("quorate");
+    ensure!(
+        path.is_file(),
+        "there is no {}: run `make build` or set QUORATE_BIN",
+        path.display()
+    );
+    Ok(path)
 }
 
 #[cfg(test)]

@@ -184,7 +184,7 @@ impl<'a> Preview<'a> {
             first_ms: self.now_ms,
             last_ms: self.now_ms,
         });
-        notified.count = notified.count + 1;
+        notified.count += 1;
         notified.last_ms = self.now_ms;
     }
 }

@@ -204,8 +204,8 @@ pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Resu
         let (out, mut found) = mpsc::channel(QUEUED_SERIES);
         let reading = tokio::spawn(read_shard(selection, out));
         while let Some((labels, samples)) = found.recv().await {
-            state.series = state.series + 1;
-            state.samples = state.samples + samples.len() as u64;
+            state.series += 1;
+            state.samples += samples.len() as u64;
             destination.add(&labels, samples).await?;
             progress.show_at(state.samples, Some(share), &position);
         }

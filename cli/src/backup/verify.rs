@@ -162,7 +162,7 @@ async fn read_all(
             read => read?,
         }
         state.last = Some(*object);
-        bytes = bytes + object.bytes;
+        bytes += object.bytes;
         progress.show_text(
             Some(bytes as f64 / all_bytes as f64),
             &format!("{} read", show_bytes(bytes)),

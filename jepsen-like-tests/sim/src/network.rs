@@ -488,7 +488,7 @@ impl Network for Link {
             let path = hub.connect(from, place, false)?;
             let is_admitted = hub.messages(|messages| messages.admit(kind, &payload));
             if !is_admitted || !hub.carry_along(&path, Size::Other(payload.len())).await {
-                return std::future::pending().await;
+                std::future::pending::<!>().await;
             }
             let again = hub.conditions().duplicate_permille;
             if hub.chance(again) {
@@ -565,12 +565,9 @@ impl Network for Link {
                 }
                 // This marks a proper end, as opposed to a broken stream.
                 out.send(None, 0).await;
-                std::future::pending().await
+                std::future::pending::<!>().await
             };
-            let response = match select(response, Box::pin(sending)).await {
-                Either::Left((response, _)) => response,
-                Either::Right((never, _)) => match never {},
-            };
+            let Either::Left((response, _)) = select(response, Box::pin(sending)).await;
             if !hub.carry_along(&reversed(&path), Size::Other(0)).await {
                 return Err(NetworkError::Unreachable("the answer got lost".into()));
             }

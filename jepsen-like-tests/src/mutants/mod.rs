@@ -17,7 +17,7 @@ mod verdict;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 
 pub use operated::{OPERATED, Operated, operate};
 pub use simulated::{Simulated, all_simulated, find_simulated, simulate};
@@ -67,17 +67,13 @@ pub const SIMULATION: &str = "sim-mutant";
 /// The path of [`NODE`] or [`SIMULATION`], beside the running program. Only `make` builds them, because any other call
 /// of Cargo would build RocksDB twice.
 pub fn program(name: &str) -> Result<PathBuf> {
-    let own = std::env::current_exe()?;
-    let directories = own.ancestors().skip(1).take(2);
-    let found = directories
-        .map(|directory| directory.join(name))
-        .find(|path| path.is_file());
-    found.with_context(|| {
-        format!(
-            "no {name} beside {}: `make mutants` and `make test-long` build it",
-            own.display()
-        )
-    })
+    let path = quorate_test_support::process::programs_directory()?.join(name);
+    anyhow::ensure!(
+        path.is_file(),
+        "there is no {}: `make mutants` and `make test-long` build it",
+        path.display()
+    );
+    Ok(path)
 }
 
 /// Runs a mutant once.

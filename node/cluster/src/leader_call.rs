@@ -95,7 +95,7 @@ async fn call_in_turn<T, F: Future<Output = Result<T, CallError>>>(
         }
         is_guess = true;
         if let Some(leader) = leader.filter(|leader| *leader != node && redirects < MAX_REDIRECTS) {
-            redirects = redirects + 1;
+            redirects += 1;
             is_guess = false;
             nodes.retain(|other| *other != leader);
             nodes.push_front(leader);

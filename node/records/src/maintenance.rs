@@ -130,8 +130,8 @@ async fn flush(node: &Node) {
                 purge_after_flush(replica.group(), flushed.await).await;
             }
             let stats = store.stats();
-            records = records + stats.records;
-            disk_bytes = disk_bytes + stats.disk_bytes;
+            records += stats.records;
+            disk_bytes += stats.disk_bytes;
         }
         node.metrics.stored.set(records.cast_signed());
         node.metrics.disk_bytes.set(disk_bytes.cast_signed());

@@ -212,7 +212,7 @@ impl First<'_> {
             && let Some((last, (_, entry))) = self.lines.pop_last()
         {
             self.end = Some(last);
-            self.bytes = self.bytes - entry.memory_bytes();
+            self.bytes -= entry.memory_bytes();
         }
         if self.lines.len() == self.request.limit {
             self.end = self.lines.keys().next_back().copied();

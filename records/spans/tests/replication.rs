@@ -151,7 +151,7 @@ impl Group {
     /// count in the checksum.
     fn check(&self, member: &Member) -> Checksum {
         let store: &Store = &member.replica.store;
-        let index: _ = member.applied();
+        let index = member.applied();
         let visible = self.log[..index as usize]
             .last()
             .map_or(&[][..], |entry| &entry.visible);

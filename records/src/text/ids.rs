@@ -97,7 +97,7 @@ pub(super) fn each_id_of_table(texts: Texts<'_>, mut visit: impl FnMut(&[u8])) {
         put_stretches(templates, code, &mut stretches);
         starts.push(stretches.len());
     }
-    let mut text: _ = Vec::new();
+    let mut text = Vec::new();
     let mut last: (&[u8], &[u64]) = (&[], &[]);
     for (row, &code) in dictionary.codes.iter().enumerate() {
         let variables = texts.variables.of_row(row);

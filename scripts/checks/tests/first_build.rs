@@ -96,7 +96,7 @@ fn a_first_build_says_how_long_it_takes_and_a_later_one_says_nothing() {
     assert!(output.status.success(), "{}", said(&output));
     assert!(said(&output).contains(" minutes on this machine, with 2 of 8 cores, because the memory"));
 
-    machine.write("target/debug/build/librocksdb-sys-0/out/librocksdb.a", "");
+    machine.write("target/debug/build/librocksdb-sys/0/out/librocksdb.a", "");
     let output = machine.first_build();
     assert!(output.status.success());
     assert_eq!(said(&output), "");

@@ -116,7 +116,7 @@ impl OpenChunk {
         if self.chain.is_empty() {
             if sample.1 == self.word && (delta == self.delta || self.count == 1) {
                 self.delta = delta;
-                self.count = self.count + 1;
+                self.count += 1;
                 return true;
             }
             self.encode_run(arena, last.0);

@@ -135,8 +135,9 @@ impl Shard {
             flush.tenant(&tenant, series)?;
         }
         SstFile::ingest_all(&mut flush.files)?;
-        meta.ended.index_blocks = flush.index_blocks;
+        let index_blocks = flush.index_blocks;
         meta.ended.deleted = flush.deleted;
+        meta.ended.index_blocks = index_blocks;
         Ok(())
     }
 }

@@ -252,7 +252,7 @@ impl Load<'_> {
             response.status()
         );
         let json: Value = serde_json::from_str(&body)?;
-        let mut spans: _ = Matrix::new();
+        let mut spans = Matrix::new();
         for trace in json["data"].as_array().context("the response has no traces")? {
             for span in trace["spans"].as_array().context("a trace has no spans")? {
                 // The names of the processes follow from the order of the spans, which is not defined.

@@ -31,7 +31,7 @@ impl Clock {
         self.shifted += 1;
         if time_ns >= self.latest_ns {
             self.latest_ns = time_ns;
-            self.given_ns = self.given_ns + 1;
+            self.given_ns += 1;
             return self.given_ns;
         }
         // The line is out of order. Moving it after the latest line could falsify its time by hours, so it gets a small

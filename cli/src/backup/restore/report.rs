@@ -97,8 +97,8 @@ impl Report {
                 (revision, "replace", "replaced")
             }
             Current::Different(_) => {
-                self.counts.kept = self.counts.kept + 1;
-                self.kept = self.kept + 1;
+                self.counts.kept += 1;
+                self.kept += 1;
                 let verb = if self.is_dry_run { "would keep" } else { "kept" };
                 print::line(format_args!("{verb} {object}, which differs from the backup"))?;
                 return Ok(None);

@@ -109,7 +109,7 @@ impl Plan {
             piece.end_ms = self.end_ms.min(self.next_ms + length_ms.max(1) - 1);
         } else if self.next_ms == self.start_ms {
             let fits = |metric: &&String| {
-                bytes = bytes + self.expected_of(metric);
+                bytes += self.expected_of(metric);
                 names = names + metric.len() + 1;
                 bytes <= PIECE_BYTES / 2.0 && names <= NAMES_BYTES
             };

@@ -25,7 +25,7 @@ pub fn chunk_length<'a>(mut histograms: impl Iterator<Item = &'a Arc<Histogram>>
             break;
         }
         last = histogram;
-        count = count + 1;
+        count += 1;
     }
     count
 }

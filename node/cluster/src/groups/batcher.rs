@@ -223,7 +223,7 @@ impl<P: Proposer> Task<P> {
             in_flight.spawn(proposed.map(move |()| {
                 let mut pace = pace.lock();
                 pace.last_commit = began.elapsed();
-                pace.bytes_in_flight = pace.bytes_in_flight - bytes;
+                pace.bytes_in_flight -= bytes;
             }));
         }
         while in_flight.join_next().await.is_some() {}

@@ -157,8 +157,8 @@ fn put(tenant: &str, value: Value, stored: &Rows, limits: Limits, now_ms: i64) -
         if other[..] == key[..] {
             continue;
         }
-        count = count + 1;
-        bytes = bytes + value.len();
+        count += 1;
+        bytes += value.len();
         memory_bytes += row_bytes(other, value);
         if count > limits.annotations || bytes > limits.tenant_bytes || memory_bytes > max_memory_bytes {
             changed.push(Row::new(other.clone(), None));

@@ -525,7 +525,8 @@ impl Reader {
         target: Target,
     ) -> Result<Listed, ApiError> {
         let memory = session.received(self.memory());
-        let listed = remote_listing::read(&self.peers, session, shard, listing, target, &memory).await?;
+        let listed =
+            remote_listing::read(&self.peers, session, shard, listing, target.clone(), &memory).await?;
         if let Some(listed) = listed {
             return Ok(listed);
         }

@@ -262,7 +262,7 @@ fn quantile(quantile: f64, buckets: impl Iterator<Item = (u8, u64)> + Clone) -> 
             let lower = previous.unwrap_or(upper - 1.0);
             return (lower + (upper - lower) * (rank as f64 / spans as f64)).exp2();
         }
-        rank = rank - spans;
+        rank -= spans;
         previous = Some(upper);
     }
     0.0

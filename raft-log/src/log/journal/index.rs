@@ -127,8 +127,8 @@ impl Index {
         let spent = closed.take_while(|(number, size)| {
             let live = live.get(number).copied().unwrap_or(0);
             let is_spent = live <= segment_bytes.max(**size) / 16 || all_live <= all / 3;
-            all_live = all_live - live;
-            all = all - **size;
+            all_live -= live;
+            all -= **size;
             is_spent
         });
         spent.map(|(number, _)| *number).collect()

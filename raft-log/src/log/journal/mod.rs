@@ -174,7 +174,7 @@ impl JournalDevice {
                 end.sync_marker.reached(end.segment + 1, 0);
                 end.sync_marker
                     .write_row(&self.database, vec![set_number(LAST, end.segment + 1)])?;
-                end.segment = end.segment + 1;
+                end.segment += 1;
                 end.length = 0;
                 end.file.insert(file)
             }

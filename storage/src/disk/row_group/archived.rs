@@ -207,7 +207,7 @@ impl<'a> ArchivedCursor<'a> {
         let left = take_row(&frame.0[offset..]).map_or(0, |(_, rest)| rest.len());
         self.offset = frame.0.len() - left;
         if left == 0 {
-            self.number = self.number + 1;
+            self.number += 1;
             self.frame = None;
             self.offset = 0;
         }

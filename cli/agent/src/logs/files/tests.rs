@@ -487,7 +487,7 @@ proptest! {
                     for old in (1..=rotated).rev() {
                         host.rename(&format!("a.log.{old}"), &format!("a.log.{}", old + 1));
                     }
-                    rotated = rotated + 1;
+                    rotated += 1;
                     is_copied = step == 3;
                     if is_copied {
                         host.copy("a.log", "a.log.1");

@@ -313,7 +313,7 @@ impl Stream {
                 open.records.end = at.end;
                 open.text.end = line.text.end;
                 open.times_ns.1 = time_ns;
-                open.count = open.count + 1;
+                open.count += 1;
                 open.trace = trace;
                 return;
             }

@@ -181,11 +181,11 @@ impl<'a> Job<'a> {
                 && let Some(part) = parts.try_next().await?
             {
                 for series in &part.series {
-                    read = read + series.samples.len();
-                    seen = seen + 1;
+                    read += series.samples.len();
+                    seen += 1;
                     if let Some(is_smooth) = is_smooth(&series.samples) {
-                        smooth = smooth + usize::from(is_smooth);
-                        compared = compared + 1;
+                        smooth += usize::from(is_smooth);
+                        compared += 1;
                     }
                 }
             }

@@ -305,7 +305,7 @@ impl Progress {
                 limits.max_samples
             ));
         }
-        self.compared = self.compared + 1;
+        self.compared += 1;
         self.samples = samples;
         self.first_ms = timestamps
             .first()

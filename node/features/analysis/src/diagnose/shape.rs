@@ -261,14 +261,14 @@ pub(super) fn smoothed(values: &[f64], width: usize) -> Vec<f64> {
             .map(|old| values[old])
             .filter(|old| !old.is_nan())
         {
-            sum = sum - old;
-            count = count - 1.0;
+            sum -= old;
+            count -= 1.0;
         }
         if value.is_nan() {
             return f64::NAN;
         }
-        sum = sum + value;
-        count = count + 1.0;
+        sum += value;
+        count += 1.0;
         sum / count
     });
     means.collect()

@@ -183,7 +183,7 @@ fn needed_parts<'a>(seed: &mut Seed, index: &'a GroupIndex) -> Vec<SectionDownlo
             && first.rows <= staged_rows
         {
             objects = rest;
-            staged_rows = staged_rows - first.rows;
+            staged_rows -= first.rows;
         }
         parts.push(SectionDownload {
             prefix: &section.prefix,

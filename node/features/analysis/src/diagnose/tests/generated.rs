@@ -69,7 +69,7 @@ impl Injected {
         while let Some(callee) = at.filter(|at| *at != service) {
             // Only some of a caller's requests reach the callee.
             at = SERVICES[callee].1;
-            size = size * 0.6;
+            size *= 0.6;
         }
         match self.fault {
             _ if at.is_none() || !self.during.contains(&second) => (0.0, 0.0),
@@ -111,8 +111,8 @@ impl Shop {
         let mut count = 0.0;
         let mut product = self.random.unit();
         while product > (-mean).exp() {
-            count = count + 1.0;
-            product = product * self.random.unit();
+            count += 1.0;
+            product *= self.random.unit();
         }
         count
     }

@@ -118,7 +118,7 @@ impl<'a> Past<'a> {
                 Err(error) => failures.add(piece.first_ms, error.message),
             }
             left.first_ms = piece.last_ms() + piece.step_ms;
-            left.count = left.count - piece.count;
+            left.count -= piece.count;
         }
         if let Some((time_ms, error)) = failures.first {
             let name = &rule.name;

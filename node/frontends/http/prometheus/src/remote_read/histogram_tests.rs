@@ -20,8 +20,8 @@ fn read_back(all: &[(i64, Arc<Histogram>)]) -> (Vec<(i64, Histogram)>, usize) {
         decode_histogram_chunk(3, &encode(&samples), &mut sent).unwrap();
         assert_eq!(sent.len(), length);
         found.extend(sent.iter().map(|h| (h.timestamp, histogram(h))));
-        at = at + length;
-        chunks = chunks + 1;
+        at += length;
+        chunks += 1;
     }
     (found, chunks)
 }

@@ -65,8 +65,8 @@ impl Piece {
             let mut bytes = sizes.next()?;
             to += 1;
             while let Some(size) = sizes.next_if(|size| bytes + size <= PIECE_BYTES) {
-                to = to + 1;
-                bytes = bytes + size;
+                to += 1;
+                bytes += size;
             }
             Some(Piece::of(from..to))
         })

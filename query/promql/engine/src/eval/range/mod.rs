@@ -324,8 +324,8 @@ fn slide_plain(
         even.skip();
         out.fill(steps, |step| {
             if let Some(samples_on) = even.shift() {
-                first = first + samples_on;
-                end = end + samples_on;
+                first += samples_on;
+                end += samples_on;
                 if let Some(value) = kernel.evaluate_shifted(&samples.values[first..end]) {
                     return Some(value);
                 }
