@@ -84,9 +84,9 @@ pub struct Escalated {
     /// The group.
     pub group: GroupId,
     /// When the alert was escalated to the group, in Unix milliseconds. `None` if that was before the alert last
-    /// resolved: it then stays in the group only so that the receiver is told of the resolution.
+    /// resolved: it then stays in the group only so that the receiver is notified of the resolution.
     pub at_ms: Option<i64>,
-    /// Whether a notification of the alert was withdrawn although it may have arrived. The receiver is then told when
+    /// Whether a notification of the alert was withdrawn although it may have arrived. The receiver is then notified when
     /// the alert resolves, but never that it fires, because that could be the receiver's first page.
     pub is_in_doubt: bool,
 }

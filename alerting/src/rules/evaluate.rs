@@ -205,7 +205,7 @@ impl Compiled {
     }
 
     /// Returns the series of a result whose alerts fire at `time_ms`. No template is expanded, so series that differ
-    /// only in labels which the rule sets can't be told apart.
+    /// only in labels which the rule sets can't be distinguished.
     pub fn firing_series<'a>(
         &self,
         time_ms: i64,

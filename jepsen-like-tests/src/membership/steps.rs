@@ -86,7 +86,7 @@ impl Moment {
     pub(super) fn node(&self, victim: Victim, status: &MembershipStatus) -> Option<u64> {
         let leader = |group: u32| {
             let placement = status.groups.iter().find(|placement| placement.group == group)?;
-            // A node without a replica knows only the last leader that it was told about, which may be outdated.
+            // A node without a replica knows only the last leader that was reported to it, which may be outdated.
             let knows = group == META_GROUP || placement.voters.contains(&status.node);
             placement.leader_node.filter(|_| knows)
         };

@@ -144,10 +144,10 @@ fn of_syntax(kind: &ErrorKind) -> String {
             "a quoted text runs on into this line; close the quote above, or indent this line deeper than its key"
         }
         Kind::InvalidTrailingSingleQuotedScalar => {
-            "more follows the closing quote; a comma may be missing, and within single quotes a ' is written ''"
+            "more follows the closing quote; a comma or an earlier closing quote may be missing, and within single quotes a ' is written ''"
         }
         Kind::InvalidTrailingDoubleQuotedScalar => {
-            "more follows the closing quote; a comma may be missing, and within double quotes a \" is written \\\""
+            "more follows the closing quote; a comma or an earlier closing quote may be missing, and within double quotes a \" is written \\\""
         }
         Kind::UnknownQuotedScalarEscape
         | Kind::InvalidQuotedScalarHexEscape

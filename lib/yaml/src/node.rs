@@ -189,6 +189,9 @@ fn as_written(mut options: serde_saphyr::Options) -> serde_saphyr::Options {
 pub fn line_beyond_defaults(text: &str) -> Option<u64> {
     let options = as_written(serde_saphyr::options! {
         with_snippet: false,
+        // Earlier releases require the later lines of a quoted text to be indented. This option requires that of lines
+        // within brackets too, which they don't, so it is set only where it is needed.
+        strict_indentation: repair::has_multiline_quotes(text),
         budget: serde_saphyr::budget! { max_nodes: 250_000, max_buffered_comment_events: 32 },
     });
     let error = serde_saphyr::from_str_with_options::<Option<Spanned<Value>>>(text, options).err()?;

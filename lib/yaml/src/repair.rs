@@ -1,12 +1,14 @@
 //! Repairs forms that YAML forbids but Go's parser accepts, and that files of Prometheus and Alertmanager therefore
-//! contain: a quoted text whose later lines aren't indented, a comment without a space before it, lines within brackets
-//! or quotes that are indented with tabs, and `\'` within double quotes.
+//! contain: a comment without a space before it, lines within brackets or quotes that are indented with tabs, and `\'`
+//! within double quotes.
 //!
 //! The text is changed where the parser stops. That changes no value, and each line keeps its number.
 
 use std::ops::Range;
 
-use serde_saphyr::granit_parser::{ErrorKind, Event, Options, Parser, ScanError, StructureStyle};
+use serde_saphyr::granit_parser::{
+    ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StructureStyle,
+};
 
 /// The text is read again after each repair. This bounds the bytes of all those readings.
 const MAX_READ_BYTES: usize = 16 << 20;
@@ -34,9 +36,7 @@ pub(crate) fn repaired(text: &str) -> Option<String> {
         let at = error.marker().byte_offset()?;
         let (before, rest) = repaired.split_at_checked(at)?;
         let line_start = before.rfind('\n').map_or(0, |end| end + 1);
-        let may_end_document = at == line_start && (rest.starts_with("---") || rest.starts_with("..."));
         let (at, spaces) = match error.kind() {
-            ErrorKind::InvalidQuotedScalarIndent if !may_end_document => (at, deepest + 1),
             ErrorKind::CommentNotSeparated if rest.starts_with('#') => (at, 1),
             ErrorKind::TabInIndentation => (line_start, deepest + 1),
             ErrorKind::TabInBlockIndentation | ErrorKind::TabInPlainScalar => {
@@ -87,6 +87,21 @@ fn brackets(text: &str) -> Result<Vec<Range<usize>>, ScanError> {
         }
     }
     Ok(found)
+}
+
+/// Whether a quoted text spans several lines, before any syntax error.
+pub(crate) fn has_multiline_quotes(text: &str) -> bool {
+    let mut events = Parser::new_from_str(text).map_while(Result::ok);
+    events.any(|(event, span)| {
+        let is_quoted = matches!(
+            event,
+            Event::Scalar {
+                style: ScalarStyle::SingleQuoted { .. } | ScalarStyle::DoubleQuoted { .. },
+                ..
+            }
+        );
+        is_quoted && span.start.line() < span.end.line()
+    })
 }
 
 /// Returns the number of a line's leading spaces, if a tab follows them and the line isn't blank.
@@ -145,6 +160,7 @@ mod tests {
             assert_eq!(shown(loose), shown(strict));
             assert!(line_beyond_defaults(loose).is_some() && line_beyond_defaults(strict).is_none());
         }
+        assert_eq!(line_beyond_defaults("a: [\n'x',\n]\n"), None);
         assert_eq!(deserialize("['a']#c", "a list"), Ok(Some(vec!["a".to_owned()])));
     }
 
@@ -166,13 +182,14 @@ mod tests {
 
     #[test]
     fn what_is_not_repaired_says_what_to_do() {
-        let too_many = format!("a: 'x\n{}'\n#{}", "y\n".repeat(20), "z".repeat(1_000_000));
-        for text in ["a: 'x\nb: 'y'\n", "a: 'x\n---\ny'\n", &too_many] {
+        let too_many = format!("{}#{}", "- 'x'#c\n".repeat(20), "z".repeat(1_000_000));
+        for (text, line, advice) in [
+            ("a: 'x\nb: 'y'\n", 2, "earlier closing quote"),
+            ("a: 'x\n---\ny'\n", 1, "never closed"),
+            (&too_many, 1, "space"),
+        ] {
             let error = Node::parse(text).unwrap_err();
-            assert!(
-                error.line == 2 && error.message.contains("close the quote"),
-                "{error:?}"
-            );
+            assert!(error.line == line && error.message.contains(advice), "{error:?}");
         }
     }
 }

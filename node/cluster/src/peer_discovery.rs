@@ -137,7 +137,7 @@ impl PeerDiscovery {
         let is_of_cluster = identity
             .as_ref()
             .is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
-        // A removed caller is told so here. If all members that it knew have left or moved, it makes no other call that
+        // A removed caller learns of its removal here. If all members that it knew have left or moved, it makes no other call that
         // could inform it.
         if let Some(caller) = request.caller.as_ref().filter(|_| is_of_cluster) {
             self.peers.check_not_removed(caller.node_id, None)?;

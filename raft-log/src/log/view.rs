@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use super::device::{LogDevice, RecoveredLog, StoredVote};
 use super::record::{EntryKind, Record};
@@ -18,6 +19,8 @@ pub(crate) struct LogView {
     device: Arc<dyn LogDevice>,
     tail_bytes: usize,
     state: Mutex<State>,
+    /// Notified whenever an append has been written.
+    on_written: Notify,
 }
 
 struct State {
@@ -81,6 +84,7 @@ impl LogView {
             device,
             tail_bytes,
             state: Mutex::new(state),
+            on_written: Notify::new(),
         }
     }
 
@@ -151,6 +155,20 @@ impl LogView {
         let mut state = self.state.lock();
         state.written = state.written.max(append);
         self.evict(&mut state);
+        drop(state);
+        self.on_written.notify_waiters();
+    }
+
+    /// Waits until the device has all entries that were appended before this call.
+    pub(crate) async fn until_written(&self) {
+        let appended = self.state.lock().appended;
+        loop {
+            let next_write = self.on_written.notified();
+            if self.state.lock().written >= appended {
+                return;
+            }
+            next_write.await;
+        }
     }
 
     /// Lets the entries up to `index` leave memory once they are written. They can still be read, from the device.

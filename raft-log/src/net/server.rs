@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
-use futures_util::{StreamExt, future, stream};
+use futures_util::{StreamExt, future};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderError, TransferLeaderRequest, VoteRequest};
 use openraft::storage::{Snapshot, SnapshotMeta};
@@ -101,13 +101,12 @@ impl<R: AsyncRuntime> Server<R> {
         if request.vote >= self.raft.metrics().borrow_watched().vote {
             self.contact.heard_now();
         }
-        // A stream is used because it returns the position that matched, and the single call does not.
-        let mut responses = Box::pin(self.raft.stream_append(stream::iter([request])));
-        match responses.next().await {
-            Some(Ok(response)) => frame::encode_append_reply::<R>(response).map_err(refused),
-            Some(Err(fatal)) => Err(refused(fatal)),
-            None => Err(refused("the group has stopped")),
+        let response = self.raft.append_entries(request).await.map_err(refused)?;
+        // openraft accepts a heartbeat while the disk hangs. The leader would then keep a quorum that can't commit.
+        if response.is_ok() {
+            self.view.until_written().await;
         }
+        frame::encode_append_reply::<R>(response).map_err(refused)
     }
 
     /// Handles a vote or pre-vote.

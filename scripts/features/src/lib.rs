@@ -3,3 +3,5 @@
 //! Cargo chooses features by the packages that a command names, and compiles a dependency again for each choice. This
 //! crate depends on the program and has no tests. So `cargo test --package quorate-storage --package quorate-features`
 //! reuses the program's build, and compiles and runs only the tests of `storage`.
+
+use quorate_node as _;

@@ -4,40 +4,17 @@ use std::fmt;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::time::Duration;
 
-use openraft_rt::Instant;
-
-use crate::executor::Executor;
-
 /// A point in virtual time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct SimInstant(Duration);
+pub struct SimInstant(pub(crate) Duration);
 
 impl SimInstant {
     /// The time at which a runtime starts. It is far from zero, so that callers can compute times before the start.
     pub(crate) const START: Self = Self(Duration::from_secs(1 << 32));
 
-    /// Returns the current time, or `None` outside a runtime.
-    pub fn try_now() -> Option<Self> {
-        Executor::try_current().map(|executor| executor.now())
-    }
-
     /// Returns the time from the start of the runtime to this instant.
     pub fn elapsed_since_start(self) -> Duration {
         self - Self::START
-    }
-}
-
-impl Instant for SimInstant {
-    fn now() -> Self {
-        Executor::current().now()
-    }
-
-    fn checked_add(&self, duration: Duration) -> Option<Self> {
-        self.0.checked_add(duration).map(Self)
-    }
-
-    fn checked_sub(&self, duration: Duration) -> Option<Self> {
-        self.0.checked_sub(duration).map(Self)
     }
 }
 

@@ -174,7 +174,7 @@ impl Notifications {
             .filter(|step| self.is_member(&step.group, labels));
         let next = Episode {
             acknowledgement: None,
-            // The alert's receivers may not have been told that it resolved in between.
+            // The alert's receivers may not have been notified that it resolved in between.
             reopened_at_ms: last
                 .acknowledgement
                 .as_ref()
@@ -254,7 +254,7 @@ impl Notifications {
         let mut state = IntentState::Failed;
         if intent.is_in_doubt {
             state = IntentState::Unknown;
-            // A receiver that may have been notified of an alert has to be told when it resolves.
+            // A receiver that may have been notified of an alert has to be notified when it resolves.
             let id = intent.group.clone();
             let members = self.index.members.get(&id).into_iter();
             let alerts = members.flat_map(|members| &members.alerts);

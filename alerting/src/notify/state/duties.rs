@@ -1,7 +1,7 @@
 //! Notifies whoever is on call (ALR-9).
 //!
 //! The group of a schedule has the integrations of all people. Those on call are notified as usual. The others are only
-//! told when alerts that they know of resolve, like the receiver of an escalation after an acknowledgement.
+//! notified when alerts that they know of resolve, like the receiver of an escalation after an acknowledgement.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

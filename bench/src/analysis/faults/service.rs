@@ -204,7 +204,7 @@ impl Service {
         *self.cause.lock() = Some(cause);
     }
 
-    /// Applies the effect of the active cause to most requests. Callers aren't told the cause.
+    /// Applies the effect of the active cause to most requests. Callers don't learn the cause.
     fn suffer(&self) -> Result<()> {
         let usual =
             causes::all().filter(|cause| cause.culprit == self.name && cause.logged == Logged::MoreOften);

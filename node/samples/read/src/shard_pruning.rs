@@ -3,7 +3,7 @@
 use quorate_ring::{Ring, target_key, target_keys};
 use quorate_series::{Matcher, Values};
 
-/// If a selector names more targets than this, all shards are asked, because so many targets touch most shards anyway.
+/// If a selector names more targets than this, all shards are asked, because that many targets touch most shards anyway.
 const TARGETS_MAX: usize = 64;
 
 /// Returns the shards that may hold series matching `matchers`, in ascending order. If the matchers fix `job` and

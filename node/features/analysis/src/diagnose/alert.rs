@@ -251,7 +251,7 @@ async fn resolved(
     Ok(choices)
 }
 
-/// Returns the indexes of the group and the rule that produce an alert. Rules with the same name are told apart by
+/// Returns the indexes of the group and the rule that produce an alert. Rules with the same name are distinguished by
 /// their labels, such as `severity`.
 fn rule_of(labels: &Labels, groups: &[LoadedGroup]) -> Option<(usize, usize)> {
     groups.iter().enumerate().find_map(|(group_at, group)| {
