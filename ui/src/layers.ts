@@ -109,7 +109,7 @@ export function paintNonFinite({ ctx, box, x: place }: Canvas, matrix: Matrix, t
     const free = { NaN: 0, '+Inf': 0, '-Inf': 0 };
     for (const { at, value } of line.nonFinite) {
       const x = place(times[at] ?? 0);
-      // A mark that would touch the previous one is skipped, because the two couldn't be told apart.
+      // A mark that would touch the previous one is skipped, because the two couldn't be distinguished.
       if (x < free[value]) continue;
       free[value] = x + 2.5 * size;
       const up = value === '+Inf';

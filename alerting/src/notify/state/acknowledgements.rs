@@ -271,7 +271,7 @@ impl Notifications {
     }
 
     /// Removes an intent and adds its firing alerts to the notification log. Somebody who may have been notified of
-    /// them before a hand-over has to be told when they resolve.
+    /// them before a hand-over has to be notified when they resolve.
     fn log_in_doubt(&mut self, name: &String) {
         let Some(intent) = self.remove_intent(name) else {
             return;

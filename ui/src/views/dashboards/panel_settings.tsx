@@ -40,7 +40,7 @@ function Thresholds({ json: panel, onChange }: FormProps) {
     set(steps.flatMap((other) => (other !== step ? [other] : changed ? [{ ...step, ...changed }] : [])));
   const add = () => {
     const style = [...DEFAULTS, 'custom', 'thresholdsStyle', 'mode'];
-    // A time series draws its thresholds only if it is told to.
+    // A time series draws its thresholds only if its settings ask for that.
     const isOff = panel['type'] === 'timeseries' && (valueAt(panel, style) ?? 'off') === 'off';
     const value = (number(steps.at(-1)?.['value']) ?? 70) + 10;
     set([...steps, { color: 'red', value }], isOff ? withValue(panel, style, 'line') : panel);
