@@ -48,14 +48,17 @@ fn a_move_ends_whoever_crashes_in_whichever_step() {
                 (MoveStep::Revert, _) => crashes.push(crash(MoveStep::Promote, Party::Target, 4_000)),
                 _ => {}
             }
-            let seed = seeds.next().unwrap();
-            let outcome = run(plan(seed, crashes), &catalogue, RunOptions::default()).unwrap();
-            let moves = outcome.counts.moves;
-            let what = format!("{party:?} at {step:?}, seed {seed}");
-            assert!(outcome.violation.is_none(), "{what}: {:?}", outcome.violation);
-            assert_eq!(moves.kills(step)[party as usize], 1, "{what}:\n{moves}");
-            assert_eq!(moves.finished + moves.undone, 1, "{what}:\n{moves}");
-            assert!(step != MoveStep::Revert || moves.undone == 1, "{what}:\n{moves}");
+            // A short step may be over before the crash, depending on the seed. Such runs are checked too.
+            let has_hit_step = seeds.by_ref().take(20).any(|seed| {
+                let outcome = run(plan(seed, crashes.clone()), &catalogue, RunOptions::default()).unwrap();
+                let moves = outcome.counts.moves;
+                let what = format!("{party:?} at {step:?}, seed {seed}");
+                assert!(outcome.violation.is_none(), "{what}: {:?}", outcome.violation);
+                assert_eq!(moves.finished + moves.undone, 1, "{what}:\n{moves}");
+                assert!(step != MoveStep::Revert || moves.undone == 1, "{what}:\n{moves}");
+                moves.kills(step)[party as usize] == 1
+            });
+            assert!(has_hit_step, "no seed kills {party:?} at {step:?}");
         }
     }
 }
