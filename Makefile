@@ -270,6 +270,10 @@ bench-turns: ## Measure what TLS adds to the cost of a sample, or another build:
 bench-queries: ## Measure how long queries over an hour of 48,000 series take, beside VictoriaMetrics and Prometheus
 	$(call benchmark,queries,bench)
 
+.PHONY: bench-nodes
+bench-nodes: ## Measure the same writes and requests on 3, 6 and 9 nodes: CPU time, memory and bytes between nodes
+	$(call benchmark,nodes,build)
+
 .PHONY: bench-dashboard
 bench-dashboard: ## Measure 30 panels over a day: make bench-dashboard ARGS="--series 96000"
 	$(call benchmark,dashboard,bench)

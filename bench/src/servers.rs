@@ -242,7 +242,12 @@ impl Product {
         let mut otlp = address.clone();
         match self {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
-                return self.start_cluster(program, data, more);
+                let nodes = match self {
+                    Product::QuorateAlone => 1,
+                    Product::QuorateOfFive => 5,
+                    _ => 3,
+                };
+                return self.start_cluster(program, data, nodes, more);
             }
             Product::QuorateServer => {
                 let server = Server {
@@ -320,13 +325,9 @@ impl Product {
         self,
         program: &Path,
         data: PathBuf,
+        nodes: usize,
         more: impl FnOnce(&mut Command),
     ) -> Result<Running> {
-        let nodes = match self {
-            Product::QuorateAlone => 1,
-            Product::QuorateOfFive => 5,
-            _ => 3,
-        };
         let certificates = data.join("certificates");
         if self == Product::QuorateEncrypted && !certificates.exists() {
             let mut make = Command::new(program);
@@ -358,6 +359,11 @@ impl Product {
         }
         Ok(running)
     }
+}
+
+/// Starts `quorate dev` with this many nodes in `directory`.
+pub fn start_cluster(directory: &Path, nodes: usize) -> Result<Running> {
+    Product::Quorate.start_cluster(&quorate_binary()?, directory.to_owned(), nodes, |_| {})
 }
 
 fn span_url(address: &str) -> String {

@@ -10,6 +10,7 @@ mod differential_logs;
 mod differential_traces;
 mod logs;
 mod months;
+mod nodes;
 mod notify;
 mod protocols;
 mod queries;
@@ -37,6 +38,7 @@ enum Command {
     DifferentialLogs(differential_logs::Args),
     DifferentialTraces(differential_traces::Args),
     Logs(logs::Args),
+    Nodes(nodes::Args),
     Notify(notify::Args),
     Protocols(protocols::Args),
     /// Measure queries over 90 days of pods that live for four hours, beside VictoriaMetrics, and then a deletion.
@@ -64,6 +66,7 @@ pub fn run() -> Result<()> {
         Command::DifferentialLogs(args) => differential_logs::run(&args),
         Command::DifferentialTraces(args) => differential_traces::run(&args),
         Command::Logs(args) => logs::run(&args),
+        Command::Nodes(args) => nodes::run(&args),
         Command::Notify(args) => notify::run(&args),
         Command::Protocols(args) => protocols::run(&args),
         Command::Quarter(args) => months::quarter::run(&args),
