@@ -26785,7 +26785,7 @@ components:
           format: date-time
           type: string
         integration:
-          description: It is null if the receiver has no integration, so that nobody is notified.
+          description: The integration, or null if the receiver has none, so that nobody is notified.
           type:
           - string
           - "null"
@@ -27360,7 +27360,7 @@ components:
             type: string
           type: object
         language:
-          description: The language of its rule.
+          description: The language of the alert's rule.
           enum:
           - promql
           - logql

@@ -23,7 +23,7 @@ async function send(method, path, body, headers = {}) {
   const response = await fetch(cluster.url() + path, { method, headers, body: body && JSON.stringify(body) });
   const text = await response.text();
   assert.ok(response.ok, text);
-  return parse(text);
+  return text === '' ? undefined : parse(text);
 }
 
 async function apply() {

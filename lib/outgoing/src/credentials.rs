@@ -66,7 +66,7 @@ pub(crate) fn header_name(name: &str) -> Result<HeaderName, Error> {
 
 /// A header value that is marked as sensitive, so that it is never printed.
 pub(crate) fn secret_value(text: &str, name: &str) -> Result<HeaderValue, Error> {
-    let mut value = HeaderValue::from_str(text).map_err(|_| {
+    let mut value = HeaderValue::from_bytes(text.as_bytes()).map_err(|_| {
         Error::Config(format!(
             "the value for the header {name} holds characters that can't be sent, such as a line break"
         ))

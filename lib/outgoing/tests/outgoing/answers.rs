@@ -131,3 +131,11 @@ async fn a_location_may_have_blanks_and_a_port_without_tls_is_named() {
         .to_string();
     assert!(said.contains("answers without TLS"), "{said}");
 }
+
+#[tokio::test]
+async fn a_header_may_have_letters_beyond_ascii() {
+    let server =
+        Server::plain(|asked| answer(200, str::from_utf8(asked.headers["x-team"].as_bytes()).unwrap())).await;
+    let client = client(Path::new(""), "{http_headers: {x-team: {values: [Zürich]}}}");
+    assert_eq!(send(&client, &server.url("/")).await.unwrap().body, "Zürich");
+}

@@ -53,7 +53,9 @@ pub(crate) fn answer(status: u16, body: impl Into<String>) -> Answer {
 
 pub(crate) fn leads_to(status: u16, location: &str) -> Answer {
     let mut answer = answer(status, "");
-    answer.headers_mut().insert(LOCATION, location.parse().unwrap());
+    answer
+        .headers_mut()
+        .insert(LOCATION, location.as_bytes().try_into().unwrap());
     answer
 }
 

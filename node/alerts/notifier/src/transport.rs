@@ -165,7 +165,10 @@ impl Transport for NodeTransport<'_> {
 fn headers(given: Vec<(String, String)>) -> Result<HeaderMap, Verdict> {
     let mut headers = HeaderMap::new();
     for (name, value) in given {
-        let (Ok(known), Ok(value)) = (name.parse::<HeaderName>(), HeaderValue::from_str(&value)) else {
+        let (Ok(known), Ok(value)) = (
+            name.parse::<HeaderName>(),
+            HeaderValue::from_bytes(value.as_bytes()),
+        ) else {
             return Err(Verdict::Never(format!(
                 "the header {name} has a line break or another control character"
             )));

@@ -21,6 +21,7 @@ fn fleet(storage: &mut dyn TestStorage) {
         let labels = [
             ("__name__", name),
             ("host", &host.to_string()),
+            ("instance", &host.to_string()),
             ("job", ["a", "b"][host % 2]),
         ];
         let mut samples = SampleColumns::new();

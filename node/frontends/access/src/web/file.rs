@@ -155,7 +155,7 @@ impl File {
                 "http_server_config.headers: {name} takes {}, not {value:?}",
                 allowed.join(" or ")
             );
-            Ok((name.parse()?, value.parse()?))
+            Ok((name.parse()?, HeaderValue::from_bytes(value.as_bytes())?))
         };
         headers.into_iter().flatten().map(header).collect()
     }

@@ -111,7 +111,7 @@ fn refusal(app: &App, head: &Parts, error: &SignInError) -> ApiError {
 }
 
 fn with_cookie(mut response: Response, cookie: &str) -> Response {
-    if let Ok(cookie) = HeaderValue::try_from(cookie) {
+    if let Ok(cookie) = HeaderValue::from_bytes(cookie.as_bytes()) {
         response.headers_mut().append(SET_COOKIE, cookie);
     }
     response
@@ -120,7 +120,7 @@ fn with_cookie(mut response: Response, cookie: &str) -> Response {
 fn redirect((url, cookie): (String, String)) -> Response {
     let response = (
         StatusCode::SEE_OTHER,
-        [(LOCATION, url.as_str()), (CACHE_CONTROL, "no-store")],
+        [(LOCATION, url.as_bytes()), (CACHE_CONTROL, b"no-store")],
     );
     with_cookie(response.into_response(), &cookie)
 }

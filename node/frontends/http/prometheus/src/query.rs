@@ -275,7 +275,7 @@ fn success(reply: Reply, gzip: bool) -> Response {
     }
     let text = json::report(&report);
     if text.len() <= MAX_REPORT_BYTES
-        && let Ok(value) = HeaderValue::from_str(&text)
+        && let Ok(value) = HeaderValue::from_bytes(text.as_bytes())
     {
         headers.insert(REPORT_HEADER, value);
     }

@@ -223,7 +223,8 @@ pub(crate) async fn find_token(mut request: Request) -> Request {
             .map(String::from)
             .or_else(|| Some(in_url()?.1.into_owned())),
     };
-    if let Some(Ok(bearer)) = token.map(|token| HeaderValue::try_from(format!("Bearer {token}"))) {
+    if let Some(Ok(bearer)) = token.map(|token| HeaderValue::try_from(format!("Bearer {token}").into_bytes()))
+    {
         request.headers_mut().insert(AUTHORIZATION, bearer);
     }
     request

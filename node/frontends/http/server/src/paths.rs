@@ -103,7 +103,11 @@ fn settle(mut request: Request) -> Result<Request, Response> {
         return to(StatusCode::FOUND, view);
     }
     if let Some(view) = dashboard_view(uri) {
-        return Err((StatusCode::FOUND, [(LOCATION, relative(extensions, uri, &view))]).into_response());
+        return Err((
+            StatusCode::FOUND,
+            [(LOCATION, relative(extensions, uri, &view).into_bytes())],
+        )
+            .into_response());
     }
     // In Prometheus 3, the query view has the path to which Influx's clients send their queries, with the parameter
     // `q`.
@@ -144,7 +148,7 @@ fn with_query(path: &str, uri: &Uri) -> String {
 }
 
 fn redirect(status: StatusCode, path: &str, uri: &Uri) -> Response {
-    (status, [(LOCATION, with_query(path, uri))]).into_response()
+    (status, [(LOCATION, with_query(path, uri).into_bytes())]).into_response()
 }
 
 /// Replaces the path of a request. The request keeps its path if the new one is too long.

@@ -23,7 +23,7 @@ pub(super) struct Link {
 pub(super) async fn redirect(Path(link): Path<Link>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     match location(&link, &head) {
-        Ok(location) => (StatusCode::FOUND, [(LOCATION, location)]).into_response(),
+        Ok(location) => (StatusCode::FOUND, [(LOCATION, location.into_bytes())]).into_response(),
         Err(error) => response::failure(&error),
     }
 }

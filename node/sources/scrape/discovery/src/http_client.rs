@@ -140,7 +140,8 @@ impl HttpClient {
             max_response_bytes,
         };
         for (name, value) in headers {
-            let value = HeaderValue::from_str(value).map_err(|source| HttpError::Header { name, source })?;
+            let value = HeaderValue::from_bytes(value.as_bytes())
+                .map_err(|source| HttpError::Header { name, source })?;
             request.headers.insert(*name, value);
         }
         client
