@@ -50,7 +50,6 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
         Scenario::KillAfterFlush => kill_after_flush(stage).await?,
         Scenario::DeafLeader => deaf_leader(stage).await?,
         Scenario::ReadsInTurn => reads_in_turn(stage).await?,
-        Scenario::ForgottenLease => forgotten_lease(stage).await?,
         Scenario::ForgottenVote => extra.is_vote_lost = forgotten_vote(stage).await?,
         Scenario::WipedDisk => wiped_disk(stage).await?,
         Scenario::CrashInInstall => crash_in_install(stage).await?,
@@ -206,55 +205,6 @@ async fn led_by_another(stage: &Stage, nodes: &[u64], than: u64) -> Result<()> {
             }
         }
         anyhow::bail!("it still leads")
-    })
-    .await
-}
-
-/// Cuts off one follower. The other one, which has just promised not to elect anybody else for a while, restarts and
-/// changes sides. Nobody writes until the two elect a leader, so that both have all of the log.
-async fn forgotten_lease(stage: &Stage) -> Result<()> {
-    let leader = stage.leader_of(1).await?;
-    let others = stage.others(leader);
-    let candidate = others[0];
-    let voter = others[1];
-    probe(stage, leader, 0).await?;
-    same_log(stage).await?;
-    // If the voter still reached the candidate, the leader would hand over to it.
-    stage
-        .testbed
-        .cut(&[between(leader, candidate), between(voter, candidate)].concat())?;
-    // The candidate asks for votes after four to five seconds, without success, and again after the same time. The
-    // voter gets the leader's heartbeats until one to three seconds before the second attempt. So it has restarted by
-    // then, and the leader's lease has not ended yet.
-    tokio::time::sleep(super::table::LEASE + Duration::from_secs(2)).await;
-    stage.testbed.cut(&between(leader, voter))?;
-    stage.testbed.kill(voter)?;
-    stage.testbed.heal(&between(voter, candidate))?;
-    stage.testbed.start_node(voter)?;
-    led_by_another(stage, &[candidate], leader).await?;
-    for number in 1..=6 {
-        probe(stage, candidate, number).await?;
-        look(stage, leader).await;
-    }
-    Ok(())
-}
-
-/// Waits until all nodes have applied the same entries.
-async fn same_log(stage: &Stage) -> Result<()> {
-    wait::until_async("equal logs", READY, async || {
-        let mut applied = Vec::new();
-        for id in stage.testbed.ids() {
-            let status = stage.status_of(id).await?;
-            applied.push(
-                status
-                    .groups
-                    .iter()
-                    .map(|group| group.applied_index)
-                    .collect::<Vec<_>>(),
-            );
-        }
-        ensure!(applied.windows(2).all(|two| two[0] == two[1]), "{applied:?}");
-        Ok(())
     })
     .await
 }

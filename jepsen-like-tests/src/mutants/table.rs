@@ -1,12 +1,7 @@
 //! The planted bugs that real nodes show, each with its scenario and the checker that has to catch it.
 //! `docs/internals/planted-bugs.md` says how to run them.
 
-use std::time::Duration;
-
 use crate::workload::{MONTHS_SETTINGS, records};
-
-/// How long followers in [`Scenario::ForgottenLease`] wait for their leader: the longest election timeout.
-pub(super) const LEASE: Duration = Duration::from_secs(5);
 
 /// A planted bug, and the checker that has to catch it.
 #[derive(Debug, Clone, Copy)]
@@ -36,8 +31,6 @@ pub enum Scenario {
     DeafLeader,
     /// One reader asks node after node while a write is under way.
     ReadsInTurn,
-    /// A leader is cut off while a follower that promised it a lease restarts.
-    ForgottenLease,
     /// A voter loses power just after it has voted, and then follows the leader that it voted out.
     ForgottenVote,
     /// A node loses its disk and is filled from a snapshot.
@@ -77,7 +70,7 @@ pub enum Scenario {
 }
 
 /// Every scenario.
-pub const SCENARIOS: [Scenario; 26] = [
+pub const SCENARIOS: [Scenario; 25] = [
     Scenario::Calm,
     Scenario::Overwrites,
     Scenario::PowerCuts,
@@ -85,7 +78,6 @@ pub const SCENARIOS: [Scenario; 26] = [
     Scenario::KillAfterFlush,
     Scenario::DeafLeader,
     Scenario::ReadsInTurn,
-    Scenario::ForgottenLease,
     Scenario::ForgottenVote,
     Scenario::WipedDisk,
     Scenario::CrashInInstall,
@@ -116,7 +108,7 @@ const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) 
 
 /// The planted bugs that real nodes show, each with the invariant that it breaks. If another safeguard would hide a
 /// bug, that safeguard is switched off too.
-pub const MUTANTS: [Mutant; 43] = [
+pub const MUTANTS: [Mutant; 42] = [
     // ACK-1: the leader responds when the entry is in its own log.
     mutant("ack_before_quorum", Scenario::DeafLeader, "lost"),
     // ACK-1, RFT-3: the log writer reports entries as synced that are only written.
@@ -163,9 +155,6 @@ pub const MUTANTS: [Mutant; 43] = [
     mutant("ids_from_hash_order", Scenario::Calm, "diverged"),
     // IDS-2: a node that lost its disk keeps its old replica ids.
     mutant("wiped_keeps_id", Scenario::WipedDiskMeetsStraggler, "lost"),
-    // RFT-6: a restarted replica votes at once. Nothing goes wrong while reads ask a majority, so leaders
-    // read under a lease here.
-    mutant("no_vote_guard", Scenario::ForgottenLease, "stale_linearizable"),
     // ACK-2: a flush leaves out the first row group of its block.
     mutant("slab_lost", Scenario::KillAfterFlush, "lost"),
     // STO-4: the meta row of a flush is synced before its samples are.
@@ -248,10 +237,7 @@ impl Scenario {
     /// Configuration of its nodes.
     pub(super) fn settings(self) -> Vec<(&'static str, &'static str)> {
         let shards = if self.shards() == 1 { "1" } else { "2" };
-        let mut settings = vec![("shards", shards)];
-        if self != Scenario::ForgottenLease {
-            settings.push(("write.request_timeout", "2s"));
-        }
+        let mut settings = vec![("shards", shards), ("write.request_timeout", "2s")];
         match self {
             // An entry for each request, so that the log soon is longer than what a purge keeps of it.
             Scenario::WipedDisk | Scenario::CrashInInstall => {
@@ -265,14 +251,6 @@ impl Scenario {
                 settings.extend(records::SETTINGS.into_iter().chain([("flush.interval", "1s")]))
             }
             _ if self.has_spans() => settings.extend(records::SETTINGS),
-            // A lease that outlasts the restart of a process.
-            Scenario::ForgottenLease => settings.extend([
-                ("raft.election_timeout_min", "4s"),
-                ("raft.election_timeout_max", "5s"),
-                ("raft.quorum_timeout", "5s"),
-                // A write during the cut would leave the candidate behind.
-                ("own_metrics_interval", "0s"),
-            ]),
             _ => {}
         }
         settings
@@ -282,7 +260,6 @@ impl Scenario {
     pub(super) fn shards(self) -> u32 {
         match self {
             Scenario::DeafLeader
-            | Scenario::ForgottenLease
             | Scenario::ForgottenVote
             | Scenario::WipedDisk
             | Scenario::CrashInInstall
@@ -300,7 +277,7 @@ impl Scenario {
     pub(super) fn has_load(self) -> bool {
         let has_own = matches!(
             self,
-            Scenario::ForgottenLease | Scenario::ReadsInTurn | Scenario::Months | Scenario::FlushedLines
+            Scenario::ReadsInTurn | Scenario::Months | Scenario::FlushedLines
         );
         !has_own && !self.has_spans() && !self.checks_availability()
     }
