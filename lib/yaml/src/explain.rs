@@ -1,6 +1,6 @@
 //! The parser's errors in the words of people who write YAML. No message quotes the text, which may hold secrets.
 
-use serde_saphyr::granit_parser::{ErrorKind, ScanError};
+use serde_saphyr::granit_parser::{ErrorKind, Options, Parser, ScanError};
 use serde_saphyr::{Error, ExternalMessageSource};
 
 use crate::error::SyntaxError;
@@ -21,6 +21,12 @@ pub(crate) fn explain(error: &Error, text: &str, otherwise: &str) -> SyntaxError
     explained.message = match cause(error) {
         Error::ExternalMessage { source, .. } => match &**source {
             ExternalMessageSource::Parser(scan) => {
+                let open_quote = open_quote(scan, text);
+                let scan = open_quote.as_ref().unwrap_or(scan);
+                if open_quote.is_some() {
+                    explained.line = scan.marker().line() as u64;
+                    explained.column = 1;
+                }
                 if let Some(line) = line_of_tab(scan, text) {
                     explained.line = line;
                     explained.column = 1;
@@ -55,6 +61,28 @@ fn cause(error: &Error) -> &Error {
 fn has_placeholder(line: &str) -> bool {
     let unquoted = line.split(['\'', '"']).next().unwrap_or_default();
     ["{{", "{%", "${"].iter().any(|mark| unquoted.contains(mark))
+}
+
+/// Returns a more exact error if `error` follows from a missing closing quote.
+///
+/// Like Go's parser, ours reads a quoted text up to the next quote, however far away that is, and only fails there.
+/// With strict indentation, it fails at the first line that the text runs into.
+fn open_quote(error: &ScanError, text: &str) -> Option<ScanError> {
+    let follows_quote = matches!(
+        error.kind(),
+        ErrorKind::InvalidTrailingSingleQuotedScalar | ErrorKind::InvalidTrailingDoubleQuotedScalar
+    );
+    if !follows_quote {
+        return None;
+    }
+    let mut strict = Options::default();
+    strict.strict_indentation = true;
+    let strict_error = Parser::new_from_str_with_options(text, strict).find_map(Result::err)?;
+    // The strict parser may also stop at an earlier text that is closed, and that ours has read past.
+    let (_, last_read) = Parser::new_from_str(text).map_while(Result::ok).last()?;
+    let is_same_text = last_read.end.line() < strict_error.marker().line();
+    let runs_on = matches!(strict_error.kind(), ErrorKind::InvalidQuotedScalarIndent);
+    (runs_on && is_same_text).then_some(strict_error)
 }
 
 /// Returns the line with the tab that caused the error. The parser reports the position of the value before that line

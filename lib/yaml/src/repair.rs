@@ -184,7 +184,9 @@ mod tests {
     fn what_is_not_repaired_says_what_to_do() {
         let too_many = format!("{}#{}", "- 'x'#c\n".repeat(20), "z".repeat(1_000_000));
         for (text, line, advice) in [
-            ("a: 'x\nb: 'y'\n", 2, "earlier closing quote"),
+            ("a: 'x\nb: 'y'\n", 2, "close the quote"),
+            ("a: \"x\nb: y\nc: \"z\"\n", 2, "close the quote"),
+            ("a: 'x\ny'\nb: 'it's'\n", 3, "is written ''"),
             ("a: 'x\n---\ny'\n", 1, "never closed"),
             (&too_many, 1, "space"),
         ] {
