@@ -1,8 +1,9 @@
 //! Sends openraft's own heartbeats to one member.
 //!
-//! openraft waits for a response for one heartbeat interval, which is less than the round trip to another region. So a
-//! response that comes later, but within the lease, is recorded in [`Confirmations`](crate::confirmations::Confirmations),
-//! and openraft gets it as the response to its next heartbeat.
+//! openraft sends a member no heartbeat while the last one is in flight. The round trip to another region is longer
+//! than the heartbeat interval, and one lost heartbeat would hold up all others for a whole lease. So a call returns to
+//! openraft within the interval, and a task waits for the response. A response that comes within the lease is recorded
+//! in [`Confirmations`](crate::confirmations::Confirmations), and openraft gets it as the response to its next heartbeat.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use crate::type_config::{TypeConfig, position};
 type C<R> = TypeConfig<R>;
 type Response<R> = Result<AppendResult<C<R>>, RPCError<C<R>>>;
 
-/// A rejection that openraft didn't wait for, and the entry that its heartbeat expected the member to have.
+/// A rejection that came after its call had returned to openraft, and the entry that its heartbeat expected the member to have.
 type Rejection<R> = (AppendError<C<R>>, Option<LogIdOf<C<R>>>);
 
 /// The heartbeats to one member.
@@ -43,7 +44,7 @@ impl<R: AsyncRuntime> Heartbeats<R> {
         })
     }
 
-    /// Sends a heartbeat, unless the member has just confirmed a node heartbeat. openraft waits for `timeout`.
+    /// Sends a heartbeat, unless the member has just confirmed a node heartbeat. Returns within `timeout`.
     pub(super) async fn send(
         self: Arc<Self>,
         request: AppendEntriesRequest<C<R>>,
@@ -76,7 +77,7 @@ impl<R: AsyncRuntime> Heartbeats<R> {
         let mut call = peers
             .network
             .control(self.target, Control::Heartbeat as u32, payload, lease);
-        // The wait has to end before openraft drops the call.
+        // The wait has to end before openraft's next heartbeat is due.
         let timeout = timeout * 9 / 10;
         let is_usually_late = peers
             .confirmations
