@@ -82,6 +82,13 @@ fn describe_lag(matched: Option<u64>, last: Option<u64>) -> String {
     }
 }
 
+/// Whether a change of the membership can be decided now. openraft refuses a leader's change until the leader has
+/// committed an entry of its own term. Any other replica responds at once that it doesn't lead.
+fn can_change_membership<R: AsyncRuntime>(metrics: &RaftMetrics<TypeConfig<R>>) -> bool {
+    let committed_term = metrics.cluster_committed.as_ref().map(|id| position(id).term);
+    metrics.state != ServerState::Leader || committed_term == Some(metrics.current_term)
+}
+
 type Changed<R> = ClientWriteResponse<TypeConfig<R>>;
 type ChangeFailed<R> = RaftError<TypeConfig<R>, ClientWriteError<TypeConfig<R>>>;
 
@@ -112,15 +119,11 @@ impl<R: AsyncRuntime> Group<R> {
         timeout: Duration,
     ) -> Result<(), MembershipChangeError> {
         let made_and_shown = async {
-            self.wait_for_first_commit().await;
+            self.wait_for_metrics(can_change_membership::<R>).await?;
             self.inner.renew_lease().await;
             let written = change.await.map_err(change_error::<R>)?;
-            let mut metrics = self.inner.raft.metrics();
-            while *metrics.borrow_watched().membership_config.log_id() < Some(written.log_id) {
-                let changed = metrics.changed().await;
-                changed.map_err(|_| MembershipChangeError::Stopped("shut down".into()))?;
-            }
-            Ok(())
+            self.wait_for_metrics(|metrics| *metrics.membership_config.log_id() >= Some(written.log_id))
+                .await
         };
         match R::timeout(timeout, made_and_shown).await {
             Ok(result) => result,
@@ -128,15 +131,17 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Waits while this replica leads and has committed no entry of its own term. Until then, openraft refuses to change
-    /// the membership.
-    async fn wait_for_first_commit(&self) {
-        let is_ready = |metrics: &RaftMetrics<TypeConfig<R>>| {
-            let committed_term = metrics.cluster_committed.as_ref().map(|id| position(id).term);
-            metrics.state != ServerState::Leader || committed_term == Some(metrics.current_term)
-        };
-        // If the group has stopped, the change itself reports that.
-        let _ = self.inner.raft.metrics().wait_until(is_ready).await;
+    /// Waits until openraft's metrics meet `condition`.
+    async fn wait_for_metrics(
+        &self,
+        condition: impl Fn(&RaftMetrics<TypeConfig<R>>) -> bool + Send,
+    ) -> Result<(), MembershipChangeError> {
+        let mut metrics = self.inner.raft.metrics();
+        while !condition(&metrics.borrow_watched()) {
+            let changed = metrics.changed().await;
+            changed.map_err(|_| MembershipChangeError::Stopped("shut down".into()))?;
+        }
+        Ok(())
     }
 
     /// Hands leadership to `to`. The target must have the whole log first, because openraft's leader steps down

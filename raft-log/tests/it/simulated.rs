@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::Instant as _;
-use quorate_raft_log::{AsyncRuntime, Group, WriterMode};
+use quorate_raft_log::{AsyncRuntime, Group, MembershipChange, WriterMode};
 use quorate_virtual_time::SimRuntime;
 
 use crate::support::Cluster;
 use crate::support::cluster::LIMIT;
+use crate::support::members::change;
 use crate::support::network::NODE_HEARTBEAT;
 
 type Rt = SimRuntime;
@@ -212,4 +213,35 @@ fn a_power_cut_amid_slow_elections_takes_no_vote_back() {
         });
     }
     assert!(found_ahead > 0, "no cut met a term that lay ahead");
+}
+
+#[test]
+fn a_change_of_members_waits_for_the_first_commit_of_a_new_leader() {
+    SimRuntime::with_seed(1).block_on(async {
+        let (cluster, first_leader) = Cluster::<Rt>::formed(3, WriterMode::Task).await;
+        cluster.commit("first").await;
+        cluster.converge(&cluster.ids()).await;
+        // Votes and heartbeats still arrive, so the successor is elected, but its first entry reaches nobody.
+        cluster.hub.stall_bulk(true);
+        let successor = cluster.others(first_leader)[0];
+        let old_group = cluster.group(first_leader);
+        old_group
+            .transfer_leader(cluster.replica(successor), LIMIT)
+            .await
+            .unwrap();
+        assert_eq!(cluster.leader().await, successor);
+
+        let group = cluster.group(successor);
+        let learner = 9;
+        let mut adding = Box::pin(change(
+            &group,
+            MembershipChange::AddLearners([learner].into()),
+            LIMIT,
+        ));
+        let early = Rt::timeout(Duration::from_millis(200), &mut adding).await;
+        assert!(early.is_err(), "the change ended before the commit: {early:?}");
+        cluster.hub.stall_bulk(false);
+        assert_eq!(adding.await, Ok(()));
+        cluster.shutdown().await;
+    });
 }
