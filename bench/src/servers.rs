@@ -34,9 +34,9 @@ pub enum Product {
     /// Three nodes with certificates.
     #[value(name = "quorate-tls")]
     QuorateEncrypted,
-    /// Five nodes, three copies: no node has every series.
-    #[value(name = "quorate-5")]
-    QuorateOfFive,
+    /// Six nodes, three copies: no node has every series.
+    #[value(name = "quorate-6")]
+    QuorateOfSix,
     /// Debian's Prometheus with its remote-write receiver.
     Prometheus,
     /// Debian's VictoriaMetrics, single node.
@@ -151,7 +151,7 @@ impl Product {
         match self {
             Product::Quorate => "quorate",
             Product::QuorateEncrypted => "quorate-tls",
-            Product::QuorateOfFive => "quorate-5",
+            Product::QuorateOfSix => "quorate-6",
             Product::Prometheus => "prometheus",
             Product::VictoriaMetrics => "victoria-metrics",
             Product::QuorateAlone => "quorate-1",
@@ -169,7 +169,7 @@ impl Product {
     /// Returns how many copies of each sample the product stores.
     pub fn copies(self) -> u32 {
         match self {
-            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive => 3,
+            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfSix => 3,
             Product::Prometheus
             | Product::VictoriaMetrics
             | Product::QuorateAlone
@@ -189,7 +189,7 @@ impl Product {
         let (path, hint): (PathBuf, _) = match self {
             Product::Quorate
             | Product::QuorateEncrypted
-            | Product::QuorateOfFive
+            | Product::QuorateOfSix
             | Product::QuorateAlone
             | Product::QuorateServer => return quorate_binary(),
             Product::Prometheus => ("/usr/bin/prometheus".into(), "apt-get install prometheus"),
@@ -241,10 +241,10 @@ impl Product {
         let address = ports::free_address()?;
         let mut otlp = address.clone();
         match self {
-            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
+            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfSix | Product::QuorateAlone => {
                 let nodes = match self {
                     Product::QuorateAlone => 1,
-                    Product::QuorateOfFive => 5,
+                    Product::QuorateOfSix => 6,
                     _ => 3,
                 };
                 return self.start_cluster(program, data, nodes, more);

@@ -8,9 +8,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::load::post_with;
+use crate::servers::MAX_ANSWER;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-const MAX_ANSWER_BYTES: u64 = 1 << 30;
 /// Until when silences and posted alerts last.
 pub const FAR_AHEAD: &str = "2100-01-01T00:00:00Z";
 
@@ -55,7 +55,7 @@ impl Tenant {
         let text = answer
             .body_mut()
             .with_config()
-            .limit(MAX_ANSWER_BYTES)
+            .limit(MAX_ANSWER)
             .read_to_string()?;
         ensure!(status.is_success(), "{method} {path}: {status}: {text}");
         Ok(text)

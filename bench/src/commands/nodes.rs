@@ -5,12 +5,16 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
 
 use crate::load::LoadOptions;
 use crate::measure::now_ms;
-use crate::servers::{DataArgs, MAX_ANSWER, Running, start_cluster};
+use crate::servers::{DataArgs, Running, start_cluster};
 use crate::table;
+use crate::tenant::Tenant;
 
+/// The tenant of requests that name none, such as the writes.
+const TENANT: &str = "default";
 /// Ten minutes of samples, which is enough for a rate over five.
 const SCRAPES: u32 = 40;
 /// The metric that counts the bytes which nodes send each other for queries.
@@ -24,6 +28,24 @@ struct Request {
     /// The path below `/api/v1/`.
     path: &'static str,
     parameters: &'static [(&'static str, &'static str)],
+}
+
+impl Request {
+    /// Sends the request for the time of `load`, and fails unless the response has a result.
+    fn send(&self, client: &Tenant, load: &LoadOptions) -> Result<()> {
+        let start = (load.start_ms / 1_000).to_string();
+        let end = (load.end_ms() / 1_000).to_string();
+        let mut parameters = self.parameters.to_vec();
+        if self.path == "query" {
+            parameters.push(("time", &end));
+        } else {
+            parameters.extend([("start", start.as_str()), ("end", end.as_str())]);
+        }
+        let data: Value = client.get(self.path, &parameters)?;
+        let result = data.get("result").unwrap_or(&data);
+        ensure!(result.get(0).is_some(), "the result is empty: {data}");
+        Ok(())
+    }
 }
 
 const REQUESTS: [Request; 8] = [
@@ -151,43 +173,20 @@ fn measure_request(
     load: &LoadOptions,
     times: usize,
 ) -> Result<RequestCost> {
-    let agent = ureq::Agent::new_with_defaults();
-    let send = |target: &String| {
-        send(&agent, target, request, load).with_context(|| format!("{} at {target}", request.name))
-    };
+    let client_of = |target: &String| Tenant::new(TENANT, vec![target.clone()]);
+    let clients: Vec<Tenant> = running.targets.iter().map(client_of).collect();
+    let send = |client: &Tenant| request.send(client, load).context(request.name);
     // The first request opens the connections.
-    running.targets.iter().try_for_each(send)?;
+    clients.iter().try_for_each(send)?;
     let before_bytes = running.figure(RECEIVED_BYTES)?;
     let before_s = running.cpu_seconds()?;
-    running.targets.iter().cycle().take(times).try_for_each(send)?;
+    clients.iter().cycle().take(times).try_for_each(send)?;
     let cpu_s = running.cpu_seconds()? - before_s;
     let bytes = running.figure(RECEIVED_BYTES)? - before_bytes;
     Ok(RequestCost {
         cpu_ms: cpu_s * 1e3 / times as f64,
         bytes_between_nodes: bytes / times as f64,
     })
-}
-
-/// Sends `request` for the time of `load`, and fails unless the response has a result.
-fn send(agent: &ureq::Agent, target: &str, request: &Request, load: &LoadOptions) -> Result<()> {
-    let start = (load.start_ms / 1_000).to_string();
-    let end = (load.end_ms() / 1_000).to_string();
-    let times: &[(&str, &str)] = if request.path == "query" {
-        &[("time", &end)]
-    } else {
-        &[("start", &start), ("end", &end)]
-    };
-    let mut response = agent
-        .get(format!("http://{target}/api/v1/{}", request.path))
-        .query_pairs(request.parameters.iter().chain(times).copied())
-        .call()?;
-    let body = response
-        .body_mut()
-        .with_config()
-        .limit(MAX_ANSWER)
-        .read_to_string()?;
-    ensure!(!body.contains("[]"), "the result is empty: {body}");
-    Ok(())
 }
 
 /// Returns a table with a column for each cluster.

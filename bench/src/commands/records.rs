@@ -39,6 +39,9 @@ pub(super) struct Args {
     /// The load beside the samples, in MB per second of spans in OTLP, or of the texts of lines.
     #[arg(long, default_value_t = 20.0)]
     megabytes: f64,
+    /// Run six nodes instead of three, so that no node has all groups.
+    #[arg(long)]
+    six_nodes: bool,
     #[command(flatten)]
     pub(super) data: DataArgs,
 }
@@ -78,6 +81,15 @@ impl Args {
         Ok(())
     }
 
+    /// The cluster that is measured.
+    pub(super) fn cluster(&self) -> Product {
+        if self.six_nodes {
+            Product::QuorateOfSix
+        } else {
+            Product::Quorate
+        }
+    }
+
     /// Returns a URL for each connection, cycling through `urls`.
     pub(super) fn connections(&self, urls: &[String]) -> Vec<String> {
         urls.iter().cycle().take(self.connections).cloned().collect()
@@ -98,7 +110,7 @@ impl Args {
         let rate = self.megabytes * 1e6;
         let requests = requests(rate * f64::from(self.seconds));
         let directory = self.data.directory()?;
-        let running = Product::Quorate.start(directory.path())?;
+        let running = self.cluster().start(directory.path())?;
         (signal.prepare)(&running)?;
         let urls = self.connections(&(signal.urls)(&running));
         let mut load = LoadOptions {

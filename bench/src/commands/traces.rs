@@ -86,12 +86,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let requests = requests(&traces);
     let spans = traces.count * TRACE_SPANS;
     let otlp_bytes = requests.iter().map(|batch| batch.size_bytes).sum::<usize>() as f64 / spans as f64;
-    let (own, scans) = measure_cost(
-        args,
-        (Product::Quorate, &Product::Quorate.program()?),
-        &traces,
-        &requests,
-    )?;
+    let cluster = args.shared.cluster();
+    let (own, scans) = measure_cost(args, (cluster, &cluster.program()?), &traces, &requests)?;
     let mut costs = vec![own];
     if let Some(peer) = &args.peer {
         costs.push(measure_cost(args, (Product::VictoriaTraces, peer), &traces, &requests)?.0);
@@ -133,7 +129,7 @@ fn measure_cost(
     let spans = traces.count * TRACE_SPANS;
     let start = || product.start_program(program, directory.path(), |_| {});
     let running = start()?;
-    let is_quorate = product == Product::Quorate;
+    let is_quorate = product == args.shared.cluster();
     if is_quorate {
         count_old_spans(&running)?;
     }

@@ -1,4 +1,4 @@
-//! A deterministic load of lines: 200 pods of 20 services, which write nginx's format, JSON, logfmt or Java's format.
+//! A deterministic load of lines from 200 pods of 20 services.
 
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
@@ -6,8 +6,7 @@ use jiff::tz::Offset;
 use super::{Line, Source};
 use crate::random::Random;
 
-/// The names of the services. Their formats alternate between JSON, nginx's, logfmt and Java's. The first services
-/// write the most lines.
+/// The names of the services. The first services write the most lines.
 const SERVICES: &str = "checkout gateway scheduler billing cart storefront indexer inventory search media mailer \
     shipping auth admin exporter ledger reviews docs janitor reports";
 const PODS_PER_SERVICE: usize = 10;
@@ -40,9 +39,24 @@ const FRAMES: [&str; 8] = [
     "com.zaxxer.hikari.pool.HikariPool.getConnection(HikariPool.java:181)",
 ];
 
+/// The numbers of different e-mail addresses and of different paths in [`Formats::Json`].
+const ADDRESSES: u64 = 20_000;
+const PATHS: u64 = 5_000;
+const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+/// What the services write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Formats {
+    /// JSON, nginx's format, logfmt and Java's format, by service. Only numbers and ids vary within a message.
+    Mixed,
+    /// JSON with 15 fields, three of which are strings that vary: a request id, an e-mail address and a path.
+    Json,
+}
+
 /// Lines at about even intervals. Each depends only on the seed and its number, so none has to be kept.
 #[derive(Debug)]
 pub(crate) struct Generated {
+    formats: Formats,
     seed: u64,
     count: u64,
     start_ns: u64,
@@ -65,12 +79,17 @@ impl Generated {
             }
         }
         Generated {
+            formats: Formats::Mixed,
             seed: random.bits(),
             count,
             start_ns,
             interval_ns: (length_ns / count.max(1)).max(1),
             streams,
         }
+    }
+
+    pub(crate) fn with_formats(self, formats: Formats) -> Generated {
+        Generated { formats, ..self }
     }
 
     /// The trace id of the first line from this number on that has one. No other line has it.
@@ -102,6 +121,7 @@ impl Source for Generated {
                 usual / 4 * 4 + 3,
                 failure(time, "java.util.ConcurrentModificationException", random),
             ),
+            _ if self.formats == Formats::Json => (usual, json_with_strings(time, random)),
             (_, 0) => (usual, json(time, random)),
             (_, 1) => (usual, nginx(time, random)),
             (_, 2) => (usual, logfmt(time, random)),
@@ -155,13 +175,17 @@ fn nginx(time: DateTime, random: &mut Random) -> String {
     )
 }
 
-fn json(time: DateTime, random: &mut Random) -> String {
-    let status = status(random);
-    let (level, message) = match status {
+fn level_and_message(status: u16) -> (&'static str, &'static str) {
+    match status {
         500.. => ("error", "upstream request failed"),
         400.. => ("warn", "request rejected"),
         _ => ("info", "request completed"),
-    };
+    }
+}
+
+fn json(time: DateTime, random: &mut Random) -> String {
+    let status = status(random);
+    let (level, message) = level_and_message(status);
     format!(
         r#"{{"time":"{time:.3}Z","level":"{level}","msg":"{message}","trace_id":"{:016x}{:016x}","route":"/api/v1/{}","status":{status},"duration_ms":{:.1},"user":"u{}"}}"#,
         random.bits(),
@@ -170,6 +194,60 @@ fn json(time: DateTime, random: &mut Random) -> String {
         (5 + skewed(random, 9_000)) as f64 / 10.0,
         skewed(random, 50_000),
     )
+}
+
+fn json_with_strings(time: DateTime, random: &mut Random) -> String {
+    let status = status(random);
+    let (level, message) = level_and_message(status);
+    let trace_id = format!("{:016x}{:016x}", random.bits(), random.bits());
+    let request_id = request_id(random);
+    let method = popular(random, &["GET", "GET", "GET", "POST", "PUT"]);
+    let path = path(random.below(PATHS));
+    let duration_ms = (5 + skewed(random, 9_000)) as f64 / 10.0;
+    let bytes = 150 + skewed(random, 20_000);
+    let user = random.below(ADDRESSES);
+    let email = email_address(user);
+    let [a, b, c, ..] = Random::new(user).bits().to_le_bytes();
+    let cache = popular(random, &["miss", "hit"]);
+    let fields = [
+        format!(r#""time":"{time:.3}Z","level":"{level}","logger":"http.server","msg":"{message}""#),
+        format!(r#""trace_id":"{trace_id}","request_id":"{request_id}""#),
+        format!(r#""method":"{method}","path":"{path}","status":{status}"#),
+        format!(r#""duration_ms":{duration_ms:.1},"bytes":{bytes},"cache":"{cache}""#),
+        format!(r#""user":"{email}","client_ip":"10.{a}.{b}.{c}","version":"2.14.1""#),
+    ];
+    format!("{{{}}}", fields.join(","))
+}
+
+/// Returns 16 random bytes in base64.
+fn request_id(random: &mut Random) -> String {
+    let id: String = (0..22).map(|_| char::from(*random.pick(BASE64))).collect();
+    // One read counts lines with "error". Quorate would find it within an id, but VictoriaLogs looks for a whole word.
+    id.replace("error", "Error")
+}
+
+/// Returns the e-mail address of the user with this number.
+fn email_address(user: u64) -> String {
+    let random = &mut Random::new(user);
+    let domain = popular(random, &["example.com", "example.org", "mail.example.net"]);
+    format!("{}.{}@{domain}", word(random), word(random))
+}
+
+/// Returns the path with this number.
+fn path(number: u64) -> String {
+    let random = &mut Random::new(!number);
+    let resource = popular(random, &RESOURCES);
+    format!("/api/v1/{resource}/{}-{}", word(random), word(random))
+}
+
+/// Makes up a word of two to four syllables.
+fn word(random: &mut Random) -> String {
+    let mut word = String::new();
+    for _ in 0..2 + random.below(3) {
+        word.push(char::from(*random.pick(b"bdfghklmnprstvz")));
+        word.push(char::from(*random.pick(b"aeiou")));
+    }
+    word
 }
 
 fn logfmt(time: DateTime, random: &mut Random) -> String {
@@ -270,6 +348,10 @@ fn failure(time: DateTime, exception: &str, random: &mut Random) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use serde_json::{Map, Value};
+
     use super::*;
     use crate::lines::{SECOND_NS, plain_and_zstd_bytes};
 
@@ -294,5 +376,22 @@ mod tests {
         assert!((165.0..177.0).contains(&plain), "{plain}");
         assert_eq!(one.streams().len(), 200);
         assert!(one.request(4, &|_| true).is_some() && one.request(5, &|_| true).is_none());
+    }
+
+    #[test]
+    fn lines_of_json_have_strings_that_vary() {
+        let load = Generated::new(1, 1_000, 0, SECOND_NS).with_formats(Formats::Json);
+        let parse = |number| serde_json::from_str(&load.line(number).text).unwrap();
+        let lines: Vec<Map<String, Value>> = (0..load.count()).map(parse).collect();
+        assert!(lines.iter().all(|line| line.len() == 15));
+        let different = |field: &str| {
+            let values = lines.iter().map(|line| line[field].as_str().unwrap());
+            values.collect::<BTreeSet<_>>().len()
+        };
+        assert_eq!(different("request_id"), 1_000);
+        for field in ["user", "path"] {
+            assert!((850..1_000).contains(&different(field)), "{field}");
+        }
+        assert_eq!(load.id_from(7), lines[7]["trace_id"]);
     }
 }

@@ -1,4 +1,4 @@
-//! What log lines cost three nodes, and how long it takes to find them, beside VictoriaLogs and Loki.
+//! What log lines cost a cluster, and how long it takes to find them, beside VictoriaLogs and Loki.
 
 pub(super) mod reads;
 
@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::records::{self, Cost, QUIET, Signal, WAIT_LIMIT};
 use crate::lines::files::Files;
-use crate::lines::generated::{Generated, JSON_SERVICE, RARE};
+use crate::lines::generated::{Formats, Generated, JSON_SERVICE, RARE};
 use crate::lines::{self, SECOND_NS, Source};
 use crate::measure::now_ms;
 use crate::servers::{Product, Running, check_program, until};
@@ -41,14 +41,17 @@ pub(super) struct Args {
     /// The seed of the generated lines.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// The formats of the generated lines.
+    #[arg(long, value_enum, default_value = "mixed")]
+    formats: Formats,
     /// Measure only what the lines of these files cost. Each file is a stream.
-    #[arg(long, num_args = 1.., value_name = "FILE", conflicts_with_all = ["lines", "seed", "loki", "seconds", "megabytes"])]
+    #[arg(long, num_args = 1.., value_name = "FILE", conflicts_with_all = ["lines", "seed", "formats", "loki", "seconds", "megabytes"])]
     files: Vec<PathBuf>,
     /// Measure nothing, and write each line to this file: nanoseconds, labels and the text in JSON, with tabs between them.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["peer", "loki", "seconds", "megabytes"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["peer", "loki", "seconds", "megabytes", "six_nodes"])]
     dump: Option<PathBuf>,
     /// Measure nothing, and send the lines to the nodes of a running cluster, such as `http://127.0.0.1:7400`.
-    #[arg(long, num_args = 1.., value_name = "URL", conflicts_with_all = ["dump", "peer", "loki", "seconds", "megabytes"])]
+    #[arg(long, num_args = 1.., value_name = "URL", conflicts_with_all = ["dump", "peer", "loki", "seconds", "megabytes", "six_nodes"])]
     load_into: Vec<String>,
     /// A program of VictoriaLogs to compare with.
     #[arg(long, value_name = "PATH")]
@@ -79,7 +82,9 @@ pub(super) fn run(args: &Args) -> Result<()> {
     check_program("--peer", args.peer.as_deref())?;
     check_program("--loki", args.loki.as_deref())?;
     let start_s = last_hour_s();
-    let generate = |lines| Generated::new(args.seed, lines, start_s * SECOND_NS, HOUR_S * SECOND_NS);
+    let generate = |lines| {
+        Generated::new(args.seed, lines, start_s * SECOND_NS, HOUR_S * SECOND_NS).with_formats(args.formats)
+    };
     if args.dump.is_some() || !args.load_into.is_empty() {
         let source: Box<dyn Source> = match &args.files[..] {
             [] => Box::new(generate(args.lines)),
@@ -109,7 +114,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     };
     let mut costs = Vec::new();
     let mut reads = Vec::new();
-    for (product, program) in programs(args, Product::Quorate)? {
+    for (product, program) in programs(args, args.shared.cluster())? {
         let (mut cost, timed) = measure_cost(args, (product, &program), &load, |running| {
             READS
                 .iter()
@@ -269,7 +274,7 @@ fn measure_loki(args: &Args, program: &Path, reader: &Reader<'_>) -> Result<Time
 fn measure_files(args: &Args, start_ns: u64) -> Result<()> {
     let all = Files::read(&args.files, start_ns)?;
     let mut costs = Vec::new();
-    for (product, program) in programs(args, Product::Quorate)? {
+    for (product, program) in programs(args, args.shared.cluster())? {
         costs.push(measure_cost(args, (product, &program), &all, |_| Ok(()))?.0);
     }
     print_size(&all, all.count())?;
