@@ -1,5 +1,6 @@
 //! Backs a large node up to a directory while it takes writes, and restores it.
 
+use std::fmt;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -33,25 +34,62 @@ pub struct Measured {
     pub backup_seconds: f64,
     /// How far resident memory rose above its level at rest during the backup.
     pub backup_extra_bytes: u64,
-    /// The 99th percentile of the time of a write, before the backup and during it.
-    pub write_p99_seconds: [f64; 2],
+    /// The writes before the backup.
+    pub writes_before: WriteTimes,
+    /// The writes during the backup.
+    pub writes_during: WriteTimes,
     /// How long the restore took, from the start of an empty node until it was ready.
     pub restore_seconds: f64,
     /// The peak resident memory of the restoring node.
     pub restore_peak_bytes: u64,
 }
 
-/// Writes at a steady rate while `work` runs. Returns the 99th percentile of the write latency, measured from when each
-/// write was due.
-pub(crate) fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -> Result<f64> {
+/// How long steady writes took, each from when it was due. One stall delays all writes that fall due during it, so it
+/// can decide the percentile of a short run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct WriteTimes {
+    /// The 99th percentile.
+    pub p99: Duration,
+    /// The time of the slowest write.
+    pub slowest: Duration,
+    /// How long after the first write the slowest one was due.
+    pub slowest_due_after: Duration,
+}
+
+impl WriteTimes {
+    /// Summarises the times of one or more writes, which are in the order of the writes.
+    fn of(mut times: Vec<Duration>) -> WriteTimes {
+        let slowest = (0..).zip(times.iter().copied()).max_by_key(|(_, time)| *time);
+        let (number, slowest) = slowest.unwrap_or_default();
+        times.sort();
+        WriteTimes {
+            p99: times[times.len() * 99 / 100],
+            slowest,
+            slowest_due_after: WRITE_INTERVAL * number,
+        }
+    }
+}
+
+impl fmt::Display for WriteTimes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "p99 {:.1?}, slowest {:.1?} after {:.1?}",
+            self.p99, self.slowest, self.slowest_due_after
+        )
+    }
+}
+
+/// Writes at a steady rate while `work` runs.
+pub(crate) fn time_writes_during(node: &Node, work: impl FnOnce() -> Result<()>) -> Result<WriteTimes> {
     let is_done = AtomicBool::new(false);
     let url = format!("http://{}/api/v1/write", node.http);
     let write = || {
         let agent = ureq::agent();
         let began = Instant::now();
-        let mut seconds = Vec::new();
-        while seconds.is_empty() || !is_done.load(Ordering::Relaxed) {
-            let due = began + WRITE_INTERVAL * seconds.len() as u32;
+        let mut times = Vec::new();
+        while times.is_empty() || !is_done.load(Ordering::Relaxed) {
+            let due = began + WRITE_INTERVAL * times.len() as u32;
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
             let mut body = Vec::new();
             for series in 0..SERIES_PER_WRITE {
@@ -59,10 +97,9 @@ pub(crate) fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -
                 put_series(&mut body, &labels, [(now_ms(), 1.0)].into_iter());
             }
             post(&agent, &url, &snap::raw::Encoder::new().compress_vec(&body)?)?;
-            seconds.push(due.elapsed().as_secs_f64());
+            times.push(due.elapsed());
         }
-        seconds.sort_by(f64::total_cmp);
-        Ok(seconds[seconds.len() * 99 / 100])
+        Ok(WriteTimes::of(times))
     };
     std::thread::scope(|scope| {
         let writer = scope.spawn(write);
@@ -72,9 +109,9 @@ pub(crate) fn write_p99_during(node: &Node, work: impl FnOnce() -> Result<()>) -
     })
 }
 
-/// Like `write_p99_during`, but while the node does nothing else.
-pub(crate) fn quiet_write_p99(node: &Node) -> Result<f64> {
-    write_p99_during(node, || {
+/// Like `time_writes_during`, but while the node does nothing else.
+pub(crate) fn time_quiet_writes(node: &Node) -> Result<WriteTimes> {
+    time_writes_during(node, || {
         std::thread::sleep(QUIET_WRITES);
         Ok(())
     })
@@ -154,11 +191,11 @@ pub fn measure(program: &Path, directory: &Path, store: &Path, bytes: u64) -> Re
     source.fill(bytes, end_ms - DAYS * DAY_MS, DAYS * DAY_MS)?;
     source.await_rest(&running)?;
     let samples = source.metric(SAMPLES)?;
-    let quiet_p99 = quiet_write_p99(&source)?;
+    let writes_before = time_quiet_writes(&source)?;
     let at_rest = memory_bytes(pid)?;
     let began = Instant::now();
     reset_peak_memory(pid)?;
-    let busy_p99 = write_p99_during(&source, || source.run("backup create").map(drop))?;
+    let writes_during = time_writes_during(&source, || source.run("backup create").map(drop))?;
     let backup_seconds = began.elapsed().as_secs_f64();
     let size_bytes = source.metric(UPLOADED)?;
     let backup_extra_bytes = peak_memory_bytes(pid)?.saturating_sub(at_rest);
@@ -173,8 +210,24 @@ pub fn measure(program: &Path, directory: &Path, store: &Path, bytes: u64) -> Re
         size_bytes,
         backup_seconds,
         backup_extra_bytes,
-        write_p99_seconds: [quiet_p99, busy_p99],
+        writes_before,
+        writes_during,
         restore_seconds,
         restore_peak_bytes,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_stall_shows_with_its_moment() {
+        let mut times = vec![Duration::from_millis(5); 1_000];
+        times[100] = Duration::from_millis(600);
+        assert_eq!(
+            WriteTimes::of(times).to_string(),
+            "p99 5.0ms, slowest 600.0ms after 2.0s"
+        );
+    }
 }

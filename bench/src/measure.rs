@@ -55,6 +55,12 @@ pub fn anonymous_memory_bytes(pid: u32) -> Result<u64> {
     status_bytes(pid, "RssAnon")
 }
 
+/// The size of the program that a process runs, in bytes.
+pub fn program_bytes(pid: u32) -> Result<u64> {
+    let path = format!("/proc/{pid}/exe");
+    Ok(std::fs::metadata(&path).context(path)?.len())
+}
+
 /// Bytes that a process has caused to be written to disk: whole pages, each time they became dirty.
 pub fn written_bytes(pid: u32) -> Result<u64> {
     let path = format!("/proc/{pid}/io");
@@ -104,6 +110,8 @@ mod tests {
         assert!(peak_memory_bytes(pid).unwrap() > 1 << 20);
         assert!(memory_bytes(pid).unwrap() <= peak_memory_bytes(pid).unwrap());
         written_bytes(pid).unwrap();
+        let program = std::env::current_exe().unwrap();
+        assert_eq!(program_bytes(pid).unwrap(), program.metadata().unwrap().len());
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use quorate_test_support::process::Process;
 
-use crate::backup::{quiet_write_p99, write_p99_during};
+use crate::backup::{WriteTimes, time_quiet_writes, time_writes_during};
 use crate::large_node::{DAY_MS, Node, STORED, TIMEOUT};
 use crate::measure::{memory_bytes, now_ms, peak_memory_bytes, reset_peak_memory};
 
@@ -29,8 +29,8 @@ pub struct Measured {
     pub receiver_extra_bytes: u64,
     /// The bytes received in a second, from the first byte of each attempt to the kill or the end of the install.
     pub bytes_per_second: f64,
-    /// The 99th percentile of the time of a write, before the move and during its first half.
-    pub write_p99_seconds: Option<[f64; 2]>,
+    /// The writes before the move, and those during its first half.
+    pub writes: Option<[WriteTimes; 2]>,
 }
 
 impl Node<'_> {
@@ -77,7 +77,7 @@ pub fn measure(
     let receiver = Node::new(program, directory, 2)?;
     let join = sender.invite()?;
     let receiving = receiver.start(&join, "/-/ready")?;
-    let quiet_p99 = has_writes.then(|| quiet_write_p99(&sender)).transpose()?;
+    let writes_before = has_writes.then(|| time_quiet_writes(&sender)).transpose()?;
     let at_rest = [memory_bytes(sending.pid())?, memory_bytes(receiving.pid())?];
     reset_peak_memory(sending.pid())?;
     let _draining = Process::spawn(
@@ -91,8 +91,8 @@ pub fn measure(
         first = receiver.receive_until(RECEIVED, size_bytes / 2.0, limit)?;
         Ok(())
     };
-    let write_p99_seconds = match quiet_p99 {
-        Some(quiet_p99) => Some([quiet_p99, write_p99_during(&sender, first_half)?]),
+    let writes = match writes_before {
+        Some(writes_before) => Some([writes_before, time_writes_during(&sender, first_half)?]),
         None => first_half().map(|()| None)?,
     };
     let first_peak = peak_memory_bytes(receiving.pid())?;
@@ -109,7 +109,7 @@ pub fn measure(
         sender_extra_bytes: peak_memory_bytes(sending.pid())?.saturating_sub(at_rest[0]),
         receiver_extra_bytes: receiver_peak.saturating_sub(at_rest[1]),
         bytes_per_second: (first.0 + second.0) / (first.1 + second.1).as_secs_f64(),
-        write_p99_seconds,
+        writes,
     })
 }
 

@@ -29,8 +29,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
         "size MB",
         "backup MB/s",
         "backup +MiB",
-        "p99 quiet ms",
-        "p99 backup ms",
+        "writes before",
+        "writes during the backup",
         "restore MB/s",
         "restore MiB",
     ];
@@ -42,15 +42,12 @@ pub(super) fn run(args: &Args) -> Result<()> {
         let store = tempfile::tempdir_in(parent).with_context(|| format!("--store {}", parent.display()))?;
         let bytes = u64::from(*megabytes) * 1_000_000;
         let run = backup::measure(&program, directory.path(), store.path(), bytes)?;
-        let [quiet, busy] = run
-            .write_p99_seconds
-            .map(|seconds| format!("{:.1}", seconds * 1e3));
         rows.push(vec![
             format!("{:.0}", run.size_bytes / 1e6),
             format!("{:.0}", run.size_bytes / 1e6 / run.backup_seconds),
             (run.backup_extra_bytes >> 20).to_string(),
-            quiet,
-            busy,
+            run.writes_before.to_string(),
+            run.writes_during.to_string(),
             format!("{:.0}", run.size_bytes / 1e6 / run.restore_seconds),
             (run.restore_peak_bytes >> 20).to_string(),
         ]);

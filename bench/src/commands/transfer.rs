@@ -44,8 +44,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
         .map(|(name, value)| (name.to_owned(), value))
         .unzip();
     println!("{}", table::render(&[head, row]));
-    if let Some([quiet, busy]) = run.write_p99_seconds.map(|p99| p99.map(|seconds| seconds * 1e3)) {
-        println!("the p99 of writes is {quiet:.1} ms before the move, and {busy:.1} ms during it");
+    if let Some([before, during]) = run.writes {
+        println!("writes before the move: {before}\nwrites during the move: {during}");
     }
     Ok(())
 }

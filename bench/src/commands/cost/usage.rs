@@ -26,12 +26,10 @@ pub(crate) struct Usage {
     /// The median latency of requests. `None` for scraping, which has no latency.
     p50_ms: Option<f64>,
     p99_ms: Option<f64>,
-    /// Resident memory with mapped files, as the mean of a reading each second.
-    mean_memory_bytes: u64,
-    /// The most resident memory since the start, with mapped files.
-    peak_memory_bytes: u64,
-    /// Resident memory at the end, without mapped files.
-    anonymous_memory_bytes: u64,
+    memory: Memory,
+    /// The size of the program's file. All processes share its pages, and the kernel can drop them, so they are not
+    /// part of `memory`.
+    program_bytes: u64,
     /// What was written to disk for all copies: logs, flushes and compactions.
     written_bytes_per_sample: f64,
     /// What samples, indexes and logs take after a shutdown, for all copies and with the warm-up. Caches don't count.
@@ -54,36 +52,48 @@ pub(crate) struct Window<'s> {
     length: Duration,
     cpu_before_s: f64,
     written_before_bytes: u64,
-    memory: MeanMemory,
+    memory: MemoryReader,
+}
+
+/// Anonymous resident memory, from a reading each second.
+#[derive(Debug)]
+struct Memory {
+    mean_bytes: u64,
+    peak_bytes: u64,
 }
 
 /// Reads the memory of processes until it is finished or dropped.
-struct MeanMemory {
+struct MemoryReader {
     stop: mpsc::Sender<()>,
-    thread: JoinHandle<Result<u64>>,
+    thread: JoinHandle<Result<Memory>>,
 }
 
-impl MeanMemory {
-    fn start(pids: Vec<u32>) -> MeanMemory {
+impl MemoryReader {
+    fn start(pids: Vec<u32>) -> MemoryReader {
         let (stop, stopped) = mpsc::channel();
         let thread = std::thread::spawn(move || {
-            let mut sum = 0;
+            let mut sum_bytes = 0;
+            let mut peak_bytes = 0;
             let mut readings = 0;
             loop {
-                sum += pids
-                    .iter()
-                    .map(|pid| measure::memory_bytes(*pid))
-                    .sum::<Result<u64>>()?;
+                let of_each = pids.iter().map(|pid| measure::anonymous_memory_bytes(*pid));
+                let bytes = of_each.sum::<Result<u64>>()?;
+                sum_bytes += bytes;
+                peak_bytes = bytes.max(peak_bytes);
                 readings += 1;
                 if stopped.recv_timeout(POLL) != Err(RecvTimeoutError::Timeout) {
-                    return Ok(sum / readings);
+                    let mean_bytes = sum_bytes / readings;
+                    return Ok(Memory {
+                        mean_bytes,
+                        peak_bytes,
+                    });
                 }
             }
         });
-        MeanMemory { stop, thread }
+        MemoryReader { stop, thread }
     }
 
-    fn finish(self) -> Result<u64> {
+    fn finish(self) -> Result<Memory> {
         drop(self.stop);
         let ended = self.thread.join();
         ended.map_err(|_| anyhow!("the thread that reads the memory panicked"))?
@@ -103,7 +113,7 @@ impl<'s> Window<'s> {
             length: INTERVAL * intervals,
             cpu_before_s: server.running.cpu_seconds()?,
             written_before_bytes: written_bytes(&server.running)?,
-            memory: MeanMemory::start(server.running.pids.clone()),
+            memory: MemoryReader::start(server.running.pids.clone()),
         })
     }
 
@@ -113,7 +123,6 @@ impl<'s> Window<'s> {
         let product = self.server.product;
         let running = &self.server.running;
         let used_s = running.cpu_seconds()? - self.cpu_before_s;
-        let peaks = running.pids.iter().map(|pid| measure::peak_memory_bytes(*pid));
         Ok(Usage {
             product: product.name(),
             copies: product.copies(),
@@ -121,9 +130,8 @@ impl<'s> Window<'s> {
             cpu_percent: used_s / self.begin.elapsed().as_secs_f64() * 100.0,
             p50_ms: sent.map(|sent| sent.latency_ms(0.5)),
             p99_ms: sent.map(|sent| sent.latency_ms(0.99)),
-            mean_memory_bytes: self.memory.finish()?,
-            peak_memory_bytes: peaks.sum::<Result<u64>>()?,
-            anonymous_memory_bytes: running.anonymous_memory_bytes()?,
+            memory: self.memory.finish()?,
+            program_bytes: measure::program_bytes(running.pids[0])?,
             written_bytes_per_sample: (written_bytes(running)? - self.written_before_bytes) as f64
                 / samples as f64,
             bytes_at_rest: None,
@@ -145,20 +153,16 @@ impl Figures for Usage {
         columns.extend(self.p50_ms.map(|ms| Column::plain("p50 ms", ms, 1)));
         columns.extend(self.p99_ms.map(|ms| Column::plain("p99 ms", ms, 1)));
         columns.push(Column::compared(
-            "mean MB",
-            self.mean_memory_bytes as f64 / 1e6,
+            "mean anonymous MB",
+            self.memory.mean_bytes as f64 / 1e6,
             0,
         ));
         columns.push(Column::compared(
-            "peak MB",
-            self.peak_memory_bytes as f64 / 1e6,
+            "peak anonymous MB",
+            self.memory.peak_bytes as f64 / 1e6,
             0,
         ));
-        columns.push(Column::compared(
-            "anonymous MB",
-            self.anonymous_memory_bytes as f64 / 1e6,
-            0,
-        ));
+        columns.push(Column::plain("program MB", self.program_bytes as f64 / 1e6, 0));
         columns.push(Column::compared(
             "written B/sample",
             self.written_bytes_per_sample,
