@@ -12,6 +12,7 @@ fn send(cluster: &Cluster, instance: &str, host: &str) {
         ("service.instance.id", instance),
         ("deployment.environment.name", "prod"),
         ("host.name", host),
+        ("k8s.node.name", &format!("machine-of-{host}")),
     ];
     let attributes = attributes.map(|(key, value)| json!({"key": key, "value": {"stringValue": value}}));
     let resource = json!({"attributes": attributes});
@@ -76,16 +77,30 @@ fn a_series_leads_to_the_lines_and_spans_of_its_instance_or_its_host() {
 
     let of_host = related(&[("series", r#"{job="postgres", instance="10.0.0.2:9187"}"#)]);
     assert_eq!(of_host["spans"], r#"resource.host.name="web-2.example.com""#);
-    let lines = data(
-        cluster.http(0),
-        "/loki/api/v1/query_range",
-        &[("query", of_host["lines"].as_str().unwrap())],
-    );
-    let streams = lines["result"].as_array().unwrap();
-    assert_eq!(
-        Vec::from_iter(streams.iter().map(|one| &one["stream"]["service_instance_id"])),
-        ["2"]
-    );
+    // The instances whose lines belong to a series.
+    let instances_of = |series: &str| -> Vec<Value> {
+        let found = related(&[("series", series)]);
+        assert_eq!(found.get("warnings"), None, "{series}");
+        let Some(query) = found["lines"].as_str() else {
+            return Vec::new();
+        };
+        let lines = data(cluster.http(0), "/loki/api/v1/query_range", &[("query", query)]);
+        let streams = lines["result"].as_array().unwrap().iter();
+        streams
+            .map(|one| one["stream"]["service_instance_id"].clone())
+            .collect()
+    };
+    for (series, instances) in [
+        (r#"{job="postgres", instance="10.0.0.2:9187"}"#, &["2"][..]),
+        (r#"{job="node", instance="web-1", env="prod"}"#, &["1"]),
+        (r#"{job="node", instance="web-1", env="test"}"#, &[]),
+        (r#"{node="machine-of-web-2.example.com"}"#, &["2"]),
+        (r#"{job="cart", host="web-1"}"#, &["1"]),
+        (r#"{job="cart", host="web-9"}"#, &[]),
+        (r#"{env="test"}"#, &[]),
+    ] {
+        assert_eq!(instances_of(series), instances, "{series}");
+    }
 
     assert_eq!(
         related(&[("series", r#"{job="shop/cart", env="test"}"#)]),

@@ -96,7 +96,8 @@ fn of_change(change: &Change, timing: &str) -> String {
 fn owner_of(metric: &BTreeMap<String, String>) -> Option<String> {
     let labels = labels_of(metric)?;
     let services = services(&labels);
-    let owner = match (services.first().map(String::as_str), instance(&labels)) {
+    let instance = instance(&labels);
+    let owner = match (services.first().map(String::as_str), instance.as_deref()) {
         (Some(service), Some(instance)) => format!("{service} on {instance}"),
         (service, instance) => service.or(instance)?.to_owned(),
     };

@@ -22,7 +22,7 @@ const POD: Aspect = Aspect {
     resource_attributes: &["k8s.pod.name"],
 };
 const NAMESPACE: Aspect = Aspect {
-    series_labels: &["exported_namespace", "namespace", "k8s_namespace_name"],
+    series_labels: &["namespace", "k8s_namespace_name"],
     stream_labels: &["namespace", "k8s_namespace_name", "kubernetes_namespace_name"],
     resource_attributes: &["k8s.namespace.name"],
 };
@@ -117,6 +117,11 @@ const ENVIRONMENT: Aspect = Aspect {
     resource_attributes: &["deployment.environment.name", "deployment.environment"],
 };
 
+/// The scopes within which the name of a host is unique.
+pub(super) const SCOPES_OF_HOST: &[&Aspect] = &[&CLUSTER, &ENVIRONMENT];
+/// The scopes within which the name of a pod or a workload is unique. They also select the lines of a total.
+pub(super) const SCOPES: &[&Aspect] = &[&NAMESPACE, &CLUSTER, &ENVIRONMENT];
+
 /// What a series may be about, and how its lines and spans are recognized.
 pub(super) struct Identity {
     /// Records must have the value of this aspect.
@@ -132,12 +137,12 @@ pub(super) struct Identity {
 pub(super) const IDENTITIES: [Identity; 5] = [
     Identity {
         name: &POD,
-        scopes: &[&NAMESPACE, &CLUSTER, &ENVIRONMENT],
+        scopes: SCOPES,
         parts: &[&CONTAINER],
     },
     Identity {
         name: &WORKLOAD,
-        scopes: &[&NAMESPACE, &CLUSTER, &ENVIRONMENT],
+        scopes: SCOPES,
         parts: &[&CONTAINER],
     },
     Identity {
@@ -159,7 +164,7 @@ pub(super) const IDENTITIES: [Identity; 5] = [
     },
     Identity {
         name: &HOST,
-        scopes: &[&CLUSTER, &ENVIRONMENT],
+        scopes: SCOPES_OF_HOST,
         parts: &[],
     },
 ];
@@ -168,6 +173,9 @@ pub(super) const IDENTITIES: [Identity; 5] = [
 const EXPORTERS_OF_HOSTS: [&str; 4] = ["node", "node-exporter", "node_exporter", "windows"];
 /// The usual names of the jobs whose series name the object that they describe.
 const EXPORTERS_OF_OBJECTS: [&str; 3] = ["cadvisor", "kube-state-metrics", "blackbox"];
+
+/// The least number of digits in the time with which a CronJob ends the names of its Jobs.
+const MIN_DIGITS_OF_JOB_TIME: usize = 8;
 
 /// The labels of a series without those that only describe the exporter or the collector that has reported it.
 pub(super) fn of_subject(labels: &Labels) -> Labels {
@@ -185,8 +193,16 @@ pub(super) fn of_subject(labels: &Labels) -> Labels {
     if is_of_host {
         kept.del("name");
     }
-    if is_of_host || is_of_object && labels.get("pod").is_some_and(|pod| pod.contains(job)) {
+    let pod = labels.get("pod");
+    let is_pod_of_exporter = is_of_host || is_of_object && pod.is_some_and(|pod| pod.contains(job));
+    if is_pod_of_exporter {
         kept.del("pod").del("container");
+    }
+    // The pod of an ingress controller is in `namespace`, while `exported_namespace` is that of an Ingress.
+    let names_other_object = labels.get("exported_pod").is_some() || !WORKLOAD.values_in(labels).is_empty();
+    let is_of_scraped_pod = pod.is_some() && !is_pod_of_exporter && !names_other_object;
+    if !is_of_scraped_pod && let Some(exported) = labels.get("exported_namespace") {
+        kept.set("namespace", exported);
     }
     if job == "kube-state-metrics" {
         kept.del("instance");
@@ -221,7 +237,8 @@ impl Aspect {
 /// A CronJob names its Jobs after itself and their time.
 fn cron_job_of(job: &str) -> Option<&str> {
     let (name, time) = job.rsplit_once('-')?;
-    time.parse::<u64>().is_ok().then_some(name)
+    let is_time = time.len() >= MIN_DIGITS_OF_JOB_TIME && time.parse::<u64>().is_ok();
+    is_time.then_some(name)
 }
 
 /// The values that the `service_name` of the lines of a series may have, the best first.
@@ -232,11 +249,30 @@ pub(crate) fn services(labels: &Labels) -> Vec<String> {
 }
 
 /// The pod, the instance or the host of a series.
-pub(crate) fn instance(labels: &Labels) -> Option<&str> {
-    [POD, INSTANCE, HOST]
-        .into_iter()
-        .flat_map(|aspect| aspect.values_in(labels))
-        .next()
+pub(crate) fn instance(labels: &Labels) -> Option<String> {
+    let labels = of_subject(labels);
+    let values = [POD, INSTANCE, HOST].map(|aspect| aspect.values_in(&labels));
+    values.into_iter().flatten().next().map(str::to_owned)
+}
+
+/// The host name that the program of a series has reported. Its lines and spans can't have another one.
+///
+/// The other labels of [`HOST`] don't allow that conclusion. An `instance` is often an id or an address, and a program
+/// in a container doesn't know the name of its `node`.
+pub(super) fn stated_host_name(labels: &Labels) -> Option<&str> {
+    ["host", "hostname", "host_name"]
+        .iter()
+        .find_map(|name| labels.get(name))
+}
+
+/// Whether two series name different clusters or environments.
+pub(super) fn are_in_different_scopes(one: &Labels, other: &Labels) -> bool {
+    SCOPES_OF_HOST.iter().any(|scope| {
+        let values = scope.values_in(one);
+        let other_values = scope.values_in(other);
+        let is_shared = values.iter().any(|value| other_values.contains(value));
+        !values.is_empty() && !other_values.is_empty() && !is_shared
+    })
 }
 
 /// Whether a series is about a pod or a workload. The other lines of the Kubernetes Node say little about such an
@@ -254,11 +290,11 @@ pub(super) fn names_something(labels: &Labels) -> bool {
         .any(|identity| !identity.name.values_in(labels).is_empty())
 }
 
-/// Whether a series label holds the name of one of the identities, such as a pod or a service.
+/// Whether a series label holds the name of an identity, such as a pod, or of one of the [`SCOPES`].
 pub(super) fn is_name(label: &str) -> bool {
-    IDENTITIES
-        .iter()
-        .any(|identity| identity.name.series_labels.contains(&label))
+    let identities = IDENTITIES.iter().map(|identity| &identity.name);
+    let mut aspects = identities.chain(SCOPES);
+    aspects.any(|aspect| aspect.series_labels.contains(&label))
 }
 
 /// Whether two names or addresses are those of one machine. Either may have a port, and one may lack the domain.

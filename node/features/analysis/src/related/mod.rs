@@ -1,11 +1,13 @@
 //! Finds the lines and spans that belong to a series or an alert.
 
+mod host_metadata;
 pub(crate) mod identity;
 mod narrow;
 mod signals;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_analysis_api::related::{Related, RelatedParams};
@@ -19,14 +21,14 @@ use quorate_records_api::{LineApi, NS_PER_MS, TraceApi};
 use quorate_series::quote::quote;
 use quorate_series::{Labels, LabelsBuilder, MatchOp};
 
-use identity::{HOST, without_port};
+use identity::{HOST, SCOPES, without_port};
 use narrow::Narrowing;
 pub(crate) use signals::Scan;
-use signals::{Condition, Lines, OPERATIONS, Spans};
+use signals::{Lines, OPERATIONS, Spans};
 
 /// The labels that describe an alert, and not where it comes from.
 const LABELS_OF_ALERTS: [&str; 2] = ["alertname", "severity"];
-/// The most further labels, such as `env`, by which lines are narrowed down. Each costs a request.
+/// The most further labels, such as `team`, by which lines are narrowed down. Each costs a request.
 const MAX_OTHER_LABELS: usize = 8;
 /// How long before the time range node_exporter may have reported the name of a host.
 const HOST_NAME_LOOKBACK_MS: u64 = 300_000;
@@ -82,7 +84,10 @@ impl Relater {
             Some(name) => &LabelsBuilder::from(labels).set("nodename", &name).build(),
             None => labels,
         };
-        let (lines, spans) = tokio::join!(self.lines_of(scan, labels), self.spans_of(scan, labels));
+        let (lines, spans) = tokio::join!(
+            self.lines_of(scan, labels, &mut warnings),
+            self.spans_of(scan, labels)
+        );
         Related {
             lines: or_warning(lines, "Log lines", &mut warnings),
             spans: or_warning(spans, "Spans", &mut warnings),
@@ -109,30 +114,35 @@ impl Relater {
         let Value::Vector(samples) = self.query.instant(scan.caller.clone(), params).await?.value else {
             return Ok(None);
         };
-        let own = samples
-            .iter()
-            .find(|sample| sample.labels.get("instance") == Some(instance));
-        // Several machines behind one address can't be distinguished.
-        let only = samples.first().filter(|_| samples.len() == 1);
-        let name = own.or(only).and_then(|sample| sample.labels.get("nodename"));
-        Ok(name.map(str::to_owned))
+        let reports = Vec::from_iter(samples.iter().map(|sample| &sample.labels));
+        Ok(only_host_name(labels, reports).map(str::to_owned))
     }
 
-    async fn lines_of(&self, scan: Scan<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
+    async fn lines_of(
+        &self,
+        scan: Scan<'_>,
+        labels: &Labels,
+        warnings: &mut Vec<String>,
+    ) -> Result<Option<String>, ApiError> {
         let lines = Lines::open(&*self.lines, scan).await?;
         let mut narrowing = Narrowing::new(&lines, labels);
         let named_by = narrowing.identify().await?;
         let may_be_of_host = named_by.map_or(!identity::is_of_kubernetes_object(labels), |aspect| {
             *aspect == HOST
         });
-        if may_be_of_host
-            && let Some(query) = with_otlp_of_host(&lines, labels, &narrowing.conditions).await?
-        {
-            return Ok(Some(query));
+        if may_be_of_host {
+            // This search reads all streams. If it times out, the streams that were found by a label are still useful.
+            let found = host_metadata::all_of_host(&lines, labels, &narrowing.conditions).await;
+            if let Some(query) = or_warning(found, "The hosts in the metadata of log lines", warnings) {
+                return Ok(Some(query));
+            }
         }
-        // A label such as `cluster` alone would select the lines of everything but the service that the series names.
-        if named_by.is_none() && identity::names_something(labels) {
-            return Ok(None);
+        if named_by.is_none() {
+            // A label such as `cluster` alone would select the lines of everything but the service that the series names.
+            let is_total = !identity::names_something(labels);
+            if !is_total || !narrowing.add_scopes(SCOPES).await? {
+                return Ok(None);
+            }
         }
         let is_other = |name: &str| !identity::is_name(name) && !LABELS_OF_ALERTS.contains(&name);
         let others = labels
@@ -141,8 +151,14 @@ impl Relater {
         for (name, value) in Vec::from_iter(others.take(MAX_OTHER_LABELS)) {
             narrowing.add_equal(name, &[value]).await?;
         }
-        let conditions = narrowing.conditions;
-        Ok((!conditions.is_empty()).then(|| Lines::selector(&conditions)))
+        if narrowing.conditions.is_empty() {
+            return Ok(None);
+        }
+        // The host name of a program in a pod is the pod's name, whereas a series of the pod may name its Node.
+        if identity::is_of_kubernetes_object(labels) {
+            return Ok(Some(lines.query(&narrowing.conditions)));
+        }
+        host_metadata::without_other_hosts(&lines, labels, &narrowing.conditions).await
     }
 
     async fn spans_of(&self, scan: Scan<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
@@ -161,27 +177,19 @@ impl Relater {
     }
 }
 
-/// Returns the query for a host's OTLP lines, which have the host name as metadata, or `None` if there are no such
-/// lines. The query also covers the streams that have the name as a label, which `of_streams` selects.
-async fn with_otlp_of_host(
-    lines: &Lines<'_>,
-    labels: &Labels,
-    of_streams: &[Condition],
-) -> Result<Option<String>, ApiError> {
-    for host in HOST.values_in(labels) {
-        let filter = format!("host_name=~{}", quote(identity::pattern_of_host(host).as_bytes()));
-        let query = format!("{{service_name=~\".+\"}} | {filter}");
-        if !lines.finds(&query).await? {
-            continue;
-        }
-        let both = Vec::from_iter(of_streams.iter().map(Condition::written)).join(" and ");
-        return Ok(Some(if both.is_empty() {
-            query
-        } else {
-            format!("{query} or {both}")
-        }));
+/// Returns the `nodename` of the machine of a series, given the series `node_uname_info` that have its address. Returns
+/// `None` if several machines have that address, because they can't be distinguished.
+fn only_host_name<'a>(labels: &Labels, mut reports: Vec<&'a Labels>) -> Option<&'a str> {
+    reports.retain(|report| !identity::are_in_different_scopes(labels, report));
+    let has_same_port = |report: &&Labels| report.get("instance") == labels.get("instance");
+    if reports.iter().any(has_same_port) {
+        reports.retain(has_same_port);
     }
-    Ok(None)
+    let mut names: BTreeSet<&str> = reports
+        .iter()
+        .filter_map(|report| report.get("nodename"))
+        .collect();
+    names.pop_first().filter(|_| names.is_empty())
 }
 
 fn or_warning<T>(found: Result<Option<T>, ApiError>, what: &str, warnings: &mut Vec<String>) -> Option<T> {

@@ -1,9 +1,12 @@
 //! Finds the conditions that select the lines or the spans of a series.
 
 use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
 use quorate_series::Labels;
 
-use super::identity::{Aspect, HOST, IDENTITIES, Identity, is_of_kubernetes_object, is_same_host};
+use super::identity::{
+    Aspect, HOST, IDENTITIES, Identity, is_of_kubernetes_object, is_same_host, stated_host_name,
+};
 use super::signals::{Condition, Signal};
 
 /// The most names of one host that are used. A host has a short and a long name, and an `instance` has several ports.
@@ -40,16 +43,21 @@ impl<'a, S: Signal> Narrowing<'a, S> {
     }
 
     async fn add_identity(&mut self, identity: &Identity) -> Result<bool, ApiError> {
-        if !self.add_aspect(identity.name).await? {
+        if !self.add_aspect(identity.name).await? || !self.add_scopes(identity.scopes).await? {
             return Ok(false);
-        }
-        for scope in identity.scopes {
-            if !self.add_aspect(scope).await? && self.is_in_other(scope).await? {
-                return Ok(false);
-            }
         }
         for part in identity.parts {
             self.add_aspect(part).await?;
+        }
+        Ok(true)
+    }
+
+    /// Narrows the records down to the series' scopes. Returns `false` if they belong to another one.
+    pub(super) async fn add_scopes(&mut self, scopes: &[&Aspect]) -> Result<bool, ApiError> {
+        for scope in scopes {
+            if !self.add_aspect(scope).await? && self.is_in_other(scope).await? {
+                return Ok(false);
+            }
         }
         Ok(true)
     }
@@ -59,8 +67,9 @@ impl<'a, S: Signal> Narrowing<'a, S> {
         if scope.values_in(self.labels).is_empty() {
             return Ok(false);
         }
-        // An `instance` is often an id or an address, which says nothing about the name of its host.
-        if *scope == HOST && !Narrowing::new(self.signal, self.labels).add_aspect(scope).await? {
+        // A label that only may be a host's name counts as one if any record has that host.
+        let is_doubtful = *scope == HOST && stated_host_name(self.labels).is_none();
+        if is_doubtful && !Narrowing::new(self.signal, self.labels).add_aspect(scope).await? {
             return Ok(false);
         }
         for name in self.signal.names(scope) {
@@ -109,13 +118,17 @@ impl<'a, S: Signal> Narrowing<'a, S> {
     async fn add_host(&mut self, name: &str, hosts: &[&str]) -> Result<bool, ApiError> {
         let stored = self.signal.values(name, &self.conditions).await?;
         for host in hosts {
-            let same = stored.iter().filter(|value| is_same_host(host, value));
+            let same = stored.entries.iter().filter(|value| is_same_host(host, value));
             let values = Vec::from_iter(same.take(MAX_NAMES_OF_HOST).cloned());
             if !values.is_empty() {
                 let name = name.to_owned();
                 self.conditions.push(Condition { name, values });
                 return Ok(true);
             }
+        }
+        if stored.is_incomplete {
+            let message = format!("not all values of {name} could be listed; choose a shorter time range");
+            return Err(ApiError::new(ErrorCode::Timeout, message));
         }
         Ok(false)
     }

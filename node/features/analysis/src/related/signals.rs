@@ -3,7 +3,8 @@
 use quorate_api::{ApiError, Caller, ReadOptions};
 use quorate_attribute::{Value, Window};
 use quorate_line::Direction;
-use quorate_records_api::{LineApi, LineSearch, LineSelection, Selection, TraceApi};
+use quorate_proto::ErrorCode;
+use quorate_records_api::{LineApi, LineSearch, LineSelection, Listed, Selection, TraceApi};
 use quorate_series::quote::quote;
 use quorate_span::{Field, Scope};
 use quorate_traceql::{Query, Search};
@@ -66,14 +67,17 @@ pub(super) trait Signal: Sync {
         &self,
         name: &str,
         conditions: &[Condition],
-    ) -> impl Future<Output = Result<Vec<String>, ApiError>> + Send;
+    ) -> impl Future<Output = Result<Listed<String>, ApiError>> + Send;
 }
 
+#[derive(Clone)]
 pub(super) struct Lines<'a> {
     api: &'a dyn LineApi,
     scan: Scan<'a>,
     /// The labels that any stream has. Knowing them saves a request for each other label.
-    labels: Vec<String>,
+    labels: Listed<String>,
+    /// The LogQL stages that a line must pass for [`Signal::has`].
+    stages: String,
 }
 
 impl<'a> Lines<'a> {
@@ -83,8 +87,25 @@ impl<'a> Lines<'a> {
             window: scan.window,
         };
         let listed = api.label_names(scan.caller, all, scan.read).await?;
-        let labels = listed.entries.iter().map(ToString::to_string).collect();
-        Ok(Lines { api, scan, labels })
+        Ok(Lines {
+            api,
+            scan,
+            labels: texts_of(&listed),
+            stages: String::new(),
+        })
+    }
+
+    /// The lines that pass a label filter, which also sees their metadata.
+    pub(super) fn passing(&self, filter: &str) -> Lines<'a> {
+        Lines {
+            stages: format!(" | {filter}"),
+            ..self.clone()
+        }
+    }
+
+    /// The query for those of the lines whose streams meet all conditions.
+    pub(super) fn query(&self, conditions: &[Condition]) -> String {
+        Lines::selector(conditions) + &self.stages
     }
 
     pub(super) fn selector(conditions: &[Condition]) -> String {
@@ -92,21 +113,16 @@ impl<'a> Lines<'a> {
         format!("{{{}}}", matchers.join(", "))
     }
 
+    /// Whether a stream may have a label.
     pub(super) fn has_label(&self, name: &str) -> bool {
-        self.labels.iter().any(|label| label == name)
+        self.labels.is_incomplete || self.labels.entries.iter().any(|label| label == name)
     }
+}
 
-    /// Whether a query finds a line.
-    pub(super) async fn finds(&self, query: &str) -> Result<bool, ApiError> {
-        let search = LineSearch {
-            query: query.to_owned(),
-            window: self.scan.window,
-            direction: Direction::Backward,
-            limit: 1,
-            cursor: None,
-        };
-        let page = self.api.search(self.scan.caller, search, self.scan.read).await?;
-        Ok(!page.entries.is_empty())
+fn texts_of(listed: &Listed<impl ToString>) -> Listed<String> {
+    Listed {
+        entries: listed.entries.iter().map(ToString::to_string).collect(),
+        is_incomplete: listed.is_incomplete,
     }
 }
 
@@ -117,10 +133,18 @@ impl Signal for Lines<'_> {
     }
 
     async fn has(&self, conditions: &[Condition]) -> Result<bool, ApiError> {
-        self.finds(&Lines::selector(conditions)).await
+        let search = LineSearch {
+            query: self.query(conditions),
+            window: self.scan.window,
+            direction: Direction::Backward,
+            limit: 1,
+            cursor: None,
+        };
+        let page = self.api.search(self.scan.caller, search, self.scan.read).await?;
+        Ok(!page.entries.is_empty())
     }
 
-    async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Vec<String>, ApiError> {
+    async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Listed<String>, ApiError> {
         let Scan { caller, window, read } = self.scan;
         let query = Lines::selector(conditions);
         let selection = LineSelection { query, window };
@@ -128,7 +152,7 @@ impl Signal for Lines<'_> {
             .api
             .label_values(caller, name.to_owned(), selection, read)
             .await?;
-        Ok(listed.entries.iter().map(ToString::to_string).collect())
+        Ok(texts_of(&listed))
     }
 }
 
@@ -166,10 +190,14 @@ impl Signal for Spans<'_> {
             wants_only_ids: true,
         };
         let found = self.api.search(self.scan.caller, search, self.scan.read).await?;
+        if found.traces.is_empty() && found.searched_back_to_ns.is_some() {
+            let message = "the search ran out of time; choose a shorter time range";
+            return Err(ApiError::new(ErrorCode::Timeout, message));
+        }
         Ok(!found.traces.is_empty())
     }
 
-    async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Vec<String>, ApiError> {
+    async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Listed<String>, ApiError> {
         let Scan { caller, window, read } = self.scan;
         let query = Some(format!("{{ {} }}", Spans::filter(conditions)));
         let fields = vec![Field::Attribute(Scope::Resource, name.into())];
@@ -181,6 +209,9 @@ impl Signal for Spans<'_> {
             Value::Text(text) => Some(text.to_string()),
             _ => None,
         });
-        Ok(texts.collect())
+        Ok(Listed {
+            entries: texts.collect(),
+            is_incomplete: listed.is_incomplete,
+        })
     }
 }

@@ -1,16 +1,20 @@
 use std::collections::BTreeSet;
 
 use quorate_api::ApiError;
+use quorate_records_api::Listed;
 use quorate_series::Labels;
 
-use super::fixed_labels;
-use super::identity::{Aspect, is_same_host, of_subject, services};
+use super::identity::{Aspect, SCOPES, instance, is_same_host, of_subject, services};
 use super::narrow::Narrowing;
 use super::signals::{Condition, Lines, Signal};
+use super::{fixed_labels, only_host_name};
 
 fn labels(text: &str) -> Labels {
     Labels::from_pairs(text.split(' ').filter_map(|pair| pair.split_once('='))).unwrap()
 }
+
+/// The most values of a label that [`Streams`] lists.
+const MAX_VALUES: usize = 10;
 
 struct Streams(Vec<Labels>);
 
@@ -35,9 +39,13 @@ impl Signal for Streams {
         Ok(self.meeting(conditions).next().is_some())
     }
 
-    async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Vec<String>, ApiError> {
+    async fn values(&self, name: &str, conditions: &[Condition]) -> Result<Listed<String>, ApiError> {
         let values = self.meeting(conditions).filter_map(|stream| stream.get(name));
-        Ok(Vec::from_iter(BTreeSet::from_iter(values.map(str::to_owned))))
+        let values = BTreeSet::from_iter(values.map(str::to_owned));
+        Ok(Listed {
+            is_incomplete: values.len() > MAX_VALUES,
+            entries: values.into_iter().take(MAX_VALUES).collect(),
+        })
     }
 }
 
@@ -87,7 +95,7 @@ async fn a_series_finds_its_own_streams_or_none() {
             r#"{workload="cart", namespace="shop"}"#,
         ),
         (
-            "namespace=shop job_name=backup-289",
+            "namespace=shop job_name=backup-28912345",
             r#"{workload="backup", namespace="shop"}"#,
         ),
         (
@@ -103,6 +111,16 @@ async fn a_series_finds_its_own_streams_or_none() {
             web_1,
         ),
         ("job=nginx exported_job=checkout", r#"{service_name="checkout"}"#),
+        (
+            "namespace=shop pod=cart-0 exported_namespace=post ingress=mail",
+            cart,
+        ),
+        (
+            "namespace=monitoring pod=ksm-0 exported_namespace=shop deployment=cart",
+            r#"{workload="cart", namespace="shop"}"#,
+        ),
+        // A program in a container doesn't know the name of its Node.
+        ("job=nginx node=worker-7", r#"{service_name="nginx"}"#),
         // The only candidates are those of another service, host, namespace, pod or environment.
         ("job=billing instance=1", "{}"),
         ("job=prod/checkout", "{}"),
@@ -114,12 +132,81 @@ async fn a_series_finds_its_own_streams_or_none() {
             "{}",
         ),
         ("job=mail env=prod", "{}"),
+        ("job=nginx host=silent", "{}"),
+        ("namespace=shop job_name=cart-2", "{}"),
     ] {
         let labels = of_subject(&labels(series));
         let mut narrowing = Narrowing::new(&streams, &labels);
         narrowing.identify().await.unwrap();
         assert_eq!(Lines::selector(&narrowing.conditions), selector, "{series}");
     }
+}
+
+#[tokio::test]
+async fn a_total_finds_the_streams_of_its_scopes_or_none() {
+    let streams = ["cluster=eu namespace=post", "cluster=eu k8s_namespace_name=bank"];
+    let streams = Streams(streams.map(labels).into());
+    for (series, selector) in [
+        ("cluster=eu", Some(r#"{cluster="eu"}"#)),
+        ("namespace=bank", Some(r#"{k8s_namespace_name="bank"}"#)),
+        (
+            "namespace=bank exported_namespace=post",
+            Some(r#"{namespace="post"}"#),
+        ),
+        ("cluster=eu namespace=silent", None),
+    ] {
+        let labels = of_subject(&labels(series));
+        let mut narrowing = Narrowing::new(&streams, &labels);
+        let is_found = narrowing.add_scopes(SCOPES).await.unwrap();
+        let found = is_found.then(|| Lines::selector(&narrowing.conditions));
+        assert_eq!(found.as_deref(), selector, "{series}");
+    }
+}
+
+#[tokio::test]
+async fn a_host_beyond_the_listed_ones_is_not_reported_as_silent() {
+    let streams = (10..=10 + MAX_VALUES).map(|number| labels(&format!("host=web-{number}")));
+    let streams = Streams(streams.collect());
+    let listed = labels("host=web-10");
+    assert!(
+        Narrowing::new(&streams, &listed)
+            .identify()
+            .await
+            .unwrap()
+            .is_some()
+    );
+    let unlisted = labels("host=web-20");
+    let error = Narrowing::new(&streams, &unlisted).identify().await.unwrap_err();
+    assert!(error.message.contains("not all values of host"), "{error:?}");
+}
+
+#[test]
+fn an_address_gives_a_host_name_only_if_one_machine_has_it() {
+    let reports = [
+        "instance=10.0.0.5:9100 cluster=eu nodename=paris",
+        "instance=10.0.0.5:9100 cluster=us nodename=ohio",
+        "instance=10.0.0.5:9101 cluster=us nodename=guest",
+    ];
+    let reports = reports.map(labels);
+    for (series, name) in [
+        ("instance=10.0.0.5:9100 cluster=us", Some("ohio")),
+        ("instance=10.0.0.5:8080 cluster=eu", Some("paris")),
+        ("instance=10.0.0.5:8080 cluster=us", None),
+        ("instance=10.0.0.5:9100", None),
+        ("instance=10.0.0.5:9100 cluster=asia", None),
+    ] {
+        assert_eq!(
+            only_host_name(&labels(series), reports.iter().collect()),
+            name,
+            "{series}"
+        );
+    }
+}
+
+#[test]
+fn the_pod_of_an_exporter_is_not_the_instance_of_its_series() {
+    let series = labels("job=node-exporter pod=node-exporter-x7 instance=web-1:9100");
+    assert_eq!(instance(&series).as_deref(), Some("web-1:9100"));
 }
 
 #[test]
