@@ -16,7 +16,7 @@ use super::replicas::Replicas;
 use crate::health::Gate;
 use crate::leader_call::{CallError, Directory, call_leader};
 use crate::meta::NodeState;
-use crate::peers::Peers;
+use crate::peers::{Peers, give_up_when};
 use crate::view::CurrentView;
 
 /// The number of attempts that wait for the local replica to learn of a leader before other nodes are asked. They last
@@ -312,14 +312,18 @@ impl Leaders {
         };
     }
 
-    /// Waits until the local replica knows of a leader of `group` other than `node`. A leader that is cut off answers
-    /// nothing, but its followers elect another long before a request times out. If no local replica is in touch with
-    /// the group, it waits until `node` is unresponsive.
+    /// Waits until this node knows of a leader of `group` other than `node`. A leader that is cut off answers nothing,
+    /// but its followers elect another long before a request times out. If no local replica is in touch with the group,
+    /// the wait also ends once `node` is unresponsive.
     async fn moved_from(&self, group: GroupId, node: u64) {
         let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.held_by(node));
         match (self.in_touch(group), led_there) {
             (Some(replica), Some((leader, _))) => replica.led_by_another(leader).await,
-            _ => self.peers.until_unresponsive(node).await,
+            _ => {
+                // A node whose links lose only large packets stays reachable, although its responses never arrive.
+                let has_successor = || self.working_leader(group).is_some_and(|leader| leader != node);
+                give_up_when(|| !self.peers.reachable(node) || has_successor()).await;
+            }
         }
     }
 
@@ -410,7 +414,7 @@ mod tests {
         cluster.nodes.get_mut(&1).unwrap().weight = 2.0;
         let mut own = cluster.nodes[&1].clone();
         own.id = 9;
-        let peers = Peers::new(9, [own]);
+        let peers = Peers::new(9, cluster.nodes.values().cloned().chain([own]));
         let view = Arc::new(CurrentView::default());
         view.set(Arc::new(View::new(&cluster).unwrap()));
         let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
@@ -521,6 +525,57 @@ mod tests {
         });
         assert_eq!(done.await, Ok(()));
         assert_eq!((&tried.lock()[..], leaders.node(1)), (&[2, 3][..], Some(3)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_that_hangs_at_a_reachable_node_goes_to_its_successor() {
+        let leaders = leaders(Policy::RoundRobin);
+        let peers = &leaders.peers;
+        peers.note_led(2, vec![1]);
+        let tried = Mutex::new(Vec::new());
+        let tried = &tried;
+        let done = leaders.at_leader(1, after(MINUTE), 0, |leader| async move {
+            let node = node(leader);
+            tried.lock().push(node);
+            if node == 3 {
+                return Ok(());
+            }
+            if node == 1 {
+                return Err(CallError::from_peer("not_leader", "node 3 leads".into(), Some(3)));
+            }
+            peers.note_led(2, Vec::new());
+            loop {
+                peers.answered(2);
+                peers.note_led(3, vec![1]);
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        });
+
+        let done = tokio::time::timeout(Duration::from_secs(5), done).await;
+
+        assert_eq!(done, Ok(Ok(())));
+        assert_eq!(tried.lock().first(), Some(&2));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_request_stays_at_a_node_that_still_leads() {
+        let leaders = leaders(Policy::RoundRobin);
+        let peers = &leaders.peers;
+        peers.note_led(2, vec![1]);
+        let tried = Mutex::new(Vec::new());
+        let tried = &tried;
+        let done = leaders.at_leader(1, after(MINUTE), 0, |leader| async move {
+            tried.lock().push(node(leader));
+            for _ in 0..20 {
+                peers.answered(2);
+                peers.note_led(2, vec![1]);
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            Ok(())
+        });
+
+        assert_eq!(done.await, Ok(()));
+        assert_eq!(*tried.lock(), [2]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -34,7 +34,7 @@ const QUICK_PINGS: (Duration, Duration) = (Duration::from_secs(2), Duration::fro
 /// The interval and the timeout of HTTP/2 pings on connections that are often idle. They are longer, because each ping
 /// wakes both nodes, and TCP's keep-alive notices a dead host or link without that.
 const SLOW_PINGS: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(5));
-/// A request waits at least this long before it is given up because its peer is unreachable.
+/// A request waits at least this long before it is given up because its peer is unreachable or no longer leads.
 const MIN_WAIT: Duration = Duration::from_secs(3);
 const LIVENESS_TICK: Duration = Duration::from_secs(1);
 
@@ -247,7 +247,7 @@ impl Peers {
         let response = tokio::select! {
             biased;
             response = asked => response?,
-            () = self.until_unresponsive(node), if purpose == Purpose::Forward => {
+            () = give_up_when(|| !self.reachable(node)), if purpose == Purpose::Forward => {
                 return Err(Status::unavailable(format!("node {node} has stopped answering")));
             }
         };
@@ -263,14 +263,14 @@ impl Peers {
             .inspect_err(|error| tracing::debug!(node, %error, "a node reports no usage"))
             .ok()
     }
+}
 
-    /// Waits until a request that is sent to `node` now isn't worth waiting for, because that node answers nothing at
-    /// all. The kernel keeps the connections of a frozen process alive.
-    pub(crate) async fn until_unresponsive(&self, node: u64) {
-        tokio::time::sleep(MIN_WAIT).await;
-        while self.reachable(node) {
-            next_tick(LIVENESS_TICK).await;
-        }
+/// Waits until a request that is sent now should be given up, which is once `is_in_vain` holds after [`MIN_WAIT`]. The
+/// connection can't be relied on to fail, because the kernel keeps the connections of a frozen process alive.
+pub(crate) async fn give_up_when(is_in_vain: impl Fn() -> bool) {
+    tokio::time::sleep(MIN_WAIT).await;
+    while !is_in_vain() {
+        next_tick(LIVENESS_TICK).await;
     }
 }
 

@@ -28,6 +28,7 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 
 use self::addresses::{Addresses, Claim};
+pub(crate) use self::connections::give_up_when;
 pub use self::connections::{
     CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, Connect, Dial, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Purpose,
     RelayRoute, STREAM_WINDOW_BYTES, response_within,
