@@ -57,7 +57,7 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     let reply = match tokio::time::timeout(SUSPECT_AFTER, &mut call).await {
         Ok(reply) => reply,
         Err(_) => {
-            peers.suspects().add(node);
+            peers.note_overdue_probe(node);
             call.await
         }
     };

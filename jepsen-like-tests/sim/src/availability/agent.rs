@@ -137,6 +137,9 @@ impl Agent {
             }));
             let mut response = R::timeout(SUSPECT_AFTER, &mut hello).await;
             let has_failed_dial = hub.impair(|links| links.failed_dials.remove(&(self.node, peer.node)));
+            if response.is_err() {
+                self.table.lock().note_overdue_probe(peer.node, R::now());
+            }
             if !matches!(response, Ok(Some(_))) || has_failed_dial {
                 self.suspect(peer.node);
             }

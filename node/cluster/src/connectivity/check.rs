@@ -42,14 +42,34 @@ pub trait Prober: Sync {
 pub enum Checked<E> {
     /// The link is up, and needs no further check.
     Up,
-    /// The link works again, but keeps its relay until it has worked for long enough.
+    /// The link flaps or works again. It keeps its relay until it has worked for long enough.
     Recovering,
     /// A new connection has failed with this error.
     Failing(E),
 }
 
-/// Tries the link to `node`, and looks for a relay if it is down.
+/// Tries the link to `node`, and looks for a relay if it is down or flaps.
+///
+/// The outages of a link that flaps may each end before a ping times out. Requests can still hang through several of
+/// them, because TCP waits longer and longer before it sends a lost packet again.
 pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> Checked<P::Error> {
+    let began = prober.now();
+    let flaps = prober.with_link(node, |links| links.flaps(node, began));
+    tokio::select! {
+        biased;
+        checked = check_by_timeouts(prober, node, uses_relays) => checked,
+        Some(relay) = find_faster_relay(prober, node), if flaps && uses_relays => {
+            prober.with_link(node, |links| {
+                links.checked(node, Reach::Nothing, began, prober.now());
+                links.set_relay(node, Some(relay));
+            });
+            Checked::Recovering
+        }
+    }
+}
+
+/// Pings `node` on the open connection and on a new one. If neither responds in time, the link is down and gets a relay.
+async fn check_by_timeouts<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> Checked<P::Error> {
     let began = prober.now();
     let has_relay = prober.with_link(node, |links| links.relay(node).is_some());
     let (on_new, on_open) = futures_util::join!(
@@ -96,6 +116,21 @@ async fn find_relay(prober: &impl Prober, node: u64) -> Option<u64> {
     None
 }
 
+/// Returns a relay through which `node` responds twice before it responds once on the open connection. One response
+/// would not show that the link is at fault, because a node that was busy responds on all connections at once.
+async fn find_faster_relay(prober: &impl Prober, node: u64) -> Option<u64> {
+    let responds_twice = async {
+        let relay = find_relay(prober, node).await?;
+        prober.ping(node, Connection::Relayed(relay)).await.ok()?;
+        Some(relay)
+    };
+    tokio::select! {
+        biased;
+        _ = prober.ping(node, Connection::Open) => None,
+        relay = responds_twice => relay,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use parking_lot::Mutex;
@@ -106,17 +141,27 @@ mod tests {
     struct Node {
         links: Mutex<Connectivity>,
         working: Vec<Connection>,
+        /// The time that a ping takes on the direct link. One through a relay takes [`RELAYED_PING`].
+        direct_ping: Duration,
     }
+
+    const NOW: Duration = Duration::from_secs(1 << 30);
+    const RELAYED_PING: Duration = Duration::from_millis(10);
 
     impl Prober for Node {
         /// The connection that has failed.
         type Error = Connection;
 
         fn now(&self) -> Duration {
-            Duration::from_secs(1 << 30)
+            NOW
         }
 
         async fn ping(&self, _: u64, connection: Connection) -> Result<(), Connection> {
+            let time = match connection {
+                Connection::Open | Connection::New => self.direct_ping,
+                Connection::Relayed(_) => RELAYED_PING,
+            };
+            tokio::time::sleep(time).await;
             if self.working.contains(&connection) {
                 Ok(())
             } else {
@@ -136,11 +181,65 @@ mod tests {
         let node = Node {
             links: Mutex::new(Connectivity::new(1)),
             working: Vec::new(),
+            direct_ping: Duration::ZERO,
         };
         assert_eq!(check_link(&node, 3, true).await, FAILING);
         assert!(node.links.lock().is_down(3));
         node.links.lock().set_relay(3, relay);
         node
+    }
+
+    /// Returns a node whose link to node 3 is in an outage that ends before a ping times out. Node 2 can relay. The
+    /// link's probes were overdue the given numbers of seconds ago.
+    fn in_short_outage(overdue_seconds_ago: &[u64]) -> Node {
+        let mut of_relay = Connectivity::new(2);
+        of_relay.responded(3, NOW, NOW);
+        let mut links = Connectivity::new(1);
+        links.responded(2, NOW, NOW);
+        links.responded(3, NOW, NOW);
+        links.reported(2, &of_relay.report(1, NOW), NOW);
+        for seconds in overdue_seconds_ago {
+            links.note_overdue_probe(3, NOW - Duration::from_secs(*seconds));
+        }
+        Node {
+            links: Mutex::new(links),
+            working: vec![Connection::Open, Connection::New, Connection::Relayed(2)],
+            direct_ping: Duration::from_secs(1),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_second_short_outage_within_a_minute_gives_a_link_a_relay() {
+        let mut node = in_short_outage(&[50, 0]);
+
+        assert_eq!(check_link(&node, 3, true).await, Checked::Recovering);
+        assert_eq!(node.links.lock().relay(3), Some(2));
+
+        node.direct_ping = Duration::ZERO;
+        assert_eq!(check_link(&node, 3, true).await, Checked::Recovering);
+        assert_eq!(node.links.lock().relay(3), Some(2));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn rare_short_outages_leave_a_link_up() {
+        for overdue_seconds_ago in [&[0][..], &[70, 0]] {
+            let node = in_short_outage(overdue_seconds_ago);
+            assert_eq!(check_link(&node, 3, true).await, Checked::Up);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_link_that_flaps_stays_up_unless_a_relay_is_clearly_faster() {
+        let relays_off = in_short_outage(&[5, 0]);
+        assert_eq!(check_link(&relays_off, 3, false).await, Checked::Up);
+
+        let mut broken_relay = in_short_outage(&[5, 0]);
+        broken_relay.working = vec![Connection::Open, Connection::New];
+        assert_eq!(check_link(&broken_relay, 3, true).await, Checked::Up);
+
+        let mut busy_peer = in_short_outage(&[5, 0]);
+        busy_peer.direct_ping = RELAYED_PING + RELAYED_PING / 2;
+        assert_eq!(check_link(&busy_peer, 3, true).await, Checked::Up);
     }
 
     #[tokio::test]

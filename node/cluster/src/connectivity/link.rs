@@ -17,6 +17,8 @@ const SAMPLES: usize = 3;
 const SLOW_SAMPLES: usize = 5;
 /// A link's usual round trip is the lowest that it had between nodes that weren't busy, in this period or in the one before.
 const USUAL_PERIOD: Duration = Duration::from_secs(3_600);
+/// A link flaps if two of its probes were overdue within this time.
+const FLAP_PERIOD: Duration = Duration::from_secs(60);
 /// Round trips that differ by less than this, beyond a factor of two, count as equal.
 const NOISE: Duration = Duration::from_millis(30);
 
@@ -32,7 +34,7 @@ pub enum LinkState {
     Up,
     /// The link's round trip is above [`MAX_ROUND_TRIP`], or much longer than usual.
     Slow,
-    /// Neither an open connection nor a new one works. The other node may be down too.
+    /// Neither an open connection nor a new one works, or the link flaps. The other node may be down too.
     Down,
 }
 
@@ -90,6 +92,8 @@ pub(super) struct Link {
     period_began: Duration,
     /// Keeps a link that flaps from taking its traffic back from a relay.
     hold_down: HoldDown,
+    /// When the last two overdue probes were noticed, the newest first.
+    overdue: [Option<Duration>; 2],
     /// Whether there were requests or entries since the last probe.
     has_traffic: AtomicBool,
 }
@@ -109,6 +113,7 @@ impl Link {
             lowest: [Duration::MAX; 2],
             period_began: now,
             hold_down: HoldDown::default(),
+            overdue: [None; 2],
             has_traffic: AtomicBool::new(false),
         }
     }
@@ -144,6 +149,17 @@ impl Link {
             .lowest_on_network(SLOW_SAMPLES)
             .is_some_and(|time| self.is_slow(time));
         self.enter(if is_slow { LinkState::Slow } else { LinkState::Up }, began);
+    }
+
+    pub(super) fn note_overdue_probe(&mut self, now: Duration) {
+        self.overdue = [Some(now), self.overdue[0]];
+    }
+
+    /// Whether the link counts as up although it keeps falling silent. A slow link doesn't flap, because its probes are
+    /// overdue merely for waiting in a queue.
+    pub(super) fn flaps(&self, now: Duration) -> bool {
+        let is_recent = |noticed: Duration| now.saturating_sub(noticed) < FLAP_PERIOD;
+        self.seen.state == LinkState::Up && self.overdue[1].is_some_and(is_recent)
     }
 
     /// Returns the lowest network time of the last `count` probes, if there are that many.

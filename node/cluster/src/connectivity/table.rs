@@ -78,6 +78,18 @@ impl Connectivity {
         self.link(node, began).responded(began, cpu_delay, now);
     }
 
+    /// Records that a probe of `node` has had no response for [`SUSPECT_AFTER`](super::SUSPECT_AFTER).
+    pub fn note_overdue_probe(&mut self, node: u64, now: Duration) {
+        if let Some(link) = self.links.get_mut(&node) {
+            link.note_overdue_probe(now);
+        }
+    }
+
+    /// Whether the link to `node` counts as up although it keeps falling silent.
+    pub(super) fn flaps(&self, node: u64, now: Duration) -> bool {
+        self.links.get(&node).is_some_and(|link| link.flaps(now))
+    }
+
     /// Records that this node has responded to its own probe. No network is involved, so the time measures its CPU
     /// delay.
     pub fn responded_to_itself(&mut self, began: Duration, now: Duration) {

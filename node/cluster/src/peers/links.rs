@@ -127,6 +127,12 @@ impl Peers {
         self.connectivity.write().responded(node, began, now());
     }
 
+    /// Records that a probe of `node` is overdue, and has its link checked.
+    pub(crate) fn note_overdue_probe(&self, node: u64) {
+        self.connectivity.write().note_overdue_probe(node, now());
+        self.suspects().add(node);
+    }
+
     /// Forgets the links to nodes that have left the cluster.
     pub(crate) fn forget_former_links(&self) {
         let table = self.table.read();
