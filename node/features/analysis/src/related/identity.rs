@@ -200,8 +200,9 @@ pub(super) fn of_subject(labels: &Labels) -> Labels {
     }
     // The pod of an ingress controller is in `namespace`, while `exported_namespace` is that of an Ingress.
     let names_other_object = labels.get("exported_pod").is_some() || !WORKLOAD.values_in(labels).is_empty();
-    let is_of_scraped_pod = pod.is_some() && !is_pod_of_exporter && !names_other_object;
-    if !is_of_scraped_pod && let Some(exported) = labels.get("exported_namespace") {
+    let is_of_ingress = labels.get("ingress").is_some() && !names_other_object;
+    let is_of_controller_pod = is_of_ingress && pod.is_some() && !is_pod_of_exporter;
+    if !is_of_controller_pod && let Some(exported) = labels.get("exported_namespace") {
         kept.set("namespace", exported);
     }
     if job == "kube-state-metrics" {

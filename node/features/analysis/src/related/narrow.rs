@@ -2,6 +2,7 @@
 
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
+use quorate_records_api::warnings::list_warning;
 use quorate_series::Labels;
 
 use super::identity::{
@@ -17,6 +18,8 @@ pub(super) struct Narrowing<'a, S> {
     signal: &'a S,
     labels: &'a Labels,
     pub(super) conditions: Vec<Condition>,
+    /// Why the series' host may have records although it wasn't among the listed hosts.
+    unlisted_host: Option<String>,
 }
 
 impl<'a, S: Signal> Narrowing<'a, S> {
@@ -25,10 +28,12 @@ impl<'a, S: Signal> Narrowing<'a, S> {
             signal,
             labels,
             conditions: Vec::new(),
+            unlisted_host: None,
         }
     }
 
-    /// Adds the conditions of the first identity that has records, and returns the aspect that names it.
+    /// Adds the conditions of the first identity that has records, and returns the aspect that names it. Fails if no
+    /// identity has records and the list of hosts was incomplete, because there may then be some.
     pub(super) async fn identify(&mut self) -> Result<Option<&'static Aspect>, ApiError> {
         for identity in &IDENTITIES {
             if *identity.name == HOST && is_of_kubernetes_object(self.labels) {
@@ -39,7 +44,10 @@ impl<'a, S: Signal> Narrowing<'a, S> {
             }
             self.conditions.clear();
         }
-        Ok(None)
+        match self.unlisted_host.take() {
+            Some(message) => Err(ApiError::new(ErrorCode::Timeout, message)),
+            None => Ok(None),
+        }
     }
 
     async fn add_identity(&mut self, identity: &Identity) -> Result<bool, ApiError> {
@@ -126,9 +134,10 @@ impl<'a, S: Signal> Narrowing<'a, S> {
                 return Ok(true);
             }
         }
-        if stored.is_incomplete {
-            let message = format!("not all values of {name} could be listed; choose a shorter time range");
-            return Err(ApiError::new(ErrorCode::Timeout, message));
+        if let Some(warning) = list_warning(&stored) {
+            self.unlisted_host = Some(format!(
+                "the host is not among the values of {name}, but {warning}; choose a shorter time range"
+            ));
         }
         Ok(false)
     }

@@ -4,6 +4,7 @@ use quorate_api::{ApiError, Caller, ReadOptions};
 use quorate_attribute::{Value, Window};
 use quorate_line::Direction;
 use quorate_proto::ErrorCode;
+use quorate_records_api::warnings::search_warnings;
 use quorate_records_api::{LineApi, LineSearch, LineSelection, Listed, Selection, TraceApi};
 use quorate_series::quote::quote;
 use quorate_span::{Field, Scope};
@@ -191,7 +192,7 @@ impl Signal for Spans<'_> {
         };
         let found = self.api.search(self.scan.caller, search, self.scan.read).await?;
         if found.traces.is_empty() && found.searched_back_to_ns.is_some() {
-            let message = "the search ran out of time; choose a shorter time range";
+            let message = search_warnings(&found).join("; ");
             return Err(ApiError::new(ErrorCode::Timeout, message));
         }
         Ok(!found.traces.is_empty())

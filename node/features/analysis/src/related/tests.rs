@@ -131,6 +131,10 @@ async fn a_series_finds_its_own_streams_or_none() {
             "job=kube-state-metrics instance=worker:8080 namespace=shop pod=cart-1 container=app",
             "{}",
         ),
+        (
+            "namespace=monitoring pod=ksm-0 exported_namespace=shop persistentvolumeclaim=data",
+            "{}",
+        ),
         ("job=mail env=prod", "{}"),
         ("job=nginx host=silent", "{}"),
         ("namespace=shop job_name=cart-2", "{}"),
@@ -177,7 +181,22 @@ async fn a_host_beyond_the_listed_ones_is_not_reported_as_silent() {
     );
     let unlisted = labels("host=web-20");
     let error = Narrowing::new(&streams, &unlisted).identify().await.unwrap_err();
-    assert!(error.message.contains("not all values of host"), "{error:?}");
+    assert!(
+        error.message.contains("not among the values of host"),
+        "{error:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_service_is_found_although_it_has_more_hosts_than_are_listed() {
+    let stream = |number| labels(&format!("service_name=shop host=web-{number}"));
+    let streams = Streams((10..=10 + MAX_VALUES).map(stream).collect());
+    let series = labels("job=shop instance=10.0.0.1:80");
+    let mut narrowing = Narrowing::new(&streams, &series);
+
+    narrowing.identify().await.unwrap();
+
+    assert_eq!(Lines::selector(&narrowing.conditions), r#"{service_name="shop"}"#);
 }
 
 #[test]
