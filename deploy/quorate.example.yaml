@@ -157,7 +157,7 @@ dev_token_sha256: ""
 # needs a credential then, unless the node has `oidc.issuer` or `credentials_dir`.
 insecure: false
 
-# Allows deleting series, over HTTP as in Prometheus (`/api/v1/admin/tsdb/`) and over gRPC.
+# Allows deleting series, spans and log lines, over HTTP and over gRPC.
 enable_admin_api: false
 
 # The log level: off, error, warn, info, debug or trace. Modules can have their own:

@@ -69,7 +69,7 @@ pub enum Command {
     Archive(crate::archive::ArchiveCommand),
     /// Manage scrape configurations, and list targets.
     Scrape(crate::scrape::ScrapeArgs),
-    /// Relabel, deduplicate and aggregate pushed samples.
+    /// Relabel, drop or aggregate pushed samples and log lines.
     Cleaning(crate::cleaning::CleaningArgs),
     /// Send host metrics, scraped targets and logs through an on-disk buffer.
     Agent(crate::agent::AgentArgs),

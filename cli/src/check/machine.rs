@@ -11,6 +11,7 @@ use quorate_outgoing::{Dialer, TlsConfig};
 use quorate_proto::with_causes;
 use quorate_ruler_files::read_seed;
 use rustix::fs::{Access, access};
+use rustix::io::Errno;
 
 use crate::print;
 use crate::time::now_ms;
@@ -72,12 +73,29 @@ fn data_dir(dir: &Path) -> Warnings {
     let dir = std::path::absolute(dir).context("data_dir")?;
     let existing = dir.ancestors().find(|path| path.symlink_metadata().is_ok());
     let existing = existing.unwrap_or(&dir);
-    let dir = dir.display();
-    let shown = existing.display();
-    ensure!(existing.is_dir(), "data_dir {dir}: {shown} is not a directory");
+    ensure!(
+        existing.is_dir(),
+        "data_dir {}: {} is not a directory",
+        dir.display(),
+        existing.display()
+    );
     let denied = access(existing, Access::WRITE_OK | Access::EXEC_OK).err();
-    let warning = denied.map(|error| format!("data_dir {dir}: this user can't write to {shown}: {error}"));
+    let warning = denied.map(|error| permission_warning(&dir, existing, error));
     Ok(warning.into_iter().collect())
+}
+
+/// Says that this user can't write to `existing`, which is `dir` or the nearest of its parents that exists.
+fn permission_warning(dir: &Path, existing: &Path, error: Errno) -> String {
+    let shown = dir.display();
+    if dir == existing {
+        return format!("data_dir {shown}: this user can't write to it: {error}");
+    }
+    let advice = if dir == Config::default().data_dir {
+        "the systemd unit creates it at the first start; without the unit, create it for the node's user"
+    } else {
+        "create it for the node's user"
+    };
+    format!("data_dir {shown} doesn't exist, and this user can't create it: {error}; {advice}")
 }
 
 fn kafka(config: &KafkaConfig) -> anyhow::Result<()> {
@@ -128,4 +146,18 @@ fn addresses(config: &Config) -> Vec<String> {
             )
         })
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_default_data_directory_is_left_to_systemd() {
+        let warning = |dir, existing| permission_warning(Path::new(dir), Path::new(existing), Errno::ACCESS);
+
+        assert!(warning("/var/lib/quorate", "/var/lib").contains("the systemd unit creates it"));
+        assert!(warning("/srv/quorate", "/srv").ends_with("; create it for the node's user"));
+        assert!(warning("/var/lib/quorate", "/var/lib/quorate").contains("can't write to it"));
+    }
 }

@@ -119,7 +119,7 @@ section! {
         /// accepts unencrypted connections, so that nodes and clients can switch to TLS one by one. No request
         /// needs a credential then, unless the node has `oidc.issuer` or `credentials_dir`.
         pub insecure: bool = false,
-        /// Allows deleting series, over HTTP as in Prometheus (`/api/v1/admin/tsdb/`) and over gRPC.
+        /// Allows deleting series, spans and log lines, over HTTP and over gRPC.
         pub enable_admin_api: bool = false,
         /// The log level: off, error, warn, info, debug or trace. Modules can have their own:
         /// `info,quorate_node=debug`.
