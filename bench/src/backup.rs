@@ -44,8 +44,8 @@ pub struct Measured {
     pub restore_peak_bytes: u64,
 }
 
-/// How long steady writes took, each from when it was due. One stall delays all writes that fall due during it, so it
-/// can decide the percentile of a short run.
+/// The latencies of steady writes, each measured from the time at which the write was due. One stall delays all writes
+/// that become due during it, so it can decide the percentile of a short run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WriteTimes {
     /// The 99th percentile.
@@ -148,7 +148,7 @@ pub fn measure_hours(program: &Path, directory: &Path, hours: u32) -> Result<Vec
     create_store(directory)?;
     let node = Node::new(program, directory, 1)?;
     let _running = start(&node, directory, "--store-url")?;
-    // Compaction treats a day that is over differently, so the samples are tomorrow's.
+    // The samples get tomorrow's timestamps, because compaction treats past days differently.
     let mut scrape_ms = (now_ms() / DAY_MS + 1) * DAY_MS;
     let agent = ureq::agent();
     let url = format!("http://{}/api/v1/write", node.http);

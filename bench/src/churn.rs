@@ -1,4 +1,5 @@
-//! Pods that are replaced again and again, and their history in fast motion: oldest first, by remote write.
+//! Generates the history of pods that are replaced again and again. It is sent by remote write, oldest first and faster
+//! than real time.
 
 use std::ops::Range;
 

@@ -289,7 +289,8 @@ mod tests {
 
     #[test]
     fn paced_requests_fill_the_interval_in_step_or_in_turns() {
-        // The larger shares have five hosts, and so five requests in an interval.
+        // The 14 hosts are split over three connections. The busiest ones have five hosts, and so send five requests in
+        // an interval.
         let load = LoadOptions {
             series: 14 * SERIES_PER_HOST,
             scrapes: 2,

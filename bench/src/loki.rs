@@ -1,4 +1,4 @@
-//! Starts a real Loki as one process, with every listener on loopback and its usage reports off.
+//! Configures Loki to run as one process that listens only on loopback and sends no usage reports.
 
 use std::path::Path;
 use std::process::Command;
@@ -22,7 +22,7 @@ pub(crate) const UNSPLIT: [&str; 4] = [
     "-querier.split-metadata-queries-by-interval=0",
 ];
 
-/// Makes `command` a Loki without caches of results that keeps its files in `data` and serves its API at `address`.
+/// Configures `command` to run Loki at `address`, with its files in `data` and its result caches off.
 pub(crate) fn configure(command: &mut Command, data: &Path, address: &str) -> Result<()> {
     let port: u16 = address.rsplit(':').next().unwrap_or_default().parse()?;
     let config = json!({

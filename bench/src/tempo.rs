@@ -1,4 +1,4 @@
-//! Starts a real Tempo as one process, with every listener on loopback and its usage reports off.
+//! Configures Tempo to run as one process that listens only on loopback and sends no usage reports.
 
 use std::path::Path;
 use std::process::Command;
@@ -14,7 +14,7 @@ const QUERY_TIMEOUT: &str = "2m";
 /// A limit in bytes that no load reaches.
 const NO_LIMIT: u64 = 1 << 40;
 
-/// Makes `command` a Tempo that keeps its files in `data` and serves its API at `address`. Returns the address at which it takes OTLP.
+/// Configures `command` to run Tempo at `address`, with its files in `data`. Returns the address of its OTLP receiver.
 pub(crate) fn configure(command: &mut Command, data: &Path, address: &str) -> Result<String> {
     let port: u16 = address.rsplit(':').next().unwrap_or_default().parse()?;
     let otlp = ports::free_address()?;

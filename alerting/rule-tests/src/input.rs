@@ -112,7 +112,8 @@ fn items(written: &str) -> impl Iterator<Item = &str> {
     written.split(between).filter(|item| !item.is_empty())
 }
 
-/// Adds at most `wanted` values of an item such as `1+2x300`, and fails if that is more than `room`.
+/// Expands an item such as `1+2x300`, and appends at most `wanted` of its values. Fails if a repetition would append
+/// more than `room` values.
 fn expand(item: &str, wanted: usize, room: usize, values: &mut Values) -> Result<(), SeriesError> {
     let read = |item: &str| match parse_series(&format!("series {item}")) {
         Ok(described) => Ok(described.values),

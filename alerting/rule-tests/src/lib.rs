@@ -14,8 +14,8 @@ use quorate_query::Features;
 use quorate_alerting::rules::{Language, RuleGroup, RuleKind};
 
 impl TestFile {
-    /// Runs all tests over these rules, and returns a message for each failure. Tests have no lines, so groups in LogQL
-    /// are not evaluated, and a test of their alerts fails.
+    /// Runs all tests over these rules, and returns a message for each failure. A test can't provide log lines, so
+    /// LogQL groups are not evaluated, and a test that expects one of their alerts fails.
     pub fn run(&self, groups: &[RuleGroup], features: Features) -> Vec<String> {
         let (promql, logql): (Vec<_>, Vec<_>) = groups
             .iter()

@@ -46,8 +46,8 @@ fn run(slos: &str, tick: usize, series: &[(&str, &str)], cases: &str) {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// Returns test cases that each expect an expression to have exactly one sample at a given minute, with a given value
-/// within a tolerance.
+/// Returns the YAML of test cases. Each case is an expression, a minute, a value and a tolerance. At that minute, the
+/// expression must return exactly one sample, within the tolerance of the value.
 fn near(cases: &[(String, usize, f64, f64)]) -> String {
     let mut text = "  promql_expr_test:\n".to_owned();
     for (expr, minute, value, tolerance) in cases {
@@ -69,8 +69,8 @@ struct Traffic {
 }
 
 impl Traffic {
-    /// Builds traffic of 10,000 events a minute, of which 2 fail. Each of `phases` overrides that with a start, a
-    /// length, the events a minute and the failures a minute.
+    /// Builds traffic of 10,000 events a minute, of which 2 fail. Each of `phases` overrides these rates for some time.
+    /// A phase is (start, length, events per minute, failures per minute).
     fn of(minutes: usize, phases: &[(usize, usize, u64, u64)]) -> Traffic {
         // The counters have run for a while, so that `rate` extrapolates both alike.
         let mut failed = vec![100_000];
@@ -176,8 +176,10 @@ fn month() -> Traffic {
     Traffic::of(30 * DAY, &phases)
 }
 
-/// Checks the reference against figures on paper. At a burn rate `b` above the usual 0.2, a range `r` passes the rate
-/// `t` after `r × (t − 0.2) / (b − 0.2)`, and falls below it `r × (b − t) / (b − 0.2)` after the end.
+/// Checks the reference implementation against figures computed by hand.
+///
+/// Take an incident with a burn rate `b` above the usual 0.2. The burn rate over a range `r` exceeds the threshold `t`
+/// after `r × (t − 0.2) / (b − 0.2)`. It falls below `t` again `r × (b − t) / (b − 0.2)` after the incident ends.
 #[test]
 fn the_arithmetic_of_the_month() {
     let pages = [

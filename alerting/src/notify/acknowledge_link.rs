@@ -10,8 +10,8 @@ use super::notification::Notification;
 /// their group.
 const MAX_FINGERPRINTS: usize = 10;
 
-/// Whether a notification asks for an acknowledgement. One that doesn't keeps Alertmanager's default texts, which
-/// people's filters rely on.
+/// Whether a notification asks for an acknowledgement. If it doesn't, it keeps Alertmanager's default texts, because
+/// people's filters rely on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Attention {
     NotWanted,

@@ -86,8 +86,9 @@ pub struct Escalated {
     /// When the alert was escalated to the group, in Unix milliseconds. `None` if that was before the alert last
     /// resolved: it then stays in the group only so that the receiver is notified of the resolution.
     pub at_ms: Option<i64>,
-    /// Whether a notification of the alert was withdrawn although it may have arrived. The receiver is then notified when
-    /// the alert resolves, but never that it fires, because that could be the receiver's first page.
+    /// Whether a notification of the alert was withdrawn although it may have arrived. The receiver is then notified
+    /// when the alert resolves. It gets no further notification that the alert fires, because that could be its first
+    /// page.
     pub is_in_doubt: bool,
 }
 
@@ -142,8 +143,8 @@ impl Episode {
         self.escalated_to(id)?.at_ms
     }
 
-    /// Returns since when the receiver of a group has to attend to the alert. Returns `None` if it doesn't have to, in
-    /// which case the alert causes neither a repeat nor an escalation.
+    /// Returns the time since which the group's receiver has had to attend to the alert. Returns `None` if the alert
+    /// needs no attention from it. The alert then causes neither a repeat nor an escalation.
     pub(super) fn needs_attention_since_ms(&self, id: &GroupId) -> Option<i64> {
         let escalated_at_ms = self.escalated_to(id).map_or(Some(0), |step| step.at_ms)?;
         self.acknowledgement

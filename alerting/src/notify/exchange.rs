@@ -124,7 +124,8 @@ pub struct ServiceResponse {
     pub status: u16,
     /// The body, or its beginning.
     pub body: String,
-    /// Whether the body was too long, too slow or broke off. Then only the status counts.
+    /// Whether the body is incomplete, because it was too long, arrived too slowly or broke off. If so, only the status
+    /// counts.
     pub is_cut: bool,
     /// The header `Retry-After`; empty if there is none.
     pub retry_after: String,

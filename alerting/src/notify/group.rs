@@ -63,8 +63,8 @@ pub struct Group {
     pub details: ByIntegration<DeliveryDetails>,
 }
 
-/// Values by the position of an integration in its receiver. The type is serialised like a map, but isn't one, because
-/// a map's first node would take more memory than all the rest of a group with one alert.
+/// A map from the position of an integration in its receiver to a value. It is serialised like a map but kept in a
+/// `Vec`, because a map's first node would take more memory than the whole rest of a group with one alert.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ByIntegration<T>(Vec<(u32, T)>);
 

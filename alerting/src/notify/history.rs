@@ -16,7 +16,7 @@ struct Followed {
     /// How many notifications report that an alert has resolved: one for each notified integration with
     /// `send_resolved`.
     ends: usize,
-    /// How many more of the group's notifications are about the alert.
+    /// How many of the group's following notifications are still about the alert.
     left: usize,
 }
 

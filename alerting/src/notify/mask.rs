@@ -10,8 +10,8 @@ use super::origin::with_origin_of;
 use super::own_keys::without_own_keys;
 use super::receivers::{MASK, is_secret_key, without_exponent};
 
-/// The mask of a secret URL. It looks like a URL, because `amtool` refuses a configuration that has none where
-/// Alertmanager shows one.
+/// The mask of a secret URL. It looks like a URL, because `amtool` refuses a configuration in which a URL field holds
+/// anything else.
 pub(super) const MASKED_URL: &str = "https://<secret>";
 /// The start of a named mask. It contains the plain mask, so that a node of 0.7.0 refuses a named mask instead of
 /// storing it as the secret.
@@ -130,7 +130,7 @@ pub fn mask_for_amtool(text: &str, fragments: &[Fragment]) -> String {
     mask(&with_fragments(without_own_keys(root), &fragments))
 }
 
-/// Returns a fragment with the values masked that may come from Kubernetes Secrets.
+/// Returns a copy of the fragment in which all values that may come from Kubernetes Secrets are masked.
 pub fn mask_fragment(fragment: &Fragment) -> Fragment {
     let hide = |section: &str| match Hide::at_root(section) {
         Hide::Secrets => Hide::SecretsOfFragment,
@@ -195,8 +195,8 @@ fn write(
             for (at, (key, value)) in entries.iter().enumerate() {
                 begin_line(out, at);
                 *out += &format!("{}:", scalar(&key.name));
-                // Only ids are rewritten without their exponent. Under any other key, such a text may be a password or
-                // the value of a label.
+                // Only chat and thread ids are rewritten as plain digits. Under any other key, a text that looks like a
+                // number with an exponent may be a password or a label value.
                 let is_id = ["chat_id", "message_thread_id"].contains(&key.name.as_str());
                 if let Some(id) = value
                     .text()

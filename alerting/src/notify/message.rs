@@ -12,7 +12,8 @@ use super::{Alert, Notification};
 
 /// Templates see the details of at most this many alerts, each of which takes about 3 KB as a [`Value`].
 pub(super) const MAX_TEMPLATE_ALERTS: usize = 10_000;
-/// A marker that appears in a text if a template has printed a whole alert beyond `MAX_TEMPLATE_ALERTS`.
+/// A placeholder for the details of an alert beyond `MAX_TEMPLATE_ALERTS`. It appears in the rendered text if a
+/// template prints such an alert as a whole.
 pub(super) const OMITTED: &str = "quorate:omitted-alert";
 /// Go's zero time, which is the end of an alert that fires.
 const YEAR_1_MS: i64 = -62_135_596_800_000;
@@ -198,8 +199,8 @@ impl TemplateData {
         }
     }
 
-    /// Returns the dot of a template, with all alerts or with the first `only` of them. The other fields always
-    /// describe the whole group.
+    /// Returns the value that a template sees as `.`. It lists all alerts, or just the first `only` of them. Its other
+    /// fields always describe the whole group.
     pub(super) fn value(&self, only: Option<usize>, reason: &str, route_labels: &Value) -> Value {
         let some = |count| {
             Value::list(

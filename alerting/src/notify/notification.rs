@@ -1,4 +1,4 @@
-//! A notification: what one integration of a receiver is sent about one group of alerts.
+//! A notification: the message that one integration of a receiver gets about one group of alerts.
 
 use std::sync::Arc;
 
@@ -49,7 +49,8 @@ pub struct Notification {
     pub group_key: String,
     /// The labels by which the alerts are grouped.
     pub group_labels: Labels,
-    /// The alerts in Alertmanager's order, except that one with a diagnosis is sent first; there is at least one.
+    /// The alerts, of which there is at least one. They are in Alertmanager's order, except that an alert with a
+    /// diagnosis comes first.
     pub alerts: Vec<Arc<Alert>>,
     /// Why the notification is sent.
     pub reason: Reason,
@@ -58,6 +59,6 @@ pub struct Notification {
     /// When the notification was decided, in Unix milliseconds. An alert counts as resolved if it was resolved at this
     /// time.
     pub decided_at_ms: i64,
-    /// What the integration asked to keep when it last delivered for this group, such as the id of a chat message.
+    /// The value that the integration saved at its last delivery for this group, such as the id of a chat message.
     pub receipt: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! What a configuration has that Alertmanager doesn't know.
+//! The parts of a configuration that only Quorate supports, and Alertmanager doesn't.
 
 use quorate_yaml::{Key, Node, Value};
 

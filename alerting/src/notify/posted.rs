@@ -214,7 +214,7 @@ fn time_ms(field: &'static str, text: &str) -> Result<i64, PostedError> {
     let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
     let local_ms = local.duration_since(date(1970, 1, 1).at(0, 0, 0, 0)).as_millis();
     let offset_seconds = pieces.to_numeric_offset().map_or(0, |offset| offset.seconds());
-    // People write 9999-12-31 for "never", which is a day later than the last time that can be shown.
+    // People write 9999-12-31 for "never". That is a day after the latest time that can be formatted, so it is clamped.
     let last_ms = Timestamp::MAX.as_second() * 1_000;
     let time_ms = i64::try_from(local_ms - i128::from(offset_seconds) * 1_000).unwrap_or(last_ms);
     // 0 means "no time", which Go writes as the year 1. Any later year up to 1970 is a real time in the past, so it

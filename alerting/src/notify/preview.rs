@@ -1,5 +1,5 @@
-//! Who would have been notified of alerts of the past, if nobody had acknowledged or silenced them and every receiver had
-//! worked.
+//! Previews who would have been notified of past alerts. It assumes that nobody acknowledged or silenced them, and that
+//! every receiver worked.
 
 use std::collections::BTreeMap;
 

@@ -20,7 +20,7 @@ const MAX_ESCALATIONS: usize = 10;
 /// The memory limit for all routes together. A route copies what it inherits, so a small file could take much memory.
 const MAX_TREE_BYTES: usize = 128 << 20;
 
-/// What the rest of the file defines for routes.
+/// The receivers and time intervals that the file defines, and that routes may refer to.
 pub(super) struct Names<'a> {
     pub(super) receivers: BTreeSet<&'a str>,
     pub(super) intervals: BTreeSet<&'a str>,
@@ -81,7 +81,7 @@ impl Routes {
         self.0.get(at)
     }
 
-    /// All routes, with those of escalations.
+    /// Iterates over all routes, including the routes of escalation steps.
     pub fn iter(&self) -> impl Iterator<Item = &Route> {
         self.0.iter()
     }
@@ -189,7 +189,8 @@ impl Routes {
         let steps = route.escalations.iter().map(|step| Route {
             receiver: step.receiver.clone(),
             group_wait_ms: 0,
-            // Every other key ends in a brace, so these groups are shared with no route of the tree.
+            // The key of every route in the tree ends in a brace, so an escalation never shares a group with such a
+            // route.
             key: format!("{}/escalation", route.key),
             escalations: Vec::new(),
             is_escalation: true,

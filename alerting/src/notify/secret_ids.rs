@@ -1,8 +1,8 @@
 //! The ids in named masks. An id stands for the secrets of one integration, and reveals nothing about them.
 //!
-//! A new id is a hash of the revision and of the integration's `Place`. When the integration is saved again with its
-//! masks, a comment in the stored text maps its new place to the old id. So an id never comes to stand for other
-//! secrets: without that comment, it is unknown in the next revision.
+//! A new id is a hash of the revision and of the integration's location (`Place`). When the integration is saved again
+//! with its masks, a comment in the stored text maps its new location to the old id. Without that comment, the id is
+//! unknown in the next revision. So an id can never refer to the secrets of another integration.
 
 use std::collections::BTreeMap;
 
@@ -58,7 +58,8 @@ impl<'a> SecretIds<'a> {
     }
 }
 
-/// Returns the comment that ends a stored text and lets these places keep their ids. It is empty if there are none.
+/// Returns the comment that is appended to a stored text so that the integrations at these locations keep their ids.
+/// Returns an empty string if `ids` is empty.
 pub(super) fn comment_of<'a>(ids: impl Iterator<Item = (Place<'a>, &'a str)>) -> String {
     let pairs = String::from_iter(ids.map(|(place, id)| format!(" {}={id}", place.key())));
     if pairs.is_empty() {

@@ -1,4 +1,4 @@
-//! The silences of a tenant, with an index from labels to those that can match.
+//! The silences of a tenant, with an index from labels to the silences that can match them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -21,8 +21,8 @@ pub struct Silences {
     rows: Rows<String, Silence>,
     /// The silences that had not expired when they were added.
     compiled: HashMap<String, Arc<Compiled>>,
-    /// The index by label name. Each compiled silence is indexed under one of its matchers, which must be one that an
-    /// alert without that label can't match.
+    /// The index by label name. Each compiled silence is indexed under one of its matchers. That matcher must not match
+    /// alerts that lack the label.
     by_label: BTreeMap<String, ByValue>,
     /// The silences that have no matcher by which they can be indexed.
     unindexed: Vec<Arc<Compiled>>,
@@ -100,8 +100,8 @@ fn prefix_of(matcher: &Matcher) -> &str {
     }
 }
 
-/// Returns a substring of every value that a regular expression without a prefix matches, such as `db` for
-/// `.*db[0-9]+`. Only the simplest expressions are analysed.
+/// Returns a substring that all matches of a regular expression contain, such as `db` for `.*db[0-9]+`. Only very
+/// simple expressions without a literal prefix are analysed.
 fn infix_of(matcher: &Matcher) -> Option<&str> {
     let pattern = matcher.value();
     let is_plain = pattern.is_ascii()

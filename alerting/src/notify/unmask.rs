@@ -1,7 +1,7 @@
 //! Puts the stored secrets back into a configuration that was read with masks, edited, and sent again.
 //!
-//! Whoever may edit a configuration may not read its secrets. So a secret is kept only while it is sent to the same place, by
-//! the same proxy and with the same check of certificates.
+//! Permission to edit a configuration doesn't include permission to read its secrets. So a secret is restored only if
+//! it still goes to the same destination, through the same proxy and with the same certificate checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +47,8 @@ const DEFAULTS: [(&str, &str); 5] = [
     ("smtp_require_tls", "true"),
 ];
 
-/// The parts of `global` that an integration replaces as a whole by one of its own, even by an empty one.
+/// The settings of `global` that an integration can override. An override replaces the whole setting, even if it is
+/// empty.
 const SECTIONS: [(&str, &str); 3] = [
     ("/smtp_require_tls", "require_tls"),
     ("/http_config/", "http_config"),
@@ -55,7 +56,8 @@ const SECTIONS: [(&str, &str); 3] = [
 ];
 /// The id in the mask of a secret that was typed in, but was removed when the draft was saved.
 const FORGOTTEN: &str = "0";
-/// The most bytes of all paths in a configuration. A long key is repeated in the path of everything below it.
+/// The maximum total size of the paths in a configuration. It needs a limit because a long key is repeated in the path
+/// of every value below it.
 const MAX_PATH_BYTES: usize = 32 << 20;
 /// The most values in `global`, which is compared for each kind of integration.
 const MAX_GLOBAL_VALUES: usize = 500;
@@ -302,7 +304,7 @@ fn receivers_of(root: &Node) -> Receivers<'_> {
     all
 }
 
-/// The integrations of all receivers, each with its place.
+/// Returns the integrations of all receivers, each with its location.
 fn with_places<'a, 'b>(receivers: &'b Receivers<'a>) -> Vec<(Place<'a>, &'b Unit<'a>)> {
     let mut all = Vec::new();
     for (&receiver, kinds) in receivers {
@@ -322,8 +324,8 @@ fn with_places<'a, 'b>(receivers: &'b Receivers<'a>) -> Vec<(Place<'a>, &'b Unit
     all
 }
 
-/// Restores the secrets of the integrations of one kind in one receiver that have plain masks. They are matched to the
-/// stored ones by their order and their visible settings.
+/// Restores the plain masks in one receiver's integrations of one kind. The integrations are matched to the stored ones
+/// by their order and their visible settings.
 fn restore_integrations<'a>(
     masked: &[&Unit<'a>],
     old: &[Unit<'a>],
@@ -342,8 +344,8 @@ fn restore_integrations<'a>(
             .iter()
             .map(|unit| by_looks.get(&unit.appearance()).map_or(&[][..], Vec::as_slice)),
     );
-    // One integration that looks like a stored one at another position may just have been edited. If two do, they may
-    // also have been swapped.
+    // If one integration looks like the stored one at another position, it may just have been edited. If two do, they
+    // may also have been swapped, so their order can't be trusted.
     let is_moved = |(at, alike): &(usize, &&[usize])| !alike.is_empty() && alike.binary_search(at).is_err();
     let is_in_order = masked.len() == old.len() && alike.iter().enumerate().filter(is_moved).count() < 2;
     for (at, unit) in masked.iter().enumerate() {
@@ -408,7 +410,8 @@ impl<'a> Config<'a> {
         settings
     }
 
-    /// Returns the service and the own destination of each integration that inherits a key of `global`.
+    /// Finds the integrations that inherit a key of `global`. Returns the service of each, and the destination settings
+    /// that it sets itself.
     fn heirs(&self, key: &str, replaced: &Replaced<'a>) -> BTreeSet<(&'a str, Settings<'a>)> {
         let mut found = BTreeSet::new();
         for (&kind, units) in self.receivers.values().flatten() {
@@ -457,8 +460,8 @@ impl<'a> Config<'a> {
             let is_moved = |service| {
                 self.global_destination(service, replaced) != old.global_destination(service, replaced)
             };
-            // A new inheriting integration without a destination of its own sends to the same place as its service did
-            // before.
+            // An integration that newly inherits the key is safe if it sets no destination itself, because it then
+            // sends to the address that its service already had.
             let is_known = |heir: &(&'a str, Settings<'a>)| {
                 known.contains(heir) || (heir.1.is_empty() && heir.0 == service_of(key))
             };
@@ -526,7 +529,8 @@ impl<'a, 'b> Stored<'a, 'b> {
         let renamed = self.gone.first().copied().filter(|_| self.gone.len() == 1);
         let stored = namesake.or(renamed).and_then(|kinds| kinds.get(kind));
         let stored = stored.map_or(&[][..], Vec::as_slice);
-        // A receiver that looks like a removed one, and not like the stored one of its name, may have been renamed.
+        // An integration may resemble one of a removed receiver, and none of the stored receiver with this name. Its
+        // receiver may then have been renamed, so it is unclear which secrets are meant.
         let own_looks = BTreeSet::from_iter(stored.iter().map(Unit::appearance));
         let is_of_another = |unit: &&&Unit<'a>| {
             let looks = unit.appearance();
@@ -539,9 +543,10 @@ impl<'a, 'b> Stored<'a, 'b> {
     }
 }
 
-/// Masks the secrets of a configuration, so that each mask in a receiver names the integration that has the secret. The
-/// secret then follows its mask through renames and moves, including those of other editors. A text that can't be
-/// parsed isn't shown.
+/// Masks the secrets of a configuration. Each mask in a receiver has the id of the integration that holds the secret,
+/// so the secret follows its mask through renames and moves, even those made by other editors.
+///
+/// A text that can't be parsed isn't shown.
 pub fn mask_by_name(text: &str, revision: u64) -> String {
     let Ok(root) = parse_bounded(text) else {
         return super::mask_secrets(text);
@@ -557,9 +562,10 @@ pub fn mask_by_name(text: &str, revision: u64) -> String {
     with_origin_of(text, write_masked(&root, &masks))
 }
 
-/// Prepares an edited configuration for being kept where secrets may not be. Its masks stay. Each secret that was typed
-/// in is replaced by a mask that names no integration, so that the configuration can't be stored until the secret is
-/// typed again.
+/// Removes the secrets from an edited configuration, so that it can be kept as a draft. Existing masks stay.
+///
+/// Each secret that was typed in is replaced by a mask that names no integration. So the configuration can't be stored
+/// until the secret is typed again.
 pub fn without_typed_secrets(text: &str) -> Option<String> {
     let root = parse_bounded(text).ok()?;
     let mut masks = Vec::new();

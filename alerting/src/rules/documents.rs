@@ -1,4 +1,5 @@
-//! Rule files as repositories have them: several documents, manifests of Kubernetes, SLOs, and the keys of other rulers.
+//! Reads rule files in the forms that repositories use: several YAML documents, Kubernetes manifests, SLOs, and files
+//! with the keys of other rulers.
 
 use quorate_sorting::Order as _;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
@@ -56,7 +57,8 @@ pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diag
         file.warnings.order();
         file.slos = slos.slos;
         file.is_plain &= roots.len() <= 1 && file.warnings.is_empty();
-        // The language may come from the caller, so somebody who gets only the text may read it in another language.
+        // The caller may have chosen LogQL, and the text doesn't record that. So a file with LogQL groups is not plain:
+        // another reader of the text might take them for PromQL.
         let mut groups = file.documents.iter().flat_map(|document| &document.groups);
         file.is_plain &= groups.all(|group| group.language == Language::PromQl);
         file

@@ -151,7 +151,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads the key `groups`, which is the last one that `file` may have.
+    /// Reads the key `groups`. The caller must have read all other keys of `file`, because the remaining ones are
+    /// treated as unknown.
     pub(super) fn groups(&mut self, mut file: Fields<'_>) -> Vec<RuleGroup> {
         let mut drafts = Vec::new();
         let mut names = BTreeSet::new();
@@ -164,8 +165,9 @@ impl<'a> Reader<'a> {
             drafts.push(draft);
         }
         self.end(file);
-        // A file that is valid PromQL throughout stays PromQL. So does a group that was exported next to groups that
-        // state LogQL as their language.
+        // Choose the language for groups that are valid in both. It is LogQL only if some group without a stated
+        // language is clearly LogQL, and none is clearly PromQL. So a file that is valid PromQL throughout stays
+        // PromQL, and so does a group that was exported next to groups that state LogQL.
         let unstated = drafts.iter().filter(|draft| draft.stated.is_none());
         let usual = unstated
             .filter_map(GroupDraft::detected)

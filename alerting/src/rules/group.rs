@@ -1,4 +1,4 @@
-//! Rule groups, and their bytes in rows, requests and revisions.
+//! Rule groups, and their binary encoding, which rows, requests and revisions use.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -22,7 +22,7 @@ const SEPARATOR: char = '\u{200b}';
 /// The fields of a line.
 const LINE: &[&str] = &["Time", "Text", "Raw", "Labels"];
 
-/// The newest lines of the series in a rule's result, each list with the newest first.
+/// The newest lines for each series in a rule's result, newest first.
 pub type LinesBySeries = HashMap<Labels, Arc<[AlertLine]>>;
 
 /// A log line, cut to the size that an alert may show.
@@ -66,9 +66,11 @@ impl AlertLine {
     }
 }
 
-/// Returns the text on one line, in a form that mentions nobody, hides no link and ends no block of code. Whoever can
-/// make a service log something controls this text. It can't simply be escaped, because the same annotation goes to
-/// receivers with different markup.
+/// Returns the text as a single line that is safe in chat markup: it can't mention anybody, hide a link or end a code
+/// block.
+///
+/// The text is untrusted, because anybody who can make a service log something controls it. It can't simply be escaped,
+/// because the same annotation goes to receivers with different markup.
 pub fn inert(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut chars = text.chars().peekable();

@@ -67,7 +67,8 @@ fn an_alert_fires_only_while_it_has_been_active_for_as_long_as_the_rule_asks() {
 const BOTH: &str = r#"sum(rate({app="shop"}[5m])) > 1"#;
 const ONLY_LOGQL: &str = r#"sum(rate({app="shop"} |= "error" [5m])) > 1"#;
 
-/// A file with a group for each text, which has further keys and then an expression.
+/// Returns a rule file with one group for each pair. A pair holds extra keys for the group, and the expression of its
+/// only rule.
 fn file(groups: &[(&str, &str)]) -> String {
     let group =
         |(at, (keys, expr))| format!("- {{name: g{at}, {keys} rules: [{{alert: A, expr: '{expr}'}}]}}\n");

@@ -37,8 +37,8 @@ pub(super) struct Pattern {
 }
 
 impl Logs {
-    /// Returns two ranks, counted from 1: that of the service's pattern with these words, and that of the first pattern
-    /// which is this one or lists it as similar.
+    /// Finds the pattern of `service` that contains `words`, and returns two ranks, counted from 1. The first is the
+    /// pattern's own rank. The second also accepts a pattern that lists it as similar.
     pub(super) fn places(&self, service: &str, words: &str) -> (Option<usize>, Option<usize>) {
         let is_it = |one: &Pattern| one.service == service && one.pattern.contains(words);
         let has_it = |one: &Pattern| is_it(one) || one.similar.iter().any(is_it);
@@ -62,7 +62,7 @@ impl Logs {
 pub(super) struct Line {
     metric: Labels,
     query: String,
-    /// The queries of the first series that are folded into it.
+    /// The queries of the first few similar series that are folded into this line.
     similar: Vec<String>,
     correlation: f64,
 }

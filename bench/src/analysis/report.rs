@@ -12,7 +12,8 @@ pub(super) fn print(rows: &[Vec<String>]) {
     println!("{}", table::render(rows));
 }
 
-/// Prints bars: what is measured, the figure, the bar, and whether the figure meets it.
+/// Prints a table of results and their targets (*bars*). Each row has a name, the measured figure, the bar, and whether
+/// the figure meets the bar.
 pub(super) fn print_bars(bars: &[(&str, String, String, bool)]) {
     let mut rows = vec![row!["", "measured", "bar", "met"]];
     for (name, figure, bar, is_met) in bars {

@@ -130,7 +130,8 @@ fn odd(random: &mut Random) -> Vec<f64> {
     (0..SAMPLES).map(|_| next()).collect()
 }
 
-/// Sends all series to a server, a few minutes of all at a time, as scrapes would come.
+/// Sends all series to a server. Each request holds a few minutes of every series, so that samples arrive roughly in
+/// the order of real scrapes.
 pub(super) fn send(series: &[Series], target: &str) -> Result<()> {
     const STEP: usize = 20;
     let agent = ureq::Agent::config_builder()

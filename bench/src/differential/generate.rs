@@ -27,7 +27,8 @@ const SUBQUERY_RANGES: [&str; 3] = ["2m4s", "5m4s", "15m4s"];
 const SUBQUERY_STEPS: [&str; 4] = ["15s", "30s", "1m", ""];
 const OFFSETS: [&str; 4] = ["15s", "1m", "-30s", "10m"];
 const NUMBERS: [&str; 10] = ["0", "1", "2", "-1", "0.5", "100", "3", "1e6", "NaN", "Inf"];
-/// The units that results are rounded to. No average of samples lies halfway between two multiples of one.
+/// The units that results are rounded to. They are chosen so that no average of samples lies halfway between two
+/// multiples of a unit.
 const UNITS: [&str; 6] = [
     "0.00053017",
     "0.00071129",
@@ -116,7 +117,7 @@ impl Generator {
         let depth = 1 + self.random.below(4);
         match self.random.below(20) {
             0 => self.scalar(depth),
-            // Ties are decided by the order of series, which is an engine's own: only the values are compared.
+            // Ties are decided by the order of series, which differs between engines. So only the values are compared.
             1 => {
                 let k = self.random.below(5);
                 let which = *self.random.pick(&["topk", "bottomk"]);

@@ -1,5 +1,5 @@
-//! Checks that random queries give the same results when they are evaluated in one place, and in parts where the series
-//! are.
+//! Checks that push-down doesn't change results. Each random query is evaluated once over all series, and once in parts
+//! over simulated shards.
 
 use std::sync::Arc;
 

@@ -109,9 +109,11 @@ impl LokiApi {
 }
 
 impl Response {
-    /// Sends a request, and converts the response for comparison. Each label, value or stream of a list becomes a
-    /// series. So does each distinct text of a stream, whose value is how often it occurs at a time. `change` is
-    /// applied to the JSON first. All refusals are equal.
+    /// Converts the response to `request` into series for comparison, after applying `change` to its JSON. All refusals
+    /// compare as equal.
+    ///
+    /// Each item of a list (a label, a value or a stream) becomes a series. So does each distinct text of a stream. The
+    /// value of such a series is the number of occurrences at each timestamp.
     pub(crate) fn answer(&self, request: &Request, change: &dyn Fn(&mut Value)) -> Result<Answer> {
         let body = match self {
             Response::Answered(body) => body,

@@ -9,9 +9,10 @@ use serde_json::Value;
 use super::compare::{Answer, Matrix};
 use crate::servers::{Product, Running};
 
-/// The most traces that both return. A result that reaches it could not be compared, because Tempo returns any of them.
+/// The limit on the traces that each server returns. A result that reaches it can't be compared, because Tempo then
+/// returns an arbitrary subset.
 const MAX_TRACES: usize = 2_000;
-/// The most spans of a span set that both return.
+/// The limit on the spans that each server returns for a span set.
 const MAX_SPANS: &str = "100";
 
 /// What a query asks for.

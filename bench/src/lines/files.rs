@@ -7,7 +7,8 @@ use anyhow::{Context as _, Result, ensure};
 use super::{Line, Source};
 use crate::random::Random;
 
-/// The times in the texts are not read. Lines are this far apart on average, and have nanoseconds as from an agent.
+/// The mean time between two lines. The times in the texts are ignored. The generated times have nanosecond precision,
+/// as an agent's do.
 const INTERVAL_NS: u64 = 1_000_000;
 
 /// Each file is a stream, whose service is the name of the file.

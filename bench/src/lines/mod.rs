@@ -86,7 +86,8 @@ pub(crate) fn push_request(streams: &[String], lines: impl Iterator<Item = Line>
     }
 }
 
-/// The mean bytes of these lines' texts: as they are, and in one file of zstd for each stream, without times or labels.
+/// Returns the mean size of these lines' texts in bytes, both uncompressed and compressed. For compression, the texts
+/// of each stream go into one zstd file, without times or labels.
 pub(crate) fn plain_and_zstd_bytes(source: &dyn Source, numbers: Range<u64>) -> Result<(f64, f64)> {
     let count = (numbers.end - numbers.start) as f64;
     let mut files = vec![String::new(); source.streams().len()];

@@ -10,8 +10,8 @@ use crate::notify::inhibit::InhibitRule;
 use crate::notify::receivers::{Globals, Report};
 use crate::notify::route::Names;
 
-/// A route with its receivers and time intervals, and inhibition rules. They are added to a configuration, whose `global`
-/// and templates they use.
+/// A partial configuration: one route, its receivers and time intervals, and inhibition rules. A fragment is added to a
+/// full configuration, and uses that configuration's `global` section and templates.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Fragment {
     /// The routes of fragments are tried in the order of their names.

@@ -79,8 +79,8 @@ impl NotifyConfig {
         }
     }
 
-    /// Reads a configuration that was accepted once, perhaps by an older version. What [`NotifyConfig::read`] would
-    /// refuse is among the warnings. An integration that can't work fails at each attempt, and the others work.
+    /// Reads a configuration that was accepted once, perhaps by an older version. Errors that [`NotifyConfig::read`]
+    /// would fail on are reported as warnings. An invalid integration fails at each attempt, while the others work.
     pub fn read_stored(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Diagnostic>> {
         NotifyConfig::read_with_fragments(Some(text), files, &[])
     }

@@ -28,7 +28,7 @@ fn ms(time: &str) -> i64 {
     time.parse::<Timestamp>().unwrap().as_millisecond()
 }
 
-/// Who is on call for how many minutes.
+/// Returns the person and the length in minutes of each shift in the first schedule.
 fn minutes(config: &NotifyConfig, from: &str, hours: i64) -> Vec<(String, i64)> {
     let none = Overrides::default();
     let (.., shifts) = config

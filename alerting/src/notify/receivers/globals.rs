@@ -10,8 +10,8 @@ use quorate_yaml::{Diagnostic, Diagnostics, Node, Value};
 use super::keys::{Keys, Report, Secret};
 use crate::notify::render::Text;
 
-/// Each integration copies what it uses of `global`. These two constants bound the memory of all integrations, and
-/// allow 10,000 of them with a `global` of 8 KiB.
+/// Each integration copies the values that it uses from `global`. This constant and the next limit the memory of all
+/// integrations together. They allow 10,000 integrations if `global` has 8 KiB.
 const MAX_INTEGRATIONS_BYTES: usize = 256 << 20;
 const BYTES_PER_INTEGRATION: usize = 16 << 10;
 

@@ -1,13 +1,13 @@
-//! JSON bodies: those that users shape with templates, and those with optional keys.
+//! Builds JSON bodies, either from users' templates or from keys that may be left out.
 
 use quorate_yaml::{Node, Value};
 use serde_json::Value as Json;
 
 use crate::notify::render::{Fallback, Limit, Renderer, Text};
 
-/// How deep a rendered text may nest and still count as a structure.
+/// The maximum nesting depth of a rendered text that is parsed into a JSON structure.
 const MAX_DEPTH: usize = 32;
-/// A longer text counts as a structure only if it is JSON.
+/// The longest rendered text that is parsed as YAML. A longer text becomes a structure only if it is JSON.
 const MAX_YAML_BYTES: usize = 64 << 10;
 
 /// A part of the configuration that becomes JSON, such as the `payload` of a webhook.
@@ -36,8 +36,8 @@ impl JsonTemplate {
         }
     }
 
-    /// Renders each text within `limit`. As in Alertmanager, a result that reads as a YAML number, boolean, list or
-    /// mapping becomes one, and an empty one becomes null.
+    /// Renders each text within `limit`. As in Alertmanager, a result that parses as a YAML number, boolean, list or
+    /// mapping is converted to that type, and an empty result becomes null.
     pub(super) fn render(&self, render: &mut Renderer<'_>, limit: Limit) -> Json {
         match self {
             JsonTemplate::Null => Json::Null,

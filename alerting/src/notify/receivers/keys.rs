@@ -125,8 +125,8 @@ impl<'a> Keys<'a> {
         }
     }
 
-    /// Returns a required value, or reports it as missing and returns the default. `global` is the key of the section
-    /// `global` that could supply the value, or empty.
+    /// Returns a required value, or reports it as missing and returns the default. The argument `global` names the key
+    /// in the global section that could supply the value. It is empty if there is no such key.
     pub(super) fn require<T: Default>(&self, value: Option<T>, name: &str, global: &str) -> T {
         value.unwrap_or_else(|| {
             match global {

@@ -76,7 +76,7 @@ trait Receiver: Sized + Send + Sync + 'static {
         None
     }
 
-    /// Whether a notification that may have arrived is better lost than sent again.
+    /// Whether to drop a notification that may already have arrived, instead of sending it again.
     fn drops_on_doubt(&self) -> bool {
         false
     }
@@ -180,7 +180,7 @@ impl Integration {
         self.timeout
     }
 
-    /// Whether a notification that may have arrived is better lost than sent again.
+    /// Whether to drop a notification that may already have arrived, instead of sending it again.
     pub fn drops_on_doubt(&self) -> bool {
         self.drops_on_doubt
     }

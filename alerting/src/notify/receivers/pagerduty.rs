@@ -15,7 +15,7 @@ const URL_V2: &str = "https://events.pagerduty.com/v2/enqueue";
 const URL_V1: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
 const MAX_EVENT_BYTES: usize = 512_000;
 const SUMMARY: Limit = Limit::Chars(1_024);
-/// The details of every event, unless the file has others of these names.
+/// The default details of every event. A detail of the same name in the configuration overrides one of these.
 const DETAILS: [(&str, &str); 4] = [
     ("firing", "{{ toJson .Alerts.Firing }}"),
     ("resolved", "{{ toJson .Alerts.Resolved }}"),

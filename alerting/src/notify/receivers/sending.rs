@@ -26,7 +26,7 @@ pub(super) struct Sending<'a> {
     pub(super) now_ms: i64,
     pub(super) render: Renderer<'a>,
     pub(super) transport: &'a dyn Transport,
-    /// What the next notification of the group gets as [`Notification::receipt`].
+    /// The value that the group's next notification gets as [`Notification::receipt`].
     pub(super) receipt: Option<String>,
     /// The secrets that were used. A service may quote them in a refusal.
     hidden: Vec<String>,

@@ -73,7 +73,8 @@ struct Confirmation {
     dismiss_text: Text,
 }
 
-/// The message of a group, as the receipt keeps it for `update_message`.
+/// Identifies the message that was posted for a group. It is stored in the receipt, so that `update_message` can edit
+/// the message.
 #[derive(Serialize, Deserialize)]
 struct Posted {
     channel: String,
@@ -225,7 +226,7 @@ impl Slack {
         }))
     }
 
-    /// Posts to the configured address, or to another method of the API beside it.
+    /// Posts to the configured URL. If `method` is given, it calls that API method instead of `chat.postMessage`.
     async fn call(
         &self,
         sending: &mut Sending<'_>,

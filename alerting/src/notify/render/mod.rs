@@ -399,7 +399,8 @@ impl<'a> Renderer<'a> {
         (rendered, functions.awaited.into_inner())
     }
 
-    /// Renders the route's labels once, each after those that it asks for, and returns them as `.RouteLabels`.
+    /// Renders the route's labels once, and returns them as `.RouteLabels`. A label whose template refers to other
+    /// labels is rendered after them.
     fn render_route_labels(&mut self) -> Value {
         if let Some(value) = &self.route_labels_value {
             return value.clone();

@@ -71,7 +71,8 @@ impl Text {
 /// The functions that add the omitted firing or resolved alerts to a count, so that built-in headings stay true.
 const COUNTS: [&str; 2] = ["__allFiring", "__allResolved"];
 
-/// The functions that return the acknowledgement link, and the line of built-in texts that asks for an acknowledgement.
+/// The two template functions for acknowledgements. The first returns the link. The second returns the line with which
+/// the built-in texts ask for an acknowledgement.
 pub(in crate::notify) const ACKNOWLEDGE: [&str; 2] = ["acknowledgeURL", "__askToAcknowledge"];
 
 /// The functions of notification templates, with `routeLabels`.

@@ -1,7 +1,8 @@
 //! Notifies whoever is on call (ALR-9).
 //!
-//! The group of a schedule has the integrations of all people. Those on call are notified as usual. The others are only
-//! notified when alerts that they know of resolve, like the receiver of an escalation after an acknowledgement.
+//! The group of a schedule has the integrations of all people. People on call are notified as usual. The others are
+//! only notified when an alert that they already know of resolves. The receiver of an escalation is treated the same
+//! way after an acknowledgement.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -11,7 +12,8 @@ use crate::notify::alert::fingerprint;
 use crate::notify::group::GroupId;
 use crate::notify::on_call::{Override, Overrides};
 
-/// Replaces the time of a log entry whose person went off call, so that they are notified again on their return.
+/// The timestamp that a notification log entry gets when its person goes off call. It makes sure that the person is
+/// notified again when they return.
 const OFF_CALL_MS: i64 = 0;
 
 impl Duties {
@@ -106,8 +108,8 @@ impl Notifications {
         context.has_schedule(&id.receiver) && !self.duties.positions(&id.receiver, context).contains(&place)
     }
 
-    /// Returns the positions of a group's integrations that are on call, or that may have been notified of its alerts
-    /// before.
+    /// Returns the positions of a group's integrations that are on call, or that may have been notified of the group's
+    /// alerts earlier.
     pub(super) fn places(&self, id: &GroupId, context: Context<'_>) -> Vec<u32> {
         let mut places: Vec<u32> = self.duties.positions(&id.receiver, context).collect();
         if context.has_schedule(&id.receiver) {
@@ -148,7 +150,8 @@ impl Notifications {
         }
         let mut handled = self.handled(id);
         if !self.is_escalation(id) {
-            // The first notification is sent in spite of an acknowledgement, but the next person isn't woken for it.
+            // An acknowledged alert still gets its first notification. But if somebody else got that before a
+            // hand-over, the next person isn't woken for it.
             let on_call = self.duties.positions(&id.receiver, context);
             let logged = self
                 .groups

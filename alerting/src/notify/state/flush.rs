@@ -1,4 +1,4 @@
-//! The flush of a group decides what each integration of its receiver is sent.
+//! Flushes groups. A flush decides which notification each integration of the group's receiver gets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,8 +51,8 @@ pub(super) fn inhibited_by(source: &quorate_series::Labels) -> String {
     format!("{INHIBITED}{}", cut(&show_labels(source), MAX_SOURCE))
 }
 
-/// Returns why another notification is due if `last`, whose outcome is unknown, was in fact delivered: an alert fires
-/// again, or one was resolved.
+/// Assumes that `last`, whose outcome is unknown, was delivered, and returns why another notification would then be
+/// due. That is the case if one of its alerts fires again or has been resolved since.
 fn reason_in_doubt(last: &Intent, unmuted: &Unmuted, send_resolved: bool) -> Option<Reason> {
     let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
     if !last.resolved.is_disjoint(&unmuted.firing) {
@@ -206,8 +206,9 @@ impl Notifications {
         })
     }
 
-    /// Selects the alerts of an escalation or a schedule that one integration is sent. A handled alert is included only
-    /// if the integration was certainly notified of it before, and a resolved one if it may have been (ALR-7).
+    /// Selects the alerts to send to one integration of an escalation or a schedule (ALR-7). An alert in `handled` is
+    /// included only if the integration has certainly been notified of it. A resolved alert is included only if the
+    /// integration may have been notified of it.
     fn without_handled(
         &mut self,
         id: &GroupId,
@@ -384,7 +385,8 @@ impl Notifications {
             send_resolved,
             repeat_until_ms,
         );
-        // The log doesn't have the escalations that were withdrawn, though they may have arrived.
+        // A withdrawn escalation may have arrived, but the notification log doesn't list it. Its resolution must still
+        // be sent.
         let is_unnotified = |print| notified.is_none_or(|notified| !notified.resolved.contains(print));
         let owes_end = send_resolved && self.is_escalation(id) && unmuted.resolved.iter().any(is_unnotified);
         let reason = reason

@@ -78,7 +78,7 @@ fn groups_at<'a>(routes: impl Iterator<Item = (usize, &'a Labels)>, context: Con
     targets
 }
 
-/// The load of an alert in these groups, and in all that it can be escalated to.
+/// Returns the load of an alert in these groups, plus its load in all groups that it can be escalated to.
 pub(super) fn total_load(targets: &[Target], context: Context<'_>) -> Load {
     load_in(targets, context) + escalation_load(targets, context)
 }
@@ -243,8 +243,8 @@ impl Notifications {
         targets
     }
 
-    /// Applies a change of the configuration. The delivery state follows its integration: that of a receiver's second
-    /// webhook, for example, stays with the second webhook, whatever its position among the integrations is now.
+    /// Applies a change of the configuration. The delivery state moves with its integration. For example, a receiver's
+    /// second webhook keeps its state even if its position among all the integrations changes.
     pub fn reconfigure(&mut self, old: &NotifyConfig, context: Context<'_>) {
         let moves = Moves::between(old, context.config);
         let place = |id: &GroupId, before: u32| *moves.of(&id.receiver)?.get(before as usize)?;
@@ -351,8 +351,8 @@ impl Notifications {
         } else if alert.is_resolved(context.now_ms) {
             self.remove_alert(&alert.labels, context);
         } else {
-            // The tenant's share of the memory can grow, but an alert with too many pairs never fits, so it must not
-            // block the queue.
+            // The tenant's share of the memory can grow, but `max_routed` can't. So an alert with too many (alert,
+            // integration) pairs never fits, and must not block the queue.
             let load = total_load(&targets(&alert.labels, context), context);
             let can_fit = load.pairs <= self.limits.max_routed.pairs;
             let had_critical = self.index.unrouted.has_critical();
@@ -398,7 +398,8 @@ impl Notifications {
             .unwrap_or_default();
         let to_reserve = escalation_load(&targets, context).beyond(reserved);
         let more = more + to_reserve;
-        // Free capacity that is still too small for a more urgent waiting alert is reserved for that alert.
+        // If a more urgent alert is waiting, the free capacity is reserved for it, even while that capacity is too
+        // small for it.
         let first = self.index.unrouted.first();
         let is_outranked = first.is_some_and(|((severity, _), _)| *severity < rank(alert).0);
         let fits = (self.index.routed + more).is_within(self.max_routed_for(alert));

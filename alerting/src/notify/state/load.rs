@@ -1,4 +1,4 @@
-//! What routed alerts count towards `alerting.max_routed`, and towards their tenant's memory.
+//! The load of routed alerts, which counts towards `alerting.max_routed` and towards their tenant's memory.
 
 use std::iter::Sum;
 use std::ops::{Add, AddAssign, Mul, SubAssign};
@@ -10,13 +10,14 @@ use crate::notify::group::GroupId;
 
 /// The approximate memory for routing an alert to one integration.
 const BYTES_PER_PAIR: usize = 512;
-/// Each this many bytes of a group's key count like one pair, because a group has several copies of its labels.
+/// This many bytes of a group's key count as much memory as one pair. Keys matter because a group holds several copies
+/// of its labels.
 const KEY_BYTES_PER_PAIR: usize = 128;
 
 /// The amount of routing that some alerts need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
-    /// The pairs of an alert and an integration that it is routed to.
+    /// The number of pairs. A pair is one alert that is routed to one integration.
     pub pairs: usize,
     /// The memory for those pairs and for the groups of the alerts.
     pub bytes: usize,

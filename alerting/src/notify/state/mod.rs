@@ -1,4 +1,4 @@
-//! The alerts of a tenant, and who is to be notified of them when.
+//! Tracks the alerts of a tenant, and decides whom to notify and when.
 //!
 //! Nothing is sent from here. A flush of a group creates [`Intent`]s, and the caller sends them and reports their
 //! outcomes. Each operation examines only the alerts that it concerns.
@@ -123,7 +123,7 @@ struct Duties {
     valid_ms: std::ops::Range<i64>,
 }
 
-/// What a leader doesn't know yet about the time before it began to notify.
+/// The state of a new leader while it catches up with the time before its takeover.
 #[derive(Clone, Debug, Default)]
 struct Takeover {
     /// When this leader began to notify, in Unix milliseconds.
@@ -155,13 +155,13 @@ struct Index {
     posted: usize,
 }
 
-/// What belongs to a group.
+/// The routes, alerts and intents of a group.
 #[derive(Clone, Debug, Default)]
 struct Members {
     /// Routes with the same matchers and receiver share their groups, as they share Alertmanager's notification log.
     routes: Vec<usize>,
     alerts: BTreeSet<Labels>,
-    /// At most one for each integration.
+    /// The ids of the group's intents, at most one for each integration.
     intents: Vec<String>,
     /// Whether the last flush skipped an integration that was busy. The flush is then repeated when that integration is
     /// done.

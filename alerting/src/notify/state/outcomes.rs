@@ -100,8 +100,8 @@ impl Notifications {
         }
         let is_off_call = self.is_off_call(&id, intent.integration, context);
         if is_off_call {
-            // Services treat a notification with any firing alert as a page. The log keeps those alerts, so that their
-            // resolution is sent.
+            // The person is off call, so the firing alerts are left out: services treat any firing alert as a page. The
+            // notification log keeps them, so that their resolution is sent.
             alerts.retain(|alert| alert.is_resolved(intent.created_at_ms));
         }
         // A new silence also applies to notifications that already wait in a queue.

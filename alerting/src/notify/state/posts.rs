@@ -28,13 +28,13 @@ impl Notifications {
         self.update(alert, continues, context);
     }
 
-    /// Whether a post continues the episode of the `known` alert. The start time decides that, because posts can be
-    /// lost, both those that keep an alert firing and the one that ends it.
+    /// Whether a post continues the episode of the `known` alert. The start time decides this, because any earlier post
+    /// may have been lost: one that kept the alert firing, or the one that resolved it.
     fn continues(&self, known: &Alert, starts_at_ms: i64, context: Context<'_>) -> bool {
         if !known.is_resolved(context.now_ms) {
-            // Nobody can have acknowledged an alert that began after the acknowledgement. Without an acknowledgement
-            // the episode always continues, or else the alerts of a sender that puts the current time into each post
-            // would never be escalated.
+            // An alert that began after the acknowledgement is a new episode, because nobody can have acknowledged it.
+            // Without an acknowledgement, the episode always continues. Some senders put the current time into each
+            // post as the start, and their alerts would otherwise never be escalated.
             let acknowledgement = self.acknowledgement(&known.labels);
             return acknowledgement.is_none_or(|one| starts_at_ms <= known.starts_at_ms.max(one.at_ms));
         }

@@ -7,8 +7,8 @@ use crate::notify::alert::Alert;
 use crate::notify::group::GroupId;
 
 impl Notifications {
-    /// Sets each recorded time of a past event to the present if it is later than `latest_ms`. Otherwise nothing would
-    /// be notified, repeated or escalated until the clock reached that time again. Also calls
+    /// Resets the recorded times of past events to the current time, if they are later than `latest_ms`. Otherwise
+    /// nothing would be notified, repeated or escalated until the clock caught up. Also calls
     /// [`Notifications::regroup`].
     ///
     /// Silences and the history keep their times, because people have set or seen them.

@@ -18,8 +18,8 @@ const ALERT: &str = "ErrorBudgetBurn";
 const EVENTS: &str = "slo:sli_events:rate5m";
 const ERRORS: &str = "slo:sli_errors:rate5m";
 
-/// The interval of the rules that read days of samples. Queries miss a series after five minutes, which must also
-/// allow for a query offset and for one skipped evaluation.
+/// The interval of the rules that read days of samples. Queries stop seeing a series five minutes after its last
+/// sample. That time must cover a query offset and one skipped evaluation.
 const SLOW_INTERVAL_MS: i64 = 2 * MINUTE_MS;
 
 /// Which events an SLO counts besides the total.
@@ -82,7 +82,8 @@ pub(super) fn groups(slo: &Definition) -> Vec<RuleGroup> {
     quick.extend(slo.alert(&PAGE, slo.page.as_ref(), &slo.conditions.page));
     let target = format_significant(slo.percent / 100.0, 12);
     quick.extend([
-        // This is derived from the ratio, so that it is 0 without a series of errors, and never more than the events.
+        // The error rate is derived from the ratio. So it is 0 if there is no error series, and never exceeds the rate
+        // of all events.
         plain(ERRORS, format!("{}\n* {}", slo.read(&current), slo.read(EVENTS))),
         plain(
             series::CURRENT_BURN_RATE,
@@ -211,7 +212,7 @@ impl Definition {
             format!("(\n  {short}\n  and\n  {long}\n)")
         };
         let mut labels = merged([&self.id_label(), &texts([(series::SEVERITY, urgency.kind)])]);
-        // The alert has the SLO's labels from its series.
+        // The alert inherits the SLO's labels from its series. A `severity` among them must not be overridden.
         if !self.labels.contains_key("severity") {
             labels.insert("severity".to_owned(), urgency.severity.to_owned());
         }

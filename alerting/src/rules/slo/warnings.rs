@@ -1,4 +1,4 @@
-//! Queries that are valid, but probably make an SLO wrong without any sign of it.
+//! Warns of queries that are valid, but probably make an SLO silently wrong.
 
 use quorate_promql::{Features, parse_with};
 use quorate_series::{COUNTER_SUFFIXES, MatchOp};

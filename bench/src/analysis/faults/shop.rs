@@ -20,7 +20,8 @@ use crate::random::Random;
 
 const REQUESTS_PER_SECOND: f64 = 10.0;
 
-/// Its processes end when it is dropped, or when this process dies and so closes their standard input.
+/// A running shop. Its processes end when it is dropped. They also end if this process dies, because that closes their
+/// standard input.
 #[derive(Debug)]
 pub(super) struct Shop {
     folder: PathBuf,
@@ -77,7 +78,7 @@ impl Shop {
         self.command(service, name.get_name())
     }
 
-    /// Sends the name of a switch or of a cause.
+    /// Sends a service the name of a switch or of a cause, on its standard input.
     pub(super) fn command(&mut self, service: &str, name: &str) -> Result<()> {
         let input = self
             .process(service)?

@@ -14,7 +14,7 @@ use crate::servers::{Product, Running, until};
 
 /// How long a node must have been idle to count as at rest. It is longer than the time between its flushes.
 const QUIET: Duration = Duration::from_secs(3);
-/// How long replicas may take to drop what a backup has archived, before another backup is made.
+/// How long to wait for the replicas to drop the data that a backup has archived, before the next backup is made.
 const DROP: Duration = Duration::from_secs(3);
 /// Archiving fails after this many backups in a row that have moved nothing.
 const MAX_IDLE_BACKUPS: u32 = 5;
@@ -75,7 +75,8 @@ impl<'a> Member<'a> {
         Ok(began.elapsed().as_secs_f64() * 1e3)
     }
 
-    /// Restarts the node. Returns the result of `ask`, its seconds, and its requests to the store.
+    /// Restarts the node and runs `ask`. Returns its result, its duration in seconds, and the requests that it caused
+    /// to the store.
     pub(super) fn cold<T>(
         &mut self,
         store: &Store,

@@ -1,4 +1,5 @@
-//! Writes and recent queries while the store is down, and while a backup and a query of archived days wait for it.
+//! Measures writes and queries of recent data during an outage of the store. Meanwhile, a backup and a query of
+//! archived days wait for the store.
 
 use std::time::{Duration, Instant};
 

@@ -36,7 +36,7 @@ impl Report {
         self.figures.push(Figure { what, figure, bar });
     }
 
-    /// Adds a figure that has no bar. The figure is `None` if it can only be counted by the proxy, and there is none.
+    /// Adds a figure that has no bar. The figure is `None` if only the proxy can count it and the run has no proxy.
     pub(super) fn note(&mut self, what: &str, figure: impl Into<Option<f64>>) {
         self.push(what, show(figure.into()), None);
     }

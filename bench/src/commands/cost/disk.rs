@@ -192,8 +192,8 @@ fn merge(server: Server) -> Result<TempDir> {
     server.stop()
 }
 
-/// Stops a cluster, which flushes it. Another start moves what RocksDB has only in its write-ahead log into tables, and
-/// shows whether all copies of all samples were flushed.
+/// Flushes a cluster by stopping it, then starts and stops it once more. The restart moves the data in RocksDB's
+/// write-ahead log into tables, and checks that all copies of all samples were flushed.
 fn flush(args: &Args, server: Server, samples: u64) -> Result<TempDir> {
     let product = server.product;
     server.running.await_quiet(QUIET_PERIOD)?;

@@ -9,7 +9,8 @@ use crate::servers::Product;
 
 /// The properties of a RocksDB table are in its last bytes, and are not compressed.
 const TABLE_TAIL_BYTES: usize = 16 << 10;
-/// The end of the property `rocksdb.column.family.name`, and the beginning of `raft-entries` and `raft-state`.
+/// The bytes that mark a table of a Raft column family. They join the end of the property name
+/// `rocksdb.column.family.name` to the start of its value, `raft-entries` or `raft-state`.
 const RAFT_FAMILY: &[u8] = b"nameraft-";
 
 /// Allocated bytes, so that preallocated space counts too.

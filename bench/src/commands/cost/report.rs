@@ -34,7 +34,7 @@ impl Column {
         }
     }
 
-    /// A column that is followed by its ratio to that of [`base`].
+    /// Creates a column that also shows the ratio of its value to the value of the baseline, [`base`].
     pub(crate) fn compared(name: &'static str, value: f64, decimals: usize) -> Column {
         Column {
             has_ratio: true,

@@ -33,7 +33,8 @@ struct Cost {
     /// The 99th percentile of the latency at half of `samples_per_second`.
     p99_at_half_ms: Option<f64>,
     peak_memory_bytes: u64,
-    /// Resident memory of a process at the end, less that of an empty one, for each active series.
+    /// The memory per active series. It is based on a process's resident memory at the end, minus that of an empty
+    /// process.
     memory_bytes_per_series: f64,
     /// Bytes written to disk for each copy of a sample, logs included.
     written_bytes_per_sample: f64,
@@ -178,7 +179,7 @@ fn measure_product(product: Product, load: LoadOptions, args: &Args) -> Result<C
     })
 }
 
-/// Sends the scrapes that follow those of `load`, at half of the rate that the server reached for those.
+/// Returns a load that continues after the scrapes of `load`, at half the rate that the server reached in `sent`.
 fn at_half(load: &LoadOptions, sent: &Sent) -> LoadOptions {
     let rate = sent.acked as f64 / sent.wall.as_secs_f64() / 2.0;
     let scrapes = (rate * AT_HALF.as_secs_f64() / load.series as f64).ceil();

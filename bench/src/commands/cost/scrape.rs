@@ -19,7 +19,8 @@ use crate::servers::{Product, until};
 
 const PAGES: usize = 8;
 const BETWEEN_PAGES: Duration = Duration::from_millis(250);
-/// Prometheus reads this file in the directory that it is started below. The others are given the same one.
+/// The name of the scrape configuration. Prometheus finds it in its directory, and the other products are given the
+/// same file.
 pub(crate) const CONFIG_FILE: &str = "prometheus.yml";
 /// On a slow machine, a Prometheus with a million new series takes minutes to catch up.
 const ALL_UP: Duration = Duration::from_secs(300);
@@ -58,7 +59,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
 }
 
 impl Targets {
-    /// Opens as many targets as `count` returns for the samples on a page.
+    /// Opens the targets. `count` gets the mean number of samples on a page, and returns how many targets to open.
     pub(crate) fn open(args: &Args, count: impl FnOnce(f64) -> usize) -> Result<Targets> {
         let exporter = Server::start(args, Product::NodeExporter, args.data.directory()?, |_| {})?;
         let pages = record_pages(&exporter.running.targets[0], PAGES, BETWEEN_PAGES)?;
@@ -116,8 +117,8 @@ impl Targets {
         }
     }
 
-    /// Measures all servers while each gets `samples` of each target in each interval, and checks that they stored them.
-    /// `meanwhile` must end with the intervals.
+    /// Measures all servers for `intervals` scrape intervals, and then checks that they stored every scrape. `samples`
+    /// is the number of samples in one scrape of one target. `meanwhile` must return by the end of the last interval.
     pub(crate) fn measure(
         &self,
         servers: &[Server],
@@ -165,7 +166,8 @@ fn measure(args: &Args, targets: &Targets, products: &[Product]) -> Result<Vec<U
 fn warm_up(args: &Args, server: &Server, targets: &Targets) -> Result<()> {
     let mut begun = server.started;
     if is_quorate(server.product) {
-        // A target moves with the leader of its shard, and would be new to that node.
+        // A target moves with the leader of its shard. Wait for the leaders to settle, so that no node gets new targets
+        // during the measurement.
         server.await_leaders()?;
         apply(server, &server.directory.path().join(CONFIG_FILE))?;
         begun = Instant::now();

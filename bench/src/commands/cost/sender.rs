@@ -88,7 +88,7 @@ fn measure(
             viewed.with_context(|| format!("the dashboard at {}", server.product.name()))
         },
     )?;
-    // A graceful stop would first send what is queued, which no longer counts.
+    // Kill the sender. A graceful stop would first send its queue, which is not part of the measurement.
     running_sender.running.kill()?;
 
     in_parallel(servers.into_iter().zip(usages), |(server, usage)| {

@@ -32,7 +32,8 @@ pub(crate) struct Usage {
     program_bytes: u64,
     /// What was written to disk for all copies: logs, flushes and compactions.
     written_bytes_per_sample: f64,
-    /// What samples, indexes and logs take after a shutdown, for all copies and with the warm-up. Caches don't count.
+    /// The disk space of samples, indexes and logs after a shutdown. It includes all copies and the warm-up, but no
+    /// caches.
     bytes_at_rest: Option<u64>,
 }
 

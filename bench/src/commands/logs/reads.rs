@@ -12,7 +12,8 @@ use crate::measure::median;
 use crate::servers::{Product, Running};
 
 pub(crate) const HOUR_S: u64 = 3_600;
-/// A read is timed this often, or only [`MIN_REPEATS`] times once it has taken [`ENOUGH`] in all.
+/// How many times a read is timed. A slow read stops earlier, once it has run [`MIN_REPEATS`] times and taken
+/// [`ENOUGH`] in total.
 const REPEATS: u64 = 11;
 const MIN_REPEATS: u64 = 3;
 const ENOUGH: Duration = Duration::from_secs(3);

@@ -1,4 +1,4 @@
-//! What tenants do and wait for during the storm.
+//! The requests that tenants make during the storm, and how long they wait for them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

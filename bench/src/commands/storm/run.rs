@@ -53,14 +53,14 @@ pub(crate) fn measure(args: &Args, grouping: Grouping, kill: Kill) -> Result<Fig
     );
     let directory = args.data.directory()?;
     let running = Product::Quorate.start_with(directory.path(), |command| {
-        // Each series gets one sample, which has to count until the end.
+        // Each series gets only one sample, so the lookback must cover the whole run.
         command.env("QUORATE_READ_LOOKBACK", "2h");
         command.envs(
             args.max_alerts
                 .map(|most| ("QUORATE_ALERTING_MAX_ALERTS", most.to_string())),
         );
     })?;
-    // Requests go to a follower first, as two in three do.
+    // Send requests to a follower first, because that is where two out of three requests arrive.
     let mut targets = running.targets.clone();
     targets.rotate_left(until(WAIT_LIMIT, || leader(&running.targets[0]))? + 1);
     let storm = Storm {

@@ -141,7 +141,8 @@ fn metadata(text: &str, random: &mut Random) -> Vec<(&'static str, String)> {
     if random.percent(30) {
         fields.push(("attempt", random.below(5).to_string()));
     }
-    // A parser extracts this name too. All such lines have it, because Loki decides by the first one that it reads.
+    // A parser also extracts the name `zone` from these lines. All of them get the metadata field, because Loki decides
+    // how to handle the name by the first line that it reads.
     if text.contains("zone") {
         fields.push(("zone", "sent".to_owned()));
     }

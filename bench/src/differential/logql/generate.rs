@@ -1,7 +1,7 @@
 //! Random LogQL queries whose answers are defined.
 //!
-//! Where the order of lines with equal times would decide, a query leaves out `env="dev"`, which alone has such lines.
-//! `topk` ranks values that are all different, and vectors are compared only if their values are whole numbers.
+//! Only `env="dev"` has lines with equal times, so a query leaves it out if the order of such lines would affect the
+//! result. `topk` ranks values that are all different, and vectors are compared only if their values are whole numbers.
 
 use super::data::LENGTH_S;
 use super::stages::{
@@ -232,7 +232,7 @@ impl Generator {
         let mut pieces = vec![text(format!(" {operator} {first}"))];
         while self.random.percent(20) {
             let other = self.pick(operands);
-            // Loki forgets an alternative that matches every line.
+            // Loki ignores an `or` alternative that matches every line, so none is generated.
             if [first, other]
                 .iter()
                 .all(|operand| ![r#""""#, r#"".*""#].contains(operand))

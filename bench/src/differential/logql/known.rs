@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-/// A cause of different answers, and how it is removed from the JSON of both responses. They must then be equal.
+/// A known cause of different answers, and a function that removes its effect from the JSON of a response. Both
+/// responses must be equal after that.
 pub(super) type Known = (&'static str, fn(&mut Value));
 
 pub(super) const KNOWN: [Known; 2] = [
@@ -12,9 +13,8 @@ pub(super) const KNOWN: [Known; 2] = [
 
 const PARSERS: &[&str] = &["json", "logfmt", "named logfmt", "pattern", "regexp", "unpack"];
 
-/// The known causes that are recognized by the pieces of a query. Each cause lists the alternatives for a first piece,
-/// for a later piece, and so on. A cause only applies to a fully simplified query, whose difference goes away if any
-/// piece is removed.
+/// Known differences that are recognized by a query's operators and stages. A query matches if it has one name from
+/// each list, in order. Use this only on minimized queries, in which the difference goes away if any piece is removed.
 const IN_QUERIES: [(&str, &[&[&str]]); 4] = [
     (
         "a line filter that Loki moves before decolorize",
@@ -34,7 +34,7 @@ const IN_QUERIES: [(&str, &[&[&str]]); 4] = [
     ),
 ];
 
-/// The cause of the difference of a simplified query with these pieces, if it is known.
+/// Returns the known cause of a difference, if there is one. `names` are the pieces of the minimized query.
 pub(super) fn cause(names: &[&str]) -> Option<&'static str> {
     // The grouping of a range aggregation follows its stages, but acts like a `sum` around it.
     let grouping = names.iter().filter(|name| **name == "grouping");

@@ -75,8 +75,8 @@ impl<'a> Comparison<'a> {
         Ok(Comparison { apis, seed, start_s })
     }
 
-    /// Sends `count` random queries. A query that is answered differently is simplified for as long as it differs in
-    /// the same way. The features that it then still uses are the kind of the difference.
+    /// Sends `count` random queries. If the answers to a query differ, it is simplified for as long as they differ in
+    /// the same way. The difference is then classified by the features that the simplified query uses.
     pub(crate) fn generated(&self, count: u64) -> Result<Report> {
         let mut generator = Generator::new(self.seed, self.start_s);
         let mut report = Report::default();
@@ -188,8 +188,8 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// Describes a line or series that only Quorate has, if possible at the same time as one that it lacks. That makes the
-/// missing one easier to explain.
+/// Describes a line or series that only Quorate returned, to help explain one that Quorate lacks. It prefers one with
+/// the same timestamp as the missing one.
 fn first_surplus(ours: &Answer, theirs: &Answer) -> String {
     let (Answer::Values(ours), Answer::Values(theirs)) = (ours, theirs) else {
         return String::new();

@@ -13,7 +13,8 @@ use crate::spans::trace_id;
 pub(super) const TRACES: u64 = 120;
 /// Traces begin within this time.
 pub(super) const LENGTH_S: u64 = 600;
-/// Many spans start or end at a multiple of this, or a nanosecond from it, as do the ranges and steps of many queries.
+/// Many spans start or end at a multiple of this, or one nanosecond away from it. The ranges and steps of many queries
+/// are aligned with it too.
 pub(super) const EDGE_S: u64 = 30;
 pub(super) const SERVICES: [&str; 4] = ["shop", "cart", "bank", "mail"];
 pub(super) const NAMES: [&str; 5] = ["get", "put", "query", "get cart", "Get"];

@@ -10,7 +10,8 @@ use Remedy::{Equivalent, Narrower, Without};
 /// How a cause is removed. No remedy changes a query that the cause can't affect.
 #[derive(Clone, Copy)]
 pub(super) enum Remedy {
-    /// The new query means the same. Only Tempo is asked again, so it has to contradict its first answer.
+    /// Rewrites the query to an equivalent one. Only Tempo is asked again, so the difference is excused only if Tempo
+    /// contradicts its own first answer.
     Equivalent(fn(&Query) -> Query),
     /// The new query avoids the spans or the stage that the cause concerns. Both are asked again.
     Narrower(fn(&Query) -> Query),
@@ -102,7 +103,7 @@ fn is_name_of(word: &str, key: &str) -> bool {
     word == key || (word.starts_with('.') && key.ends_with(word)) || aliases.contains(&(word, key))
 }
 
-/// Leaves out each stage with this beginning if one of the later stages passes the test.
+/// Removes each stage that starts with `beginning`, if a later stage passes `test`.
 fn without_stage(query: &Query, beginning: &str, test: fn(&Query) -> bool) -> Query {
     let Query::Pipeline(stages) = query else {
         return query.clone();
@@ -183,7 +184,8 @@ fn restricted(query: &Query, more: &str) -> Query {
     })
 }
 
-/// Adds a condition that always holds, but for which Tempo has to read every span, and every value of the properties in the filters.
+/// Adds an always-true condition to each filter. The condition forces Tempo to read every span, and every value of the
+/// properties in the filter.
 pub(super) fn reading_all_values(query: &Query) -> Query {
     map(query, &|leaf| {
         let Query::Filter(condition) = leaf else {
@@ -206,8 +208,8 @@ pub(super) fn reading_all_values(query: &Query) -> Query {
     })
 }
 
-/// Whether the query is one filter that joins its conditions only by `&&`. Tempo then looks at every event and link, so
-/// [`ITEMS`] is no excuse.
+/// Whether the query is a single filter that joins its conditions only by `&&`. Tempo then looks at every event and
+/// link, so the known difference [`ITEMS`] doesn't apply.
 pub(super) fn is_plain(query: &Query) -> bool {
     let text = query.to_string();
     let others = ["||", "!(", " .", "by(", "count()", "avg(", "min(", "max(", "sum("];

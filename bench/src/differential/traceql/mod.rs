@@ -55,8 +55,9 @@ impl Count {
     }
 }
 
-/// Starts both servers below `directory`, and sends them that many searches and metrics queries of a seed. At the end,
-/// `look` gets the reports and the URLs of both, which still run.
+/// Starts both servers below `directory`, and sends them random queries from `seed`. `counts` has the number of
+/// searches and the number of metrics queries. At the end, `look` gets the reports and both URLs while the servers
+/// still run.
 pub fn run(
     (seed, counts): (u64, [u64; 2]),
     (tempo, directory): (&Path, &Path),
@@ -226,7 +227,8 @@ fn compared_part(mut answer: Answer, query: &Query, causes: &[&Known]) -> Answer
 mod tests {
     use super::*;
 
-    /// The causes that excuse a filter, if Quorate answers 1, and Tempo does so only to queries that contain `part`.
+    /// Returns the causes that excuse a difference in the filter `condition`. The fake Tempo agrees with Quorate only
+    /// on queries that contain `part`.
     fn causes(condition: &str, part: &str) -> Option<Vec<&'static str>> {
         let answer = |value| Ok(Answer::Values([("a".to_owned(), [(0, value)].into())].into()));
         let ask = |side, query: &Query, _| {

@@ -20,7 +20,8 @@ pub struct AddressError {
 }
 
 impl Mailbox {
-    /// Reads a list. Empty items, as a `range` in a template leaves them, are skipped, and groups are flattened.
+    /// Parses a list of addresses, and flattens its groups. Empty items are skipped, because a `range` in a template
+    /// often leaves some.
     ///
     /// # Errors
     /// If anything else in the text is not an address.

@@ -1,4 +1,4 @@
-//! What each service is sent.
+//! Tests the requests that each service gets.
 
 use serde_json::json;
 
@@ -357,7 +357,8 @@ fn victorops_and_pushover() {
 
 #[test]
 fn requests_are_signed_anew_in_each_attempt() {
-    // `openssl dgst -sha256 -hmac hush-hush` gives this signature for the time and the secret on two lines.
+    // The expected signature is from `openssl dgst -sha256 -hmac hush-hush`. Its input is the time, a line break and
+    // the secret.
     assert_eq!(
         usual("dingtalk", "").urls(),
         [

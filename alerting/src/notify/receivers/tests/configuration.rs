@@ -1,4 +1,4 @@
-//! What is refused, what is named in a warning, and what a stored configuration may hold.
+//! Tests the errors and warnings of receivers' settings, and which errors a stored configuration tolerates.
 
 use std::time::Duration;
 

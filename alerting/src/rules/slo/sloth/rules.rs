@@ -29,9 +29,11 @@ impl Objective {
         format!("{metric}{}", matchers(&self.id_labels()))
     }
 
-    /// Returns the rules for the error ratio of each range. With `averages_window`, the ratio of the whole window is
-    /// the mean of the ratio of the shortest range. With `is_corrected`, the errors of the other ranges count for less
-    /// while there is little traffic.
+    /// Returns the rules for the error ratio of each range.
+    ///
+    /// With `averages_window`, the ratio of the whole window is computed by averaging the ratio of the shortest range
+    /// over time. With `is_corrected`, errors in the ranges other than the window count for less while there is little
+    /// traffic.
     pub(super) fn ratio_rules(&self, averages_window: bool, is_corrected: bool) -> Vec<Rule> {
         let ranges = Conditions::of_sloth(self.window_ms).ranges().into_iter();
         let rule = |range_ms: i64| {

@@ -154,7 +154,8 @@ pub(super) fn error_ratio_query(id: &str, options: &Texts) -> Result<String, Plu
             let errors = of.rate("prometheus_rule_evaluation_failures_total", "");
             format!("{errors} / {}", of.rate("prometheus_rule_evaluations_total", ""))
         }
-        // The original divides only its `vector(0)`, and so returns a count. This is the share that it describes.
+        // Sloth's query divides only its `vector(0)`, and so returns a count. This query returns the share that Sloth's
+        // plugin describes.
         "prometheus/targets/availability" => {
             let count = |expr: String| format!("sum(count_over_time(({expr})[{{{{.window}}}}:]))");
             let up = of.selector("up", "");
