@@ -11,7 +11,7 @@ use crate::load::post_with;
 use crate::servers::MAX_ANSWER;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// Until when silences and posted alerts last.
+/// The end time of silences and posted alerts.
 pub const FAR_AHEAD: &str = "2100-01-01T00:00:00Z";
 
 /// A tenant's client. It uses one target, and moves to the next when that is unreachable.
@@ -76,7 +76,7 @@ impl Tenant {
         Ok(envelope.data)
     }
 
-    /// Sends a `WriteRequest`, which is not compressed yet, to the first target until it is acknowledged.
+    /// Compresses a `WriteRequest`, and sends it to the first target until it is acknowledged.
     pub fn write(&self, request: &[u8]) -> Result<()> {
         let url = format!(
             "http://{}/api/v1/write",

@@ -17,7 +17,7 @@ const RECEIVED: &str = "quorate_snapshot_received_bytes_total";
 pub struct Measured {
     /// The size of the shard's samples.
     pub size_bytes: f64,
-    /// The generations that hold them.
+    /// The number of blocks that hold the shard's samples. Metrics call them generations.
     pub generations: f64,
     /// What the sender sent, in all attempts.
     pub sent_bytes: f64,
@@ -27,15 +27,15 @@ pub struct Measured {
     pub sender_extra_bytes: u64,
     /// How far the receiver's resident memory rose above that at rest.
     pub receiver_extra_bytes: u64,
-    /// The bytes received in a second, from the first byte of each attempt to the kill or the end of the install.
+    /// The transfer rate. Each attempt is timed from its first received byte until the kill or the end of the install.
     pub bytes_per_second: f64,
     /// The writes before the move, and those during its first half.
     pub writes: Option<[WriteTimes; 2]>,
 }
 
 impl Node<'_> {
-    /// Waits for the node's first received bytes, and then until a metric reaches a value. Returns the bytes received
-    /// and the time elapsed between the two.
+    /// Waits until the node receives its first bytes, and then until `metric` reaches `value`. Returns the bytes
+    /// received and the time elapsed during the second wait.
     fn receive_until(&self, metric: &str, value: f64, limit: Duration) -> Result<(f64, Duration)> {
         let before = self.await_metric(RECEIVED, 1.0, TIMEOUT)?;
         let began = Instant::now();
@@ -68,7 +68,7 @@ pub fn measure(
     sender.run(&format!(
         "cluster set rebalance=false transfer_bytes_per_second={bytes_per_second}"
     ))?;
-    // In one day that is over, compaction puts nearly all samples into one generation.
+    // The samples all lie in one past day, so compaction merges nearly all of them into one block.
     sender.fill(bytes, (now_ms() / DAY_MS - 2) * DAY_MS, DAY_MS)?;
     sender.await_rest(&sending)?;
     let size_bytes = sender.metric(STORED)?;

@@ -78,8 +78,8 @@ pub(crate) async fn store_missing<R: Record, T: Send + 'static>(
     read: impl FnOnce(&mut dyn FnMut(R) -> bool) -> T + Send + 'static,
 ) -> anyhow::Result<(Stored, T)> {
     let (out, mut batches) = mpsc::channel(QUEUED_BATCHES);
-    // This uses a plain thread, because the runtime would wait for one of its own, even after an error and while that
-    // thread is blocked on a pipe.
+    // This is a plain thread, because the runtime waits for its own blocking threads when it shuts down. After an
+    // error, it would hang on a reader that is blocked on a pipe.
     let reading = std::thread::spawn(move || {
         let send = |records: Vec<R>| out.blocking_send(records).is_ok();
         let mut batch = Batch::default();

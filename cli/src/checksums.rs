@@ -165,8 +165,8 @@ fn check_complete(responses: &Checksums, groups: &[GroupStatus]) -> anyhow::Resu
     Ok(())
 }
 
-/// Fails if replicas differ, or if a node's replicas could not be compared. Operators rely on this result to delete old
-/// disks.
+/// Fails if replicas differ, or if a node's replicas could not be compared. Operators rely on this result before they
+/// delete old disks.
 fn verdict(parts: &[Checksums]) -> anyhow::Result<()> {
     let different = parts
         .iter()

@@ -38,8 +38,8 @@ impl Client {
     }
 
     /// Asks for a backup to `store.url` even though that store lacks the cluster's backups or archived data. An empty
-    /// location becomes a new store. `request` is a random number, by which [`backup_status`](Self::backup_status)
-    /// shows the outcome.
+    /// location becomes a new store. `request` is a random number. Pass it to [`backup_status`](Self::backup_status) to
+    /// see the outcome.
     pub async fn accept_store(&self, request: u64) -> Result<(), ClientError> {
         let send = async |at: Attempt, request| at.backups().accept_store(request).await;
         let request = v1::AcceptStoreRequest { request };
@@ -79,7 +79,8 @@ impl Client {
         Ok(response.await?.has_archive)
     }
 
-    /// Discards the lost items of the [status](Self::archive_status) that had this `lost_hash`. Returns their number.
+    /// Discards the lost items of the archive, and returns their number. `lost_hash` comes from the
+    /// [status](Self::archive_status) that listed them.
     pub async fn discard_lost_items(&self, lost_hash: u64) -> Result<u64, ClientError> {
         let send = async |at: Attempt, request| at.backups().discard_lost_items(request).await;
         let request = v1::DiscardLostItemsRequest { lost_hash };

@@ -9,7 +9,8 @@ use quorate_proto::v1;
 use std::time::Duration;
 use tonic::codegen::http::uri::PathAndQuery;
 
-/// The status of a ready node. It is the only field of a response of the standard health service.
+/// The status with which the standard gRPC health service reports a ready node. The status is the only field of its
+/// response.
 const SERVING: i32 = 1;
 
 impl Client {

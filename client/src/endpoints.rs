@@ -26,7 +26,8 @@ pub(crate) struct Endpoint {
     /// `host:port`.
     pub(crate) name: Arc<str>,
     pub(crate) channel: Channel,
-    /// Set while the endpoint is frozen or partitioned, which would cost each call seconds to find out.
+    /// Set while the endpoint is frozen or partitioned. Without this flag, each call would wait seconds to find that
+    /// out.
     is_unresponsive: Arc<AtomicBool>,
     /// Set while the cluster lists the endpoint as an active node.
     is_member: AtomicBool,
@@ -161,7 +162,8 @@ impl Endpoints {
             .expect("a client has at least one endpoint")
     }
 
-    /// Records how long an attempt took. One that failed quickly says nothing about the endpoint's speed.
+    /// Records how long an attempt took. A failed attempt isn't used as a latency sample, because a quick failure says
+    /// nothing about the endpoint's speed.
     pub(crate) fn observe(&self, pick: &Picked, failure: Option<&ClientError>, took: Duration) {
         match failure {
             None => self.lock().observe(pick, took, self.now_ms()),

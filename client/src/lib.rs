@@ -1,8 +1,7 @@
 //! gRPC client for a Quorate cluster.
 //!
-//! A [`Client`] knows several endpoints, spreads calls over them, leaves out those that fail and retries
-//! what can succeed on a retry: writes are idempotent, so a resend is always harmless. Every call has a
-//! deadline.
+//! A [`Client`] spreads calls over several endpoints, and avoids the ones that fail. It retries a call if the error is
+//! temporary. Writes are idempotent, so a resend is always harmless. Every call has a deadline.
 //!
 //! This is the example `write_and_query`:
 //!

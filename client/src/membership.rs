@@ -9,8 +9,8 @@ use quorate_proto::v1::membership_client::MembershipClient;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-/// A change requires the role `admin@*`, and returns before any replica has moved. Its result is an index of the meta
-/// group's log: a status whose `meta_index` is at least as high reflects the change.
+/// Each method that changes the membership requires the role `admin@*`, and returns before any replica has moved. It
+/// returns an index in the meta group's log. A status reflects the change once its `meta_index` has reached that index.
 impl Client {
     /// The nodes, the placement of replicas, and the moves, as one node sees them.
     pub async fn membership(&self) -> Result<v1::MembershipStatus, ClientError> {
@@ -62,7 +62,8 @@ impl Client {
         .await
     }
 
-    /// For `duration` from now, the node's replicas aren't rebuilt elsewhere when it is down. Zero ends the window.
+    /// Starts a maintenance window of `duration`. During it, the node's replicas aren't rebuilt elsewhere if the node
+    /// is down. A duration of zero ends the window.
     pub async fn set_maintenance(&self, node: u64, duration: Duration) -> Result<u64, ClientError> {
         let message = v1::SetMaintenanceRequest {
             node,

@@ -373,7 +373,7 @@ impl Driver {
                 message.retry_at = Instant::now() + self.client.pause(message.attempts, &error);
                 message.last = Some(error.clone());
                 self.waiting.push_back(message);
-                // A stream keeps the token that it began with.
+                // A stream keeps the token that it was opened with, so a refused token requires a new stream.
                 let needs_new_token = error.code() == Some(crate::ErrorCode::CredentialRefused);
                 if needs_new_token || (error.blames_endpoint() && self.client.pool().len() > 1) {
                     return Err(error);

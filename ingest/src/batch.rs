@@ -18,7 +18,7 @@ use crate::starts::Start;
 use crate::symbols::Request2;
 use crate::{CanonicalLabels, DecodeError, DecodeLimits, SeriesError, canonicalize};
 
-/// What a delay of a write would cost its sender.
+/// Whether the sender waits for a write. This decides whether the write may be delayed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Pace {
     /// The sender may have more to send as soon as this write has ended.
@@ -97,8 +97,8 @@ impl Batch {
 
     /// Drops all series and samples, and keeps the memory.
     pub fn clear(&mut self) {
-        // `bytes` keeps its length on purpose: bytes below it need no zeroing before the next
-        // decompression. Without entries nothing points at them.
+        // `bytes` keeps its length on purpose, so that it needs no zeroing before the next decompression. Its stale
+        // content is harmless, because no entry points into it any more.
         self.entries.clear();
         self.timestamps.clear();
         self.values.clear();
@@ -161,7 +161,8 @@ impl Batch {
         self.metadata_repeats
     }
 
-    /// Whether the sender asks to store samples however far they are behind the newest of their series.
+    /// Whether the sender asks to store samples no matter how much older they are than the newest sample of their
+    /// series.
     pub fn is_backfill(&self) -> bool {
         self.backfill
     }

@@ -9,9 +9,9 @@ const SECRET_BYTES: usize = 192;
 
 /// Hashes raw label bytes to 128 bits, with XXH3 under a secret that is derived from a seed.
 ///
-/// The seed is drawn once per process. Clients can't see it, so they can't construct two label sets that collide.
-/// All of XXH3's secret is derived, not only its 64-bit seed: that blinds inputs of every length, and long inputs
-/// don't pay for the derivation on each call.
+/// The seed is drawn once per process. Clients can't see it, so they can't construct two label sets that collide. The
+/// whole XXH3 secret is derived, not only its 64-bit seed. That way the secret affects inputs of every length, and long
+/// inputs don't pay for the derivation on each call.
 ///
 /// The value is a cache key only. It must not be stored, sent, or used to identify a series.
 #[derive(Clone)]

@@ -242,8 +242,8 @@ impl Histograms {
         });
     }
 
-    /// Reads the `Histogram` at `at` in `raw`; returns its time and its start timestamp, 0 for none. On an error
-    /// the columns may hold parts of it.
+    /// Reads the `Histogram` in the range `at` of `raw`. Returns its timestamp and its start timestamp, which is 0 if
+    /// it has none. After an error, the columns may hold parts of the histogram.
     pub(crate) fn read(&mut self, raw: &[u8], at: Range<usize>) -> Result<(i64, i64), DecodeError> {
         let msg = &raw[..at.end];
         let mut pos = at.start;

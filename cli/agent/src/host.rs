@@ -144,7 +144,7 @@ fn read_load(points: &mut Points) -> Option<()> {
         ("node_load5", load.five),
         ("node_load15", load.fifteen),
     ] {
-        // Shortest decimal of the single-precision value, as the kernel prints it.
+        // Converting through text gives the shortest decimal of the `f32`, which is the number that the kernel printed.
         points.plain(metric, value.to_string().parse().unwrap_or(f64::from(value)));
     }
     Some(())

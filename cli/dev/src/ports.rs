@@ -19,7 +19,7 @@ pub(crate) struct Addresses {
 /// The default ports of OpenTelemetry's SDKs.
 pub(crate) const OTLP: [(&str, u16); 2] = [("grpc", 4317), ("http", 4318)];
 
-/// Gives the first node those of the `wanted` ports that are free.
+/// Gives the first node each of the `wanted` ports that is free.
 pub(crate) fn add_if_free(nodes: &mut [Addresses], wanted: &[(&'static str, u16)]) {
     for (protocol, port) in wanted {
         let address = format!("127.0.0.1:{port}");

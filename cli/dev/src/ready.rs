@@ -90,8 +90,8 @@ async fn status(grpc: String, token: Option<&str>) -> Result<StatusResponse, Cli
     builder.connect()?.status().await
 }
 
-/// Whether a node's `/-/ready` succeeds, or fails only for a lack of space, which only a running cluster can free. HTTP
-/// is probed because gRPC responds slightly before HTTP accepts requests.
+/// Whether a node's `/-/ready` succeeds. A failure that is only due to a lack of space counts as ready too, because
+/// only a running cluster can free space. HTTP is probed because gRPC responds slightly before HTTP accepts requests.
 pub(crate) async fn is_ready(http: &str) -> bool {
     let probe = async {
         let mut stream = TcpStream::connect(http).await?;

@@ -217,7 +217,7 @@ impl Supervisor {
         self.stop_node(id).await?;
         let at = self.cluster.nodes.iter().position(|node| node.id == id);
         let at = at.with_context(|| format!("there is no node {id}"))?;
-        // Nodes may have come and gone since its last start.
+        // Nodes may have been added or removed since this node was last started.
         node::configure(&self.directory.node(id), id, &self.addresses)?;
         self.start_node(at)?;
         self.publish()?;

@@ -25,7 +25,7 @@ const MEANT: &[(&[&str], &str)] = &[
     (&["log", "logs", "events"], "quorate alerts history"),
 ];
 
-/// The first argument of `quorate alerts`, if it is a word and no matcher.
+/// The first argument of `quorate alerts`, if it is a plain word and not a matcher.
 pub(super) struct Word<'a> {
     word: &'a str,
     /// The commands of `quorate alerts`, with their aliases.

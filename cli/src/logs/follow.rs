@@ -66,7 +66,7 @@ impl<'a> Follower<'a> {
     }
 }
 
-/// A `Source` whose searches are retried through a failure of the cluster, as a `Follower`'s requests are.
+/// A `Source` that keeps retrying its searches while the cluster fails, as a `Follower` does.
 pub(super) struct Retrying<'a>(pub(super) &'a Reader);
 
 impl Source for Retrying<'_> {

@@ -1,4 +1,4 @@
-//! The names of record groups, which the nodes send.
+//! The names of record groups, as the nodes report them.
 
 use quorate_client::MembershipStatus;
 

@@ -92,7 +92,8 @@ pub(super) enum Changes {
 }
 
 impl Changes {
-    /// Fails if a key is repeated, or doesn't fit the presence of `--node`.
+    /// Builds the request. Fails if a key is repeated, if a node's key is given without `--node`, or if a cluster's key
+    /// is given with it.
     pub(super) fn new(values: Vec<Assignment>, node: Option<u64>) -> anyhow::Result<Changes> {
         let mut changes = match node {
             Some(node) => Changes::Node(SetNodeRequest {

@@ -35,7 +35,7 @@ pub(crate) async fn warn_after_apply(client: &Client, connect: &ConnectArgs, set
     if is_pruned {
         return;
     }
-    // The role `rules` may apply what it can't read.
+    // The role `rules` may apply rules without being allowed to read them, so a failure is ignored.
     let Ok(stored) = client.search_rules(&SearchRulesRequest::default()).await else {
         return;
     };

@@ -62,7 +62,8 @@ impl Tree {
     }
 }
 
-/// Returns the parent of each span, with each cycle cut once, and for each span without a parent the reason.
+/// Returns two lists: the parent of each span, and for each root the reason why it is one. Each cycle is broken by
+/// removing one of its parent links.
 fn parents(spans: &[Span], by_start: &[usize]) -> (Vec<Option<usize>>, Vec<Option<Root>>) {
     let by_id: HashMap<_, _> = spans
         .iter()
@@ -94,9 +95,10 @@ fn parents(spans: &[Span], by_start: &[usize]) -> (Vec<Option<usize>>, Vec<Optio
     (parents, kinds)
 }
 
-/// Marks the spans on the critical path. As in Jaeger, a span has waited for the child that ends last, before that for
-/// the last one that ended before that child began, and so on. A child counts only while its parent runs. The web UI
-/// computes the same path.
+/// Marks the spans on the critical path, as Jaeger and the web UI compute it.
+///
+/// The path includes a span's child that ends last. Going backwards, it then includes the last child that ended before
+/// that one began, and so on. Only the part of a child that overlaps its parent counts.
 fn critical_path(spans: &[Span], children: &[Vec<usize>], root: Option<usize>) -> Vec<bool> {
     let mut is_critical = vec![false; spans.len()];
     let mut open = Vec::from_iter(root.map(|root| (root, spans[root].start_ns..spans[root].end_ns())));

@@ -68,7 +68,7 @@ pub(super) fn draw(spans: &[Span], style: Style) -> String {
         bar_width: (style.width * 3 / 10).clamp(16, 80),
     };
     let mut failed: Vec<_> = spans.iter().filter(|span| span.status == Status::Error).collect();
-    // A failure reaches the callers later, so the span that ends first is closest to its cause.
+    // A failure propagates to the callers, which end later. So the failed span that ends first is closest to the cause.
     failed.order_by_key(|span| (span.end_ns(), Reverse(span.start_ns)));
     let services: HashSet<_> = spans.iter().map(Span::service).collect();
     let mut out = format!(

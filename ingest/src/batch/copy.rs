@@ -15,8 +15,8 @@ impl Batch {
         raw
     }
 
-    /// Appends the series at `position` of another batch, under `raw_labels` if there are any. Only samples at `wanted`
-    /// times are copied.
+    /// Appends the series at `position` in the batch `from`. If `raw_labels` is given, it replaces the series' labels.
+    /// Only samples whose timestamp passes `wanted` are copied.
     ///
     /// # Errors
     /// [`DecodeError::TooLarge`] when the labels would exceed the bytes of a request.

@@ -1,5 +1,5 @@
-//! Makes all deltas of one request count. A shard treats a second delta of a series in the same millisecond as a retry,
-//! but the points of one request can't be retries of each other.
+//! Makes sure that every delta in a request is counted. A shard treats a second delta of a series in the same
+//! millisecond as a retry, but the points of one request can't be retries of each other.
 
 use std::collections::hash_map::{Entry, HashMap};
 use std::hash::{BuildHasher as _, RandomState};

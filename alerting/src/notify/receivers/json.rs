@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 
 use crate::notify::render::{Fallback, Limit, Renderer, Text};
 
-/// The maximum nesting depth of a rendered text that is parsed into a JSON structure.
+/// The maximum nesting depth of a rendered text that is parsed as YAML.
 const MAX_DEPTH: usize = 32;
 /// The longest rendered text that is parsed as YAML. A longer text becomes a structure only if it is JSON.
 const MAX_YAML_BYTES: usize = 64 << 10;

@@ -27,7 +27,7 @@ pub(super) struct Batch {
     pub lines: u64,
     /// The number of texts that were split.
     pub split: u64,
-    /// The number of texts that got the time of reading because the time they state is implausible.
+    /// The number of texts whose own timestamp is implausible, and was replaced by the time at which they were read.
     pub retimed: u64,
 }
 

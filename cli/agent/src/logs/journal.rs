@@ -259,7 +259,7 @@ impl<'a> Journal<'a> {
         }
     }
 
-    /// Returns the current place in the journal if it has not been stored yet.
+    /// Returns the current position in the journal if it has not been stored yet.
     pub(super) fn change(&self) -> Option<Change> {
         (!self.is_saved).then(|| {
             Change::Journal(match &self.cursor[..] {

@@ -84,7 +84,7 @@ pub(super) enum Change {
 /// The state that results from applying all records of the file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct State {
-    /// The requests with sequence numbers below this one contain all lines up to the stored places.
+    /// The sequence number of the next request. The earlier requests contain all lines up to the stored read positions.
     pub next_request: u64,
     pub files: BTreeMap<u64, Place>,
     /// The globs that have been expanded before.

@@ -1,8 +1,8 @@
-//! The buffer of log requests. A request becomes durable atomically with the read positions (places) that follow its
+//! The buffer of log requests. A request becomes durable atomically with the read positions (`Places`) just after its
 //! lines.
 //!
-//! The request is synced first. Then the record of the places, which refers to the request, is written and commits
-//! both. Only then is the request sent.
+//! The request is synced first. Then the record of the read positions is written. It refers to the request, and so
+//! commits both. Only then is the request sent.
 
 use std::fs::DirBuilder;
 use std::io;
@@ -20,9 +20,8 @@ use super::places::{Change, Places};
 use super::stats::Stats;
 use crate::buffer::Buffer;
 
-/// The directory is synced after this many requests have been removed. After a power cut, at most this many of the
-/// oldest requests may therefore have been sent already, and the rest of a long backlog needs no costly check for
-/// duplicates.
+/// The directory is synced each time this many requests have been removed. So after a power cut, only this many of the
+/// oldest requests can have been sent already. The rest of a long backlog needs no costly check for duplicates.
 const UNSYNCED_REMOVALS: usize = 16;
 
 /// Why a batch was not stored.
@@ -44,7 +43,7 @@ pub(super) struct Waiting {
 
 pub(super) struct Queue {
     buffer: Mutex<Buffer>,
-    /// No earlier run has sent the requests from this number on.
+    /// The sequence number of the first request that no earlier run can have sent.
     first_unsent: u64,
     pub committed: Notify,
     pub stats: Arc<Stats>,
@@ -79,7 +78,7 @@ impl Queue {
         Ok((queue, places))
     }
 
-    /// Stores the lines of `batch` together with the places that follow them, and empties the batch.
+    /// Stores the lines of `batch` together with the read positions after them, and empties the batch.
     pub(super) fn commit(
         &self,
         batch: &mut Batch,

@@ -51,8 +51,8 @@ impl Shipper {
         }
     }
 
-    /// Returns when each line is stored or has been reported as refused. `first_sent` is the earliest time at which the
-    /// request may have been sent.
+    /// Sends a request, and returns once each of its lines is stored or has been reported as refused. `first_sent` is
+    /// the earliest time at which the request may already have been sent.
     async fn deliver(&mut self, body: Vec<u8>, first_sent: Option<SystemTime>) {
         let mut parts = vec![(body, first_sent)];
         while let Some((body, first_sent)) = parts.pop() {

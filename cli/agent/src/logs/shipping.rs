@@ -48,7 +48,8 @@ impl Shipping {
         if !options.config.is_empty() {
             std::thread::Builder::new().name("logs".into()).spawn(move || {
                 let run = || follow(&options, &queue, places, &stopping);
-                // An agent that seems healthy and reads nothing would be worse than a restart, which loses no line.
+                // Abort on a panic. A restart loses no lines, which is better than an agent that seems healthy but
+                // reads nothing.
                 if catch_unwind(AssertUnwindSafe(run)).is_err() {
                     std::process::abort();
                 }

@@ -1,6 +1,7 @@
 //! Restores rule groups, silences, the notification configuration and dashboards.
 //!
-//! Each is stored at the revision that it was compared with, so a change that somebody makes meanwhile is never lost.
+//! An object is stored only if it still has the revision that it had when it was compared with the backup. So a
+//! concurrent change is never overwritten.
 
 use std::collections::HashMap;
 

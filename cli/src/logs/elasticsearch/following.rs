@@ -20,7 +20,7 @@ use crate::print;
 const STATE_VERSION: u32 = 1;
 /// How often the position is saved while it advances without any lines.
 const IDLE_SAVE_INTERVAL: Duration = Duration::from_secs(10);
-/// When lines are read again, times that are at most this far apart share one search.
+/// When lines are read again, timestamps that are at most this far apart are covered by a single search.
 const MAX_GAP_NS: u64 = 1_000_000_000;
 
 /// The content of the state file. All lines that the state covers are in the index.
@@ -32,8 +32,8 @@ struct State {
     export: u64,
     /// The lines that arrive after this position are followed.
     position: String,
-    /// The time up to which the lines that arrived before `position` have been exported. `None` once all of them have
-    /// been.
+    /// How far the export of the backlog has come, as a timestamp. The backlog is the lines that arrived before
+    /// `position`. `None` once all of it is exported.
     earlier_from_ns: Option<u64>,
 }
 
@@ -105,9 +105,11 @@ pub(super) async fn follow(
     }
 }
 
-/// Writes lines that have just arrived. If an id already exists in the index, it belongs either to the same line or to
-/// an equal line that arrived earlier. Only the cluster knows how many equal lines there are, so it is searched, and
-/// the additional copies are sent.
+/// Writes lines that have just arrived.
+///
+/// If an id already exists in the index, it belongs either to the same line or to an equal line that arrived earlier.
+/// Only the cluster knows how many equal lines there are. So this searches the cluster, and sends any additional
+/// copies.
 async fn write_arrived(
     source: &Retrying<'_>,
     search: &SearchLinesRequest,

@@ -88,7 +88,8 @@ enum Reply {
 pub struct BulkReceiver {
     endpoint: Endpoint,
     max_attempts: Option<u32>,
-    /// Whether connection errors are retried. Before the first response, they more likely mean a wrong URL.
+    /// Whether connection errors are retried. This is set by the first response, or from the start with
+    /// `never_gives_up`. An error before the first response more likely means a wrong URL.
     known: bool,
     /// The current size limit of a request. It shrinks when the server refuses a request as too large.
     request_bytes: usize,

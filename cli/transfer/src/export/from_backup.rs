@@ -101,8 +101,8 @@ impl Destination {
         Ok(())
     }
 
-    /// Makes everything that was added durable. Returns whether a resumed run may skip it, which is not so if samples
-    /// were refused.
+    /// Makes everything that was added durable. Returns whether a resumed run may skip this data, which is `false` if
+    /// any samples were refused.
     pub async fn sync(&mut self, checkpoint: &mut Checkpoint) -> anyhow::Result<bool> {
         match &mut self.0 {
             Sink::Text(writer, file, _) => {

@@ -22,7 +22,8 @@ pub(super) struct State<P> {
     /// A hash of the cluster, the tenant and the flags, so that a different export doesn't resume from this state. The
     /// flags are hashed because they may contain a password.
     pub(super) export: u64,
-    /// The time range of the first run, so that `now` keeps its meaning. The start is advanced to the first samples.
+    /// The time range of the first run, so that `now` means the same time after a resume. The start is advanced to the
+    /// first samples.
     pub(super) start_ms: i64,
     pub(super) end_ms: i64,
     /// The samples that all runs have exported.

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 pub(super) const PIECE_BYTES: f64 = (64 << 20) as f64;
 /// The size limit of the metric names in a piece's selector.
 const NAMES_BYTES: usize = 8 << 10;
-/// Below this duration, splitting a single metric's piece doesn't reduce the number of series, so labels are not
-/// counted.
+/// If a piece has one metric and is shorter than this, splitting it further doesn't reduce its number of series. So its
+/// labels don't count towards its size.
 const SHORT_MS: i64 = 60_000;
 /// The overhead of an allocation, including its pointer and lengths.
 const ALLOCATION_BYTES: usize = 40;
@@ -35,7 +35,8 @@ impl Piece {
         self.metrics.len() > 1 || self.start_ms < self.end_ms
     }
 
-    /// Returns how much of the memory of a series a smaller piece would save.
+    /// Returns the memory of a series that counts towards the piece's size, which is the part that splitting the piece
+    /// could save.
     pub(super) fn bytes_of(&self, series: &SeriesData) -> f64 {
         let cells = |histogram: &quorate_client::Histogram| {
             let spans = histogram.positive_spans.len() + histogram.negative_spans.len();
@@ -78,7 +79,8 @@ impl Plan {
         self.next_ms = self.start_ms;
     }
 
-    /// Moves the rest of the metric at which an earlier run stopped to the front.
+    /// Resumes after `last`, the last piece of an earlier run. If that piece ended in the middle of a metric, the rest
+    /// of the metric is read first.
     pub(super) fn resume_after(&mut self, last: &Piece) {
         if let [metric] = &last.metrics[..]
             && last.end_ms < self.end_ms

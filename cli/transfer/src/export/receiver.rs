@@ -44,9 +44,9 @@ impl Receiver {
         })
     }
 
-    /// Sends a `prometheus.WriteRequest`. `in_doubt` says whether the receiver may already have it, and is set by an
-    /// attempt with an unknown outcome. Prometheus rejects a repeated request as out of order; in that case this
-    /// returns `false`.
+    /// Sends a `prometheus.WriteRequest`. `in_doubt` says whether the receiver may already have the request, and an
+    /// attempt with an unknown outcome sets it. Returns `false` if a request in doubt is rejected as out of order,
+    /// which is how Prometheus responds to a repeat.
     pub(super) async fn send(&mut self, request: &[u8], in_doubt: &mut bool) -> anyhow::Result<bool> {
         let body = Bytes::from(snap::raw::Encoder::new().compress_vec(request)?);
         let mut attempts = Attempts::new(Some(MAX_ATTEMPTS));

@@ -20,8 +20,8 @@ const RUN_HISTOGRAMS: usize = 50;
 pub(super) struct Body {
     pub(super) bytes: Vec<u8>,
     pub(super) samples: u64,
-    /// The ranges in `bytes` of series with several samples. Prometheus accepts a single sample again, so those are no
-    /// use as probes.
+    /// The ranges in `bytes` of the series that have several samples. Only these can serve as probes, because
+    /// Prometheus accepts a single repeated sample.
     long_series: Vec<Range<usize>>,
 }
 
@@ -72,8 +72,8 @@ impl Body {
         }
     }
 
-    /// Returns requests with only the first or the last series. Prometheus rejects them if it has already accepted the
-    /// whole request.
+    /// Returns up to two probe requests: one with the first series that has several samples, and one with the last.
+    /// Prometheus rejects them if it has already accepted the whole request.
     pub(super) fn probes(&self) -> impl Iterator<Item = &[u8]> {
         let mut series = self.long_series.iter();
         let ends = series.next().into_iter().chain(series.next_back());
@@ -108,9 +108,10 @@ impl Run<'_> {
     }
 }
 
-/// Splits a series into runs in time order. Prometheus 2 stores a request's samples type by type, and then drops those
-/// that are out of order. It treats an empty float histogram, such as a stale marker, as an integer histogram, so those
-/// form runs of their own.
+/// Splits a series into runs of one sample type, in time order.
+///
+/// Prometheus 2 stores a request's samples type by type, and drops those that are then out of order. It treats an empty
+/// float histogram, such as a stale marker, as an integer histogram. So empty histograms form runs of their own.
 pub(super) fn runs(series: &SeriesData) -> impl Iterator<Item = Run<'_>> {
     let mut timestamps_ms = &series.timestamps_ms[..];
     let mut values = &series.values[..];

@@ -1,9 +1,9 @@
-//! Export by remote write. It proceeds hour by hour, because Prometheus rejects samples that are further behind its
-//! newest one.
+//! Export by remote write. It proceeds hour by hour, because Prometheus rejects samples that are more than an hour
+//! older than its newest sample.
 //!
-//! Prometheus also rejects a request that it receives twice. The position is therefore saved before each request, with
-//! the request's last series. A resumed run ends a request at the same series, so that a rejection covers no samples
-//! that are new to the receiver.
+//! Prometheus also rejects a request that it receives twice. So the position is saved before each request, together
+//! with the request's last series. A resumed run ends its request at the same series. If that request is rejected as a
+//! repeat, it holds no samples that the receiver lacks.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -198,8 +198,8 @@ impl Export<'_> {
         Ok(())
     }
 
-    /// Fails if the receiver accepts part of a request that it rejected as out of order: then the request was not a
-    /// repeat.
+    /// Checks that a request that was rejected as out of order really was a repeat. It sends parts of the request
+    /// again, and fails if the receiver accepts one.
     async fn check_arrival(&mut self, body: &Body) -> anyhow::Result<()> {
         for probe in body.probes() {
             if self.receiver.send(probe, &mut true).await? {

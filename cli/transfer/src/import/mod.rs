@@ -66,8 +66,10 @@ impl Source {
     }
 }
 
-/// Imports the samples within `wanted_ms`, and fails if any is refused. The names `cluster` and `tenant` keep an import
-/// to another destination from resuming from this one's state, which is saved at `state_path` or at a default path.
+/// Imports the samples within `wanted_ms`, and fails if any is refused.
+///
+/// Progress is saved at `state_path`, or at a default path. The names `cluster` and `tenant` are saved with it, so that
+/// an import to another destination doesn't resume from it.
 pub async fn run(
     source: Source,
     wanted_ms: RangeInclusive<i64>,

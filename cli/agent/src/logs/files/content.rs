@@ -9,8 +9,8 @@ use std::time::SystemTime;
 use crate::logs::clock::unix_ns;
 use crate::logs::places::{FileKey, Mark, Position};
 
-/// The most bytes that the checksum of a file's start covers. `TAIL_BYTES` is the limit for the checksum of the bytes
-/// before the offset.
+/// The maximum number of bytes in the checksum of a file's start. `TAIL_BYTES` is the same limit for the checksum of
+/// the bytes just before the offset.
 pub(super) const HEAD_BYTES: usize = 1_024;
 const TAIL_BYTES: usize = 256;
 

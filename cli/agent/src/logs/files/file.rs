@@ -36,8 +36,8 @@ const BUFFER_UNIT_BYTES: u64 = 512;
 /// How long an unterminated line is held back if its rest seems to be in the writer's buffer. The wait is limited
 /// because the file size may be a coincidence, and the writer may have died.
 const BUFFER_TIMEOUT: Duration = Duration::from_hours(1);
-/// The name of the metadata that says where a line's stored time comes from. It is added to lines of a backlog whose
-/// own time can't be parsed.
+/// The name of the metadata field that says where a line's stored time comes from. It is added to a line in a backlog
+/// if the line's own time can't be parsed.
 const TIME_FROM: &str = "time_from";
 
 /// The state that a file shares with the files that were rotated from its path.
@@ -82,7 +82,8 @@ pub(super) struct Followed {
     pub unsaved: Unsaved,
     /// Where the file was last seen.
     pub location: PathBuf,
-    /// Set while the file's content is at no known path: since when, and for how many scans.
+    /// Set while the file's content can't be found at any known path. Holds the time of the loss, and the number of
+    /// scans since.
     pub lost: Option<(Instant, u32)>,
     pub handle: Option<File>,
     /// Why the file can't be read, if it can't.
@@ -166,7 +167,7 @@ impl Followed {
         })
     }
 
-    /// Returns the number of bytes that the file is known to have had and that are not in any request yet.
+    /// Returns the number of bytes that are not in any request yet, based on the file's last known size.
     pub(super) fn unread_bytes(&self) -> u64 {
         self.place
             .position

@@ -1,5 +1,5 @@
-//! Expands globs and remembers the directories it has listed, so that one `stat` of each shows whether to list them
-//! again.
+//! Expands globs, and remembers the directories that were listed. One `stat` call per directory then shows whether it
+//! must be listed again.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
@@ -48,7 +48,7 @@ pub(super) struct Entry {
     kind: FileType,
 }
 
-/// The paths whose change calls for a new listing.
+/// The paths that are watched for changes. If one of them changes, the directories are listed again.
 #[derive(Default)]
 pub(super) struct Watched {
     stamps: Vec<(PathBuf, Option<Stamp>)>,
@@ -198,8 +198,8 @@ pub(super) fn explain(error: &io::Error) -> String {
     }
 }
 
-/// Returns the metadata of a file, or of the target of a symbolic link. The agent may be allowed to read more than the
-/// owner of the link, so this fails unless the link belongs to root, the agent's user or the owner of the target.
+/// Returns the metadata of a file, or of the target of a symbolic link. Fails unless the link belongs to root, the
+/// agent's user or the owner of the target. Otherwise a user could link to a file that only the agent may read.
 pub(super) fn followed(path: &Path) -> io::Result<Metadata> {
     let own = fs::symlink_metadata(path)?;
     if !own.is_symlink() {

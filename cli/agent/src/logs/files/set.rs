@@ -28,7 +28,8 @@ use crate::pods::Pods;
 pub(super) const MAX_FILES: usize = 50_000;
 /// Directories are listed at least this often, even if none seems to have changed.
 const SCAN: Duration = Duration::from_secs(30);
-/// The pause after a scan is this many times as long as the scan took, but between `POLL` and `MAX_SCAN_PAUSE`.
+/// The pause after a scan, as a multiple of the scan's duration. The pause is clamped between `POLL` and
+/// `MAX_SCAN_PAUSE`.
 const SCAN_PAUSES: u32 = 50;
 const MAX_SCAN_PAUSE: Duration = Duration::from_secs(3);
 /// A listing can miss a file that is being renamed, so a lost file is searched for in at least this many scans, and for
@@ -397,8 +398,8 @@ impl<'a> Files<'a> {
             if !is_copy && !file.place.is_rotated {
                 is_copy = copies::is_copy(met, file)?;
                 copies::verify(file, now)?;
-                // `met` may be a copy of what was written after the truncation, and that content is only followed from
-                // the next scan on.
+                // The file was truncated, and its new content is followed only from the next scan on. `met` may be a
+                // copy of that new content, so it has to wait.
                 is_copy |= file.place.key.is_none();
                 self.needs_scan |= file.place.key.is_none();
             }
@@ -531,7 +532,7 @@ impl<'a> Files<'a> {
         self.streams.retain(|_, stream| stream.strong_count() > 0);
     }
 
-    /// Returns the changes to the places that have not been stored yet.
+    /// Returns the changes to the files' read positions that have not been stored yet.
     pub(in crate::logs) fn changes(&self) -> Vec<Change> {
         let of_files = self.files.iter().filter_map(|(id, file)| match file.unsaved {
             Unsaved::Nothing => None,
@@ -559,8 +560,8 @@ impl<'a> Files<'a> {
     }
 }
 
-/// Whether the file system of a file may be unmounted. The mount point still exists in that case, but it is on another
-/// device, or it is empty if it is the target of a bind mount.
+/// Whether a file's file system may have been unmounted. The mount point then still exists, but it is on another device
+/// than the file was. If it is the target of a bind mount, it is empty instead.
 fn may_be_unmounted(place: &Place) -> bool {
     let is_elsewhere = |directory: Metadata| place.key.is_some_and(|key| key.device != directory.dev());
     place.origin.parent().is_some_and(|directory| {

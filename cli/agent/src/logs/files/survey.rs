@@ -1,4 +1,4 @@
-//! Finds the files that the globs match, and those beside them that may have been rotated from them.
+//! Finds the files that the globs match, and their possible rotated files in the same directories.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fs::Metadata;
@@ -41,7 +41,7 @@ pub(super) struct Survey {
     pub compressed: HashMap<PathBuf, Vec<PathBuf>>,
 }
 
-/// The roots of a directory by name, each with whether a glob currently matches it.
+/// The roots in one directory, by file name. The flag says whether a glob currently matches the root.
 type Roots = BTreeMap<Vec<u8>, (Rc<Root>, bool)>;
 
 impl Survey {

@@ -32,7 +32,8 @@ const KNOWN_STARTS: [&[u8]; 8] = [
 ];
 const WEEKDAYS: [&[u8]; 7] = [b"Mon", b"Tue", b"Wed", b"Thu", b"Fri", b"Sat", b"Sun"];
 
-/// Whether `date`, which follows `before` in its line, is where a known format has the time of the line.
+/// Whether `date` is at a position where a known log format puts the timestamp of a line. `before` is the text that
+/// precedes it in the line.
 #[inline]
 pub(super) fn is_place_of_time(before: &[u8], date: &[u8]) -> bool {
     before.is_empty()

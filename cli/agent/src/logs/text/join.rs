@@ -238,8 +238,8 @@ impl Parser {
         }
     }
 
-    /// Closes the lines that `flush` calls for, and returns how many bytes are consumed. That is the last offset up to
-    /// `read` that is not inside a line and not after a line that is held back.
+    /// Closes the lines that `flush` calls for, and returns the number of consumed bytes, which is at most `read`. The
+    /// consumed bytes end before the first line that is held back, and never in the middle of a line.
     fn finish(&mut self, read: usize, flush: Flush) -> usize {
         let mut consumed = read;
         for stream in &mut self.streams {

@@ -1,4 +1,4 @@
-//! What the earlier reads of a file say about the time of its next lines.
+//! Judges the timestamps of a file's next lines, using what is known from its earlier reads.
 
 use quorate_ingest::lines::guessed::{Guess, MIN_SET_NS, Verdict};
 
@@ -19,8 +19,8 @@ pub(in crate::logs) enum LineTime {
     /// The time of reading, because the line has none.
     #[default]
     Missing,
-    /// The line is in a backlog and seems to state a time that can't be parsed. It gets this time of an earlier line,
-    /// or the time of reading if `None`.
+    /// The line is in a backlog, and seems to state a time that can't be parsed. The value is the time of an earlier
+    /// line, which is used instead. With `None`, the time of reading is used.
     Unread(Option<u64>),
     /// The time of reading, because the line's own is implausible.
     Implausible(Guess),

@@ -21,7 +21,8 @@ const MAX_AHEAD_S: i64 = (MAX_AHEAD_NS / SECOND_NS).cast_signed();
 /// How far a time without a year may be ahead of the machine's. A time further ahead belongs to the previous year. The
 /// margin is larger than the error that any wrong time zone causes.
 const MAX_AHEAD_WITHOUT_YEAR_S: i64 = 2 * 86_400;
-/// The usual abbreviations of zones. Most of them have several meanings, so they only show that `time_zone` is wrong.
+/// Common abbreviations of time zones. Most are ambiguous, so they are never converted to an offset. They are only used
+/// to detect that the `time_zone` setting is wrong.
 const ZONES: [&[u8]; 28] = [
     b"PST", b"PDT", b"MST", b"MDT", b"CST", b"CDT", b"EST", b"EDT", b"AKST", b"AKDT", b"HST", b"WET",
     b"WEST", b"BST", b"CET", b"CEST", b"EET", b"EEST", b"MSK", b"IST", b"HKT", b"JST", b"KST", b"AWST",
@@ -153,7 +154,8 @@ impl<'a> Times<'a> {
         weak.unwrap_or(Err(NoTime::Missing))
     }
 
-    /// Reads the time whose hour ends at `colon`. `None` means that the time of the line is not there.
+    /// Parses the time whose hour ends at the offset `colon`. Returns `None` if the text there is not the line's
+    /// timestamp.
     #[inline]
     fn around(&mut self, text: &[u8], colon: usize) -> Option<Result<Guess, NoTime>> {
         let minute = two_digits(&text[colon + 1..])?;
@@ -213,7 +215,8 @@ impl<'a> Times<'a> {
             .iter()
             .take_while(|byte| byte.is_ascii_alphanumeric())
             .count()];
-        // Around a daylight saving change, both abbreviations count as the configured zone's.
+        // Around a daylight saving change, the abbreviations of both standard and summer time match the configured
+        // zone.
         let is_own = |seconds| {
             Timestamp::from_second(seconds)
                 .is_ok_and(|time| self.zone.to_offset_info(time).abbreviation().as_bytes() == name)
