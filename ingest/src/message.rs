@@ -3,7 +3,7 @@
 use crate::DecodeError;
 use crate::wire::{self, end_of_field, malformed};
 
-/// What is left to read of a message. A copy reads it again.
+/// The unread part of a message. Copy it to read the same fields again.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Message<'a> {
     /// The request up to the end of the message, so that errors have offsets into the request.
@@ -166,8 +166,8 @@ impl<'a, const N: usize> Fields<'a, N> {
     }
 }
 
-/// A message whose fields are known to be framed well, so that they can be looked up by number. A field of another
-/// wire type than expected counts as absent.
+/// A message whose framing has been validated, so that its fields can be looked up by number. A field with an
+/// unexpected wire type counts as absent.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Checked<'a>(Message<'a>);
 

@@ -1,4 +1,5 @@
-//! Raw label bytes: labels as remote write 1.0 frames them. A batch holds those of every protocol in this form.
+//! Raw label bytes, which are labels in the encoding of remote write 1.0. A batch holds the labels of every protocol in
+//! this form.
 
 use std::ops::Range;
 

@@ -183,9 +183,9 @@ fn walk_series(
     Ok(())
 }
 
-/// The label fields of one series as one range. Senders write them next to each other, and then the
-/// range is that of the request itself. Otherwise they are gathered in a side buffer, and the range
-/// is the one they get when that buffer is appended to the request.
+/// The label fields of one series, as one range of bytes. Senders normally write them next to each other, so the range
+/// points into the request. Otherwise the fields are copied to a side buffer, which is later appended to the request,
+/// and the range points into that appended part.
 #[derive(Default)]
 struct LabelRun {
     in_request: Range<usize>,

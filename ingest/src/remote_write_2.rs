@@ -10,12 +10,11 @@
 //! message Metadata   { MetricType type = 1; uint32 help_ref = 3; uint32 unit_ref = 4; }
 //! ```
 //!
-//! Every text stands once in a request, among its symbols, and is referred to by number. Labels are
-//! written out with the framing of 1.0, so that a series has the same raw label bytes whichever
-//! protocol brings it.
+//! Each text occurs once in a request, among its symbols, and is referred to by number. Labels are written out with the
+//! framing of 1.0, so that a series has the same raw label bytes whichever protocol brings it.
 //!
-//! A request with a broken structure is refused as a whole, a series with a reference that leads
-//! nowhere alone.
+//! A request with a broken structure is refused as a whole. If a series refers to a symbol that doesn't exist, only
+//! that series is refused.
 
 use std::ops::Range;
 
@@ -184,7 +183,8 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Reads the fields of a series: references to labels into `self`, samples and the like into the batch.
+    /// Reads the fields of a series. Label references go into `self`, and samples, histograms and exemplars into the
+    /// batch.
     fn fields(&mut self, at: Range<usize>, firsts: FirstIndexes) -> Result<Description, DecodeError> {
         let msg = &self.raw[..at.end];
         let mut pos = at.start;
@@ -301,7 +301,7 @@ impl Walk<'_> {
         let labels = self
             .symbols
             .write_labels(self.raw, self.labels, self.limits, &mut batch.bytes)?;
-        // Exemplars alone are fine: senders queue them apart from samples.
+        // A series with only exemplars is valid, because senders queue exemplars separately from samples.
         let has_histograms = batch.histograms.len() > firsts.histogram;
         let has_others = batch.timestamps.len() > firsts.sample || batch.exemplars.len() > firsts.exemplar;
         if !has_histograms && !has_others {

@@ -18,8 +18,8 @@ const MAX_SHARED_TEXTS: usize = 2_048;
 
 /// Returns as many of the last characters as fit into `max_bytes`.
 fn last_characters(bytes: &[u8], max_bytes: usize) -> String {
-    // A character that this slice splits lies beyond the limit, for the same reason as when the start of a text is
-    // kept.
+    // The slice may begin within a character, but that character lies beyond the limit, because a replacement character
+    // is never shorter than the bytes it replaces.
     let mut text = String::from_utf8_lossy(&bytes[bytes.len().saturating_sub(max_bytes + 4)..]).into_owned();
     let start = (text.len().saturating_sub(max_bytes)..text.len()).find(|at| text.is_char_boundary(*at));
     text.split_off(start.unwrap_or(text.len()))
@@ -32,7 +32,7 @@ pub(crate) struct Texts {
     /// Set whenever something is truncated or dropped to fit the limits.
     pub(crate) has_truncated: bool,
     max_memory_bytes: usize,
-    /// What errors call `max_memory_bytes`.
+    /// The name of `max_memory_bytes` in error messages.
     limit: &'static str,
     /// Recent texts by their hash. A collision only costs an allocation, so no input can make this slow.
     recent: Vec<Option<Text>>,
@@ -94,7 +94,7 @@ impl Texts {
         } else {
             self.has_truncated = true;
             let room = max_bytes.saturating_sub(TRUNCATION_MARK.len());
-            // Keep the end of a text with several lines too, because it may be a stack trace, under any key. Python
+            // If the text has several lines, keep its end too. It may be a stack trace, whatever its key is. Python
             // writes the line that raised last, and Java writes the cause last.
             let has_lines = memchr::memchr(b'\n', bytes).is_some();
             let tail = last_characters(bytes, if has_lines { room / 2 } else { 0 });

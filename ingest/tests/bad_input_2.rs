@@ -1,5 +1,5 @@
-//! Each way in which a request of remote write 2.0 or a series in it can be bad, by name; and what metadata and start
-//! timestamps it brings.
+//! Tests each way in which a remote write 2.0 request, or a series in it, can be invalid. Also tests the decoding of
+//! metadata and start timestamps.
 
 use quorate_ingest::{
     Batch, DecodeError, DecodeLimits, InvalidReason, MetadataRef, Start, decode_snappy_write_request_2,

@@ -137,7 +137,7 @@ fn histogram_message(ours: &HistogramRef<'_>) -> Histogram {
     }
 }
 
-/// The bytes of a histogram in which counts that were left out are integers.
+/// Encodes a histogram, with its missing counts set to the integer 0.
 fn with_defaults(theirs: &Histogram) -> Vec<u8> {
     let mut theirs = theirs.clone();
     theirs.count.get_or_insert(Count::Int(0));

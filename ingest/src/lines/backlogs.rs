@@ -1,5 +1,5 @@
-//! Distinguishes a sender in another time zone from one that sends a backlog, whose lines may be whole hours old by
-//! chance.
+//! Tells a backlog apart from a sender in another time zone. They can look alike, because the lines of a backlog may
+//! happen to be a whole number of hours old.
 
 use std::collections::HashMap;
 

@@ -16,7 +16,7 @@ use super::time::{StatedTimes, Time};
 use crate::DecodeError;
 use crate::texts::{ALLOCATION_BYTES, Texts};
 
-/// What errors call the limit on a request's memory.
+/// The name of the limit on a request's memory, as error messages show it.
 pub(super) const MEMORY_LIMIT: &str = "the bytes of memory for its lines (send fewer lines in each request)";
 /// The limit on the labels of a stream, which is the same as for a series. Further labels become its shared metadata.
 pub(super) const MAX_LABELS: usize = 64;

@@ -131,8 +131,8 @@ impl BulkItem {
 /// A request of `_bulk`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct DecodedBulk {
-    /// A line for each item that [is stored](BulkAction::is_stored) and doesn't repeat an earlier one with an id.
-    /// Their `memory_bytes` include the items.
+    /// A line for each item that [is stored](BulkAction::is_stored). An item with an id is skipped if it repeats an
+    /// earlier item of the request. `memory_bytes` also counts the memory of `items`.
     pub lines: DecodedLines,
     /// All items, in the order of the request.
     pub items: Vec<BulkItem>,
@@ -159,7 +159,7 @@ pub(super) fn decode(
     let mut only_missing = true;
     let mut lines = text.lines().zip(1u64..);
     let mut buffer = Vec::new();
-    // After a failure, rsyslog appends the items of its request to that same request.
+    // Detects repeated items. After a failure, rsyslog sends a request that has each of its items twice.
     let mut with_ids = HashSet::new();
     while let Some((line, number)) = lines.find(|(line, _)| !line.trim_ascii().is_empty()) {
         let wrong = |what: &str| {

@@ -18,12 +18,12 @@ impl LineLimits {
         line_bytes: 256 << 10,
         fields: 1_000,
     };
-    /// The most [memory](Line::memory_bytes) that a line may take together with its stream, because it has to fit into
-    /// one log entry.
+    /// The most [memory](Line::memory_bytes) that a line may take together with its stream. Both have to fit into one
+    /// Raft entry.
     pub const MEMORY_BYTES: usize = 512 << 10;
 }
 
-/// What a decoder knows beside the body.
+/// What a decoder needs besides the body.
 #[derive(Debug, Clone, Copy)]
 pub struct LineContext<'a> {
     /// The limits of the tenant.
@@ -41,12 +41,12 @@ pub struct LineContext<'a> {
 pub struct DecodedLines {
     /// The lines, in the order of the request.
     pub lines: Vec<Line>,
-    /// A hash of the request, if an equal request can only be a resend. That is the case if all lines have their own
-    /// times, and two of those times differ or one is finer than a millisecond.
+    /// A hash of the request, for detecting resends. It is set only if an identical request can't be new data: every
+    /// line has its own time, and the times either differ or have sub-millisecond precision.
     pub fingerprint: Option<u64>,
-    /// Whether a line that equals a stored one in stream, time, text and metadata can only be a resend, as when it has
-    /// an id. If so, only the missing lines are stored, no matter which request brought the others or how long ago.
-    /// This costs a read.
+    /// Whether to skip lines that are already stored with the same stream, time, text and metadata, whichever request
+    /// brought them and however long ago. This costs a read. It is set when such duplicates can only be resends, as for
+    /// lines with ids.
     pub only_missing: bool,
     /// How many of `lines` were truncated to fit the limits.
     pub truncated: u64,

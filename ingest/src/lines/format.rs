@@ -37,7 +37,7 @@ pub enum LineFormat {
 pub struct Additions<'a> {
     /// Labels of the streams.
     pub labels: &'a [(String, String)],
-    /// Structured metadata. It is kept before any other if not all fields fit.
+    /// Structured metadata. If not all fields of a line fit, these take priority.
     pub fields: &'a [(&'a str, &'a str)],
 }
 

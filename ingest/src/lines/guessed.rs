@@ -38,7 +38,8 @@ pub enum Verdict {
     Recent,
     /// The time is earlier than the arrival, as in a backlog.
     Late,
-    /// The time would be recent in another zone. This is a coincidence if the lines around it are late.
+    /// The time would be recent in another zone. If the lines around it are late, that is a coincidence, and the line
+    /// is late too.
     OtherZone,
     /// The line can't be from that time.
     Implausible,

@@ -67,8 +67,8 @@ impl Time {
     }
 }
 
-/// Returns how many nanoseconds the unit of a number has, for a number that ought to count nanoseconds. If it would be
-/// in 1970, and another unit makes it a time from 2001 to 2096, the sender is assumed to have used that unit.
+/// Returns the nanoseconds per unit for a timestamp that ought to be in nanoseconds. If the timestamp would be in 1970,
+/// but another unit puts it between 2001 and 2096, the sender is assumed to have used that unit.
 #[inline]
 pub(super) fn unit_of_nanoseconds(number: i128) -> i128 {
     match number {

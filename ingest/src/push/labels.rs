@@ -1,4 +1,5 @@
-//! A label set that is being built, framed as in a batch. Series that share it copy it in one piece.
+//! A label set that is being built. It has the same encoding as in a batch, so each series that shares it can copy it
+//! in one piece.
 
 use std::ops::Range;
 
@@ -15,7 +16,8 @@ pub(super) struct LabelSet {
 }
 
 impl LabelSet {
-    /// Adds a label, unless name or value is empty. One beyond [`MAX_LABELS`] is kept, to show that there are too many.
+    /// Adds a label, unless its name or value is empty. The set grows to at most one label more than [`MAX_LABELS`],
+    /// which shows that there are too many.
     #[inline]
     pub(super) fn push(&mut self, name: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
         let name = name.as_ref();

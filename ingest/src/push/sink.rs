@@ -84,8 +84,8 @@ impl<'a> Sink<'a> {
         Ok(sink.decoded)
     }
 
-    /// Counts bytes that a request contains once and that are copied many times, so that a small request can't cause
-    /// much work.
+    /// Counts bytes against the request's size limit. Callers use it for bytes that a request contains once but that
+    /// are copied many times, so that a small request can't cause much work.
     #[inline]
     pub(super) fn spend(&mut self, bytes: usize) -> Result<(), DecodeError> {
         self.spent_bytes += bytes;

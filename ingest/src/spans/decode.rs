@@ -173,8 +173,8 @@ impl Decoder {
         })
     }
 
-    /// Adds a `Span`, or rejects it. `defect` is the reason for rejection that its translation from another format has
-    /// found, if any.
+    /// Adds a `Span`, or rejects it. `defect` is set if the span was translated from another format, and the
+    /// translation found a reason to reject it.
     pub(super) fn add(
         &mut self,
         message: Message<'_>,

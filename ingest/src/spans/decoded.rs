@@ -18,8 +18,8 @@ impl SpanLimits {
         attribute_bytes: 2_048,
         attributes: 128,
     };
-    /// A span that still takes more [memory](Span::memory_bytes) than this together with its stream is rejected,
-    /// because it has to fit into one log entry.
+    /// A span is rejected if, after truncation, it takes more [memory](Span::memory_bytes) than this together with its
+    /// stream. Both have to fit into one Raft entry.
     pub const SPAN_BYTES: usize = 512 << 10;
 }
 

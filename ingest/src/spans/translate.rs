@@ -1,5 +1,5 @@
-//! What the decoders of Zipkin's and Jaeger's JSON share. They write each span as OTLP's protobuf and have that decoded, so
-//! that limits and repairs are the same for all formats.
+//! Code that the decoders of Zipkin's and Jaeger's JSON share. They write each span as OTLP's protobuf and pass it to
+//! the OTLP decoder, so that limits and repairs are the same for all formats.
 
 use std::collections::HashMap;
 

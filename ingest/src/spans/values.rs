@@ -18,10 +18,10 @@ const ITEM_BYTES: usize = 8;
 /// Up to this many keys are scanned for repeats. In a longer list, repeats are found by hashing.
 const MAX_SCANNED_KEYS: usize = 32;
 
-/// What errors call the limit on a request's memory.
+/// The name of the limit on a request's memory, as error messages show it.
 pub(super) const MEMORY_LIMIT: &str = "the bytes of memory for its spans (send fewer spans in each request)";
 
-/// Adds to one of OTLP's counts of what was dropped.
+/// Adds `dropped` to the count of dropped items that the sender reported in OTLP. The sum saturates.
 pub(super) fn add_dropped(sent: u64, dropped: usize) -> u32 {
     u32::try_from(sent.saturating_add(dropped as u64)).unwrap_or(u32::MAX)
 }
@@ -86,7 +86,8 @@ impl ValueReader {
         self.texts.within(bytes, self.limits.attribute_bytes)
     }
 
-    /// The attributes in the field `number` of a message, which has `sent` of them, and how many were dropped.
+    /// Reads the attributes in the field `number` of a message. `sent` is how many the message has. Returns the
+    /// attributes that are kept, and the number of dropped ones.
     pub(super) fn attributes(
         &mut self,
         mut message: Message<'_>,

@@ -24,7 +24,8 @@ const START_ABSENT: &str = "otel.zipkin.absentField.startTime";
 /// microseconds converts to this value.
 const ABSENT_START_NS: u64 = 1;
 
-/// The tags that describe the resource: what precedes their first dot, and what may follow it.
+/// The tags that describe the resource. Each entry has the part of the name before the first dot, and a space-separated
+/// list of what may follow the dot.
 const RESOURCE_TAGS: &[(&str, &str)] = &[
     (
         "aws",

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::{MAX_TEXT_LABELS, TextError};
 use crate::METRIC_NAME_LABEL;
 
-/// The NaN that Prometheus stores for a `NaN` it reads, other than the staleness marker.
+/// The NaN that Prometheus stores when it reads `NaN`. Its bits differ from those of the staleness marker.
 pub(super) const NORMAL_NAN_BITS: u64 = 0x7ff8_0000_0000_0001;
 
 /// Name and value.

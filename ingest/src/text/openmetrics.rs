@@ -23,14 +23,15 @@ pub enum OpenMetricsLine<'a> {
     Description(TextDescription<'a>),
     /// `# EOF`, the end of the exposition.
     End,
-    /// Blank, or a comment, which only other formats have.
+    /// A blank line or a comment. OpenMetrics doesn't define these, but they are accepted.
     Nothing,
 }
 
 /// Reads a line without its line feed; `number` is its number, from 1.
 ///
 /// # Errors
-/// [`TextError`], also for samples without a timestamp: the time at which they were taken is unknown.
+/// [`TextError`] if the line is malformed. A sample without a timestamp is an error too, because the time at which it
+/// was taken is unknown.
 pub fn parse_openmetrics_line(text: &str, number: usize) -> Result<OpenMetricsLine<'_>, TextError> {
     let mut line = Line::new(text, number);
     if line.rest().trim_end() == "# EOF" {

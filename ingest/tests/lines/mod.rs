@@ -126,7 +126,7 @@ fn a_request_that_is_cut_short_is_refused() {
         let all = decode(*format, body).lines;
         let ends = 1..body.trim_ascii_end().len();
         let accepted = Vec::from_iter(ends.filter_map(|end| format.decode(&body[..end], &CONTEXT).ok()));
-        // Protobuf can't show that the second of two streams is missing.
+        // A protobuf body that is cut between its two streams is still valid, so the cut can't be detected.
         let is_protobuf = matches!(format, LineFormat::Loki | LineFormat::Otlp);
         assert_eq!(accepted.len(), usize::from(is_protobuf), "{format:?}");
         assert!(accepted.iter().all(|part| part.lines == all[..2]));

@@ -165,7 +165,7 @@ fn depth_is_bounded() {
 #[test]
 fn a_pickle_takes_no_more_memory_than_it_is_charged() {
     for instructions in [&b"]"[..], b"(", b"\x85", b"\x94", b"]\x94", b"]Na", b"Va\n"] {
-        // Just after a table or a list has doubled.
+        // These counts come just after a table or a list has doubled in size.
         for times in [7_169, 8_193] {
             let body = [b"]", &instructions.repeat(times)[..]].concat();
             let (_, bytes) = quorate_allocations::peak_of(|| decode(Format::GraphitePickle, &body, false));

@@ -1,4 +1,4 @@
-//! A body of each format, with the traps that it has.
+//! Decodes a body of each format, and tests the format's pitfalls.
 
 use proptest::prelude::*;
 use quorate_ingest::push::zabbix::item_id;

@@ -26,7 +26,7 @@ enum Times {
     InOrder,
     /// A little in the past.
     Late,
-    /// Far in the past, in the future, and where others write too.
+    /// Far in the past, in the future, or at whole seconds, which other clients use too.
     Anywhere,
     /// Where samples are stored already.
     Taken,
@@ -44,7 +44,7 @@ pub struct Batches {
     series: u32,
     /// Milliseconds on the nodes' clocks per millisecond of virtual time.
     pace: i64,
-    /// The ids that outcomes have assigned, in both directions.
+    /// The series ids that the outcomes of writes have assigned. `by_id` is the reverse map.
     ids: BTreeMap<Series, u64>,
     by_id: BTreeMap<u64, Series>,
     sent: VecDeque<Vec<Part>>,
@@ -89,7 +89,8 @@ impl Batches {
         parts
     }
 
-    /// Series, timestamp and value of every sample that names its series by labels or a known id.
+    /// Returns the series, timestamp and value of each sample in `parts`. Samples with an unknown series id are left
+    /// out.
     pub fn samples(&self, parts: &[Part]) -> Vec<(Series, i64, Value)> {
         let mut all = Vec::new();
         for part in parts {
@@ -208,7 +209,8 @@ impl Batches {
     fn some_series(&mut self, tenant: usize) -> Series {
         let tenants = TENANTS.len() as u32;
         let number = if self.random.permille(60) {
-            // Clients share none of their new series at first, but read and retry each other's.
+            // Clients take their new series from four separate ranges, by client number. They still read each other's
+            // series.
             self.new_series += 1;
             let first = 100 + self.client as u32 % 4 * 900;
             first + self.new_series % 900

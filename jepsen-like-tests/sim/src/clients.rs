@@ -1,4 +1,5 @@
-//! Clients write what [`Batches`] generates, also to several nodes at once, and read. Operators send commands.
+//! The simulated clients. They read, and write the batches that [`Batches`] generates, sometimes to several nodes at
+//! once. Clients in the role of an operator send commands.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -162,8 +163,8 @@ impl Worker {
         }
     }
 
-    /// Makes a node take a step of counting span metrics. Usually that is the leader. Any other node plays the role of
-    /// a leader that was replaced.
+    /// Makes a node run one step of counting span metrics. The node is usually the leader. If it isn't, it acts like a
+    /// leader that was replaced.
     async fn count(&mut self) {
         let any = self.random.between(1, self.world.plan.last_node());
         let node = self

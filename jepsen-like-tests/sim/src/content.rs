@@ -34,9 +34,9 @@ pub struct Part {
     pub series: Vec<Series>,
     /// Series, timestamp, value.
     pub samples: Vec<(Named, i64, Value)>,
-    /// A sum with its hidden series, timestamp, and what is added.
+    /// The deltas. Each has the sum's series and its hidden series, the timestamp, and the amount to add.
     pub deltas: Vec<([Named; 2], i64, u32)>,
-    /// Series, timestamp, and the number that is both value and trace.
+    /// The exemplars. Each has its series, its timestamp, and a number that serves as both its value and its trace id.
     pub exemplars: Vec<(Named, i64, u32)>,
     /// Metric families, by number, with the revision of their metadata.
     pub families: Vec<(u32, u32)>,
@@ -69,9 +69,9 @@ pub enum Order {
     Limits(Limits),
     /// Gives a tenant, by number, a quota of series.
     Quota(usize, Quota),
-    /// A tenant, by number, returns the quota of this epoch that it doesn't use.
+    /// Returns a tenant's unused quota. Holds the tenant's number and the quota epoch.
     Return(usize, u64),
-    /// Replaces the retentions that tenants have of their own, in milliseconds.
+    /// Replaces the per-tenant retentions, in milliseconds.
     Retentions(BTreeMap<usize, u64>),
     /// Deletes samples.
     Delete(Erasure),

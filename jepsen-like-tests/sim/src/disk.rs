@@ -151,7 +151,7 @@ impl Disk {
         Ok(Mounted { db, store })
     }
 
-    /// Whether the log has files of its own, which the store's syncs don't touch.
+    /// Whether the Raft log is in a journal. Syncs of the series store don't cover the journal's files.
     pub fn has_journal(&self) -> bool {
         self.image(self.state.lock().image).join("db/journal").is_dir()
     }

@@ -60,7 +60,7 @@ pub struct Exemplar {
     pub number: u32,
 }
 
-/// What is kept at one position of the log.
+/// The exemplars and metadata that a shard keeps at one index of its log.
 #[derive(Debug, Clone, Default)]
 pub struct Kept {
     /// The exemplars of each tenant, oldest first.

@@ -24,7 +24,7 @@ const MTU: usize = 1_400;
 /// A delay that is longer than any trouble lasts.
 const NEVER_IN_TIME: Duration = Duration::from_secs(120);
 
-/// The bytes of a message, by the connection that carries it.
+/// The size of a message in bytes. The variant says which kind of connection carries the message.
 #[derive(Debug, Clone, Copy)]
 pub enum Size {
     /// The message waits for the entries before it.

@@ -76,7 +76,8 @@ struct Live {
     last_span: i64,
 }
 
-/// A stored sample. It exists from the log index that stored it, which is in its key, until the index that deleted it.
+/// A stored sample. It exists from the log index in its key in `History::samples` until the index `until`, which
+/// deleted it.
 struct Stored {
     value: Value,
     until: u64,
@@ -207,7 +208,7 @@ impl Model {
                 self.change_cuts(index, &own);
             }
             Order::Quota(tenant, quota) if self.is_epoch(quota.epoch) => {
-                // Existing series count, and the grants of an epoch only grow.
+                // A tenant's first quota covers at least its existing series. Within an epoch, a grant only grows.
                 let first = Share::of(self.registered()[*tenant], false);
                 let share = self.tenants[*tenant].quota.get_or_insert(first);
                 share.is_inherited &= quota.series <= share.granted;
@@ -249,7 +250,8 @@ impl Model {
         };
         for (named, t, value) in of_kind(false).chain(of_kind(true)) {
             if let Some(series) = self.series_of(part, *named, *t, &mut expected) {
-                // A float that follows another in the same span changes nothing for the rule that ends series.
+                // A float after an older sample in the same activity span doesn't affect when series end, so it is not
+                // noted.
                 let follows = self
                     .newest_ms(series)
                     .is_some_and(|ms| ms < *t && span_of(ms) == span_of(*t));
@@ -336,7 +338,7 @@ impl Model {
                 kept.push(part.tenant, exemplar, limits.max_exemplars_per_shard);
             }
             for (family, revision) in &part.families {
-                // History does not replace the metadata of a known family.
+                // A backfill doesn't replace the metadata of a known family.
                 if !(part.backfill && kept.has_family(part.tenant, *family)) {
                     kept.describe(part.tenant, *family, *revision, limits.max_metadata_per_shard);
                 }

@@ -1,5 +1,5 @@
-//! Moves a replica to the node that has none. Production's reconciler takes the steps, in the process of each node. The harness
-//! begins the move as the planner would, injects the crashes, and has the replica that is left over erased.
+//! Moves a replica to the node that has none. Production's reconciler takes the steps, in the process of each node. The
+//! harness begins the move as the planner would, injects the crashes, and erases the replica that is left over.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -123,7 +123,7 @@ impl Move {
         counts.finished += u64::from(!is_undone);
     }
 
-    /// Has `node` ask whether the group has committed a membership without its replica.
+    /// Whether the group has committed a membership without the replica of `node`. The node itself asks the voters.
     async fn has_left(&self, node: Address) -> bool {
         let Some(running) = self.world.running(node) else {
             return false;
@@ -150,7 +150,8 @@ impl Move {
         if let Some(life) = world.life_of(node) {
             life.kill(Death::Stopped);
         }
-        // Erasing takes only a few polls and no time, so a crash of this node is tied to that point.
+        // Erasing takes only a few polls and no virtual time. So a crash of this node is triggered by `Point::Erase`,
+        // and not by a delay.
         let party = if node == self.source {
             Party::Source
         } else {

@@ -176,8 +176,8 @@ async fn lease_trap(world: &Arc<World>, first: Duration) {
     world.hub.cut(&to_candidate);
     R::sleep(first).await;
     world.hub.set_conditions(QUICK);
-    // The candidate's next vote request reaches the other followers just after their restart. Any later, the leader's
-    // lease would be over.
+    // The candidate's next vote request has to reach the other followers just after their restart. If it came later,
+    // the leader's lease would have expired.
     let _ = R::timeout(REQUEST_WITHIN, world.hub.until_control(candidate, others[0])).await;
     let to_others: Vec<_> = others.iter().flat_map(|other| both(leader, *other)).collect();
     world.hub.cut(&to_others);
@@ -259,7 +259,7 @@ async fn rolling_restart(world: &Arc<World>) {
 }
 
 /// Replaces a node's disk with an empty one, and starts the node with a new replica. A plan does this at most once,
-/// because what a majority has may be on just this disk and one more.
+/// because a committed entry may be on only two disks.
 async fn wipe(world: &Arc<World>, node: Address) {
     if let Some(life) = world.life_of(node) {
         // After any other kind of death, the node's supervisor would start it again with the old replica.

@@ -63,7 +63,7 @@ pub struct Attached {
 
 /// What the network needs of the world around it.
 pub trait Surroundings: Send + Sync {
-    /// Runs the delivery of a message. No crash ends it.
+    /// Runs the delivery of a message, in a task that survives the crash of any node.
     fn carry(&self, delivery: BoxFuture<'static, ()>);
     /// Reports that a replica has responded to a request for its vote.
     fn vote_response(&self, voter: ReplicaId, request: &[u8], response: &[u8]);

@@ -26,9 +26,10 @@ pub enum Trouble {
     Lost(Vec<Pair>),
     /// Connections on these links are refused and reset.
     Refused(Vec<Pair>),
-    /// The leader's port refuses new connections, and open ones live on.
+    /// The leader's port refuses new connections. Open connections keep working.
     ClosedPort,
-    /// No node can make a new connection, as without a name server or with a full table of connections. Open ones live on.
+    /// No node can make a new connection, as when DNS is down or a connection table is full. Open connections keep
+    /// working.
     NoNewConnections,
     /// The listed nodes are in a second site, which is the given round trip away from the others.
     Sites(Vec<Address>, Duration),
@@ -159,10 +160,11 @@ fn larger_than_its_group(number: u64) -> Case {
 impl Case {
     /// The number of named cases. They have the lowest case numbers.
     pub const NAMED: u64 = 28;
-    /// The end of the case numbers that follow the named cases. They cover all 64 ways to cut the links of three nodes,
-    /// as lost packets and as refused dials, with each remedy.
+    /// The end of the second range of case numbers, which follows the named cases. This range covers all 64 ways to cut
+    /// the links of three nodes, as lost packets and as refused dials, with each remedy.
     pub const ALL_OF_THREE: u64 = Self::NAMED + 64 * 2 * 3;
-    /// The end of the case numbers for random cuts of five voters. All higher numbers have more nodes than voters.
+    /// The end of the third range of case numbers, which has random cuts of five voters. Cases with higher numbers have
+    /// more nodes than voters.
     pub const ALL_VOTE: u64 = Self::ALL_OF_THREE + 1_500;
 
     fn of_three_voters(nodes: u64, trouble: Trouble) -> Case {
@@ -218,7 +220,7 @@ impl Case {
             Trouble::Lost(links) => links.contains(&(from, to)) || links.contains(&(to, from)),
             Trouble::Refused(links) => links.contains(&(from, to)),
             Trouble::Distant(_) | Trouble::Narrow | Trouble::BlackHole => touches(FIRST_LEADER),
-            // No majority lasts, and each failover has a check of its own.
+            // No majority stays connected for long. Each failover is checked separately instead.
             Trouble::RegionsWithFailovers => true,
             Trouble::RegionsWithoutOne => touches(3),
             Trouble::ClosedPort

@@ -17,7 +17,7 @@ use crate::value::Value;
 pub use crate::violation::Violation;
 use crate::votes::vote_message;
 
-/// What an entry carries, as the observer distinguishes entries.
+/// The content of an entry, reduced to what the observer needs to tell entries apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// A command with this digest.
@@ -61,7 +61,7 @@ pub struct Observer {
     pub records: RecordModel,
     /// What each node applied last since its process began.
     last: BTreeMap<Address, Option<u64>>,
-    /// Logical checksums by index, with the node that had it first.
+    /// The logical checksums by log index, each with the node that reported it first.
     checksums: BTreeMap<u64, (u64, Address)>,
     leaders: BTreeMap<u64, ReplicaId>,
     votes: BTreeMap<(ReplicaId, u64), ReplicaId>,
@@ -242,7 +242,8 @@ impl Observer {
         let Some(((_, term), candidate)) = given else {
             return;
         };
-        // A voter follows whoever won the term, also if it voted for another.
+        // A committed vote may name another candidate, because a voter follows the winner of the term whomever it voted
+        // for.
         let kept = log.vote.is_some_and(|vote| {
             let same = vote.voted_for == *candidate || vote.committed;
             vote.term > *term || (vote.term == *term && same)
@@ -316,10 +317,11 @@ impl Observer {
 
     /// Checks a truncation of a replica's log.
     ///
-    /// An entry that some replica applied is committed, so no replica may truncate it, except for a snapshot that
-    /// covers it. Where the snapshot's last entry contradicts the log, openraft drops all entries that it doesn't know
-    /// to be committed while it installs. That is safe even if the installation is interrupted: the majority that
-    /// committed the snapshot's last entry doesn't include this replica, and has everything before that entry.
+    /// An entry that some replica applied is committed, so no replica may truncate it, unless a snapshot covers it.
+    ///
+    /// If a snapshot's last entry conflicts with the log, openraft drops all entries that it doesn't know to be
+    /// committed while it installs the snapshot. That is safe even if the installation is interrupted. The majority
+    /// that committed the snapshot's last entry doesn't include this replica, and has all earlier entries.
     fn truncating(
         &mut self,
         node: Address,
@@ -386,7 +388,7 @@ impl Observer {
         }
         self.floor = self.floor.max(Some(at.index));
         self.replicated(|copies| copies.acknowledged(at));
-        // Only if a request was stored completely is it known which of its samples are stored.
+        // The outcome shows which samples are stored only if all of them are.
         if outcome.iter().all(Expected::is_stored) {
             for (series, t, value) in samples {
                 self.acked_samples += 1;

@@ -677,7 +677,8 @@ fn fault(r: &mut Random, nodes: u64, calm: Conditions) -> Fault {
     }
 }
 
-/// Links to cut: a minority from the rest, a bridge, the clients, or a few at random.
+/// Chooses links to cut. They isolate a minority, split the nodes into two sides that only one node bridges, cut the
+/// clients off from one node, or are a few random links.
 fn links(r: &mut Random, nodes: u64) -> Vec<(Address, Address)> {
     let mut all: Vec<Address> = (1..=nodes).collect();
     r.shuffle(&mut all);

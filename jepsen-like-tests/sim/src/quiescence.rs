@@ -26,8 +26,8 @@ const QUIET_TRIES: u32 = 5;
 /// The time within which a follower has to request pre-votes. It allows for the last heartbeat's delay, a lease, an
 /// election timeout, and openraft's tick.
 const REQUEST_WITHIN: Duration = Duration::from_millis(1_200);
-/// Like `REQUEST_WITHIN`, but after an offer of the leadership. The offer may wake the followers' openraft, which waits
-/// 900 ms longer if it has once seen a longer log.
+/// Like `REQUEST_WITHIN`, but after the leader has offered its leadership. The offer may wake openraft on the
+/// followers, and openraft waits 900 ms longer if it has ever seen a longer log than its own.
 const REQUEST_AFTER_OFFER_WITHIN: Duration = Duration::from_millis(2_200);
 /// The time within which a leader has to be elected. Votes split by chance, so this leaves room for twenty elections.
 const ELECTS_WITHIN: Duration = Duration::from_secs(10);
@@ -62,7 +62,7 @@ pub(crate) enum Lost {
 /// A fault that hits a quiescent group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trap {
-    /// No further write follows a write, and a follower may be cut off just when that write is committed.
+    /// A single write is committed, and no other follows. A follower may be cut off just at the commit.
     LastCommit,
     /// The leader is killed, and starts again at once.
     LeaderRestarts,
@@ -99,7 +99,7 @@ pub(crate) fn traps(seed: u64) -> Vec<Trap> {
     all
 }
 
-/// The checker of a broken rule, and the details.
+/// A violation: the name of the checker, and the details.
 type Broken = (&'static str, String);
 
 /// Lets a healthy group become quiescent, injects the fault, checks what follows, and heals the fault.
@@ -311,7 +311,7 @@ impl Idle {
         let links = self.links(&self.followers[..1], Lost::Both);
         hub.cut(&links);
         let written = self.write().await;
-        // This is the length of the fault. The group may be quiet earlier, before the follower counts as absent.
+        // Sleep for the whole duration of the fault. The group may go quiet before the follower counts as absent.
         R::sleep(ABSENT_WITHIN).await;
         let own_heartbeats = || hub.messages(|all| all.sent(|kind| kind == HEARTBEAT));
         let before = own_heartbeats();
@@ -352,8 +352,8 @@ impl Idle {
         require(reported, checker, late)
     }
 
-    /// Checks that the leader doesn't send node heartbeats for the group. If openraft hangs, only its own heartbeats
-    /// stop, so node heartbeats would keep the followers from starting an election.
+    /// Checks that node heartbeats don't cover the group. If openraft hangs, only the group's own heartbeats stop, so
+    /// node heartbeats would keep the followers from starting an election.
     async fn sends_own_heartbeats(&self) -> Result<(), Broken> {
         let hub = &self.world.hub;
         let sent = || hub.messages(|all| [all.naming_heartbeats, all.sent(|kind| kind == HEARTBEAT)]);

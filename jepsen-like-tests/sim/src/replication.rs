@@ -14,16 +14,16 @@ struct Extent {
 }
 
 impl Extent {
-    /// Whether the replica has a committed entry. By Raft's log matching, a log has it if it reaches the entry's index
-    /// in the entry's term or a later one.
+    /// Whether the replica has `entry`, which must be committed. By Raft's log matching, it does if its last entry has
+    /// at least the same index and at least the same term.
     fn has(&self, entry: LogPosition) -> bool {
         let reaches = |last: LogPosition| last.index >= entry.index && last.term >= entry.term;
         self.covered >= Some(entry.index) || self.last.is_some_and(reaches)
     }
 }
 
-/// Tracks what each replica has on its disk, and which replicas vote. A replica whose disk was replaced keeps its
-/// extent, because the fault caused that loss and not the group.
+/// Tracks what each replica has on its disk, and which replicas vote. A replica whose disk was replaced still counts as
+/// having its entries, because that loss is due to the injected fault and not to the group.
 #[derive(Debug, Default)]
 pub struct Replication {
     extents: BTreeMap<ReplicaId, Extent>,

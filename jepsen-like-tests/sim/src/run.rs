@@ -175,7 +175,7 @@ async fn act(world: &Arc<World>) {
         }
     }
     prove(world, "after the last power cut").await;
-    // The traps test only the log, so the runs with a shard cover them.
+    // The quiescence traps test only the Raft log, so it is enough to run them with a shard.
     if world.plan.has_records {
         return;
     }

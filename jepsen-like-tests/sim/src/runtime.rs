@@ -242,7 +242,7 @@ impl<T: Send> Discard for Cell<T> {
     }
 }
 
-/// A task as the executor sees it; gives `None` when it was dropped.
+/// A task as the executor sees it. Its output is `None` if its future was dropped.
 struct Task<T>(Arc<Cell<T>>);
 
 impl<T: Send> Future for Task<T> {
@@ -292,7 +292,7 @@ fn death_by_panic(payload: Box<dyn Any + Send>) -> Death {
     })
 }
 
-/// Gives a task's output, or the error that it was dropped.
+/// Resolves to a task's output, or to an error if the task was dropped.
 pub struct NodeJoinHandle<T>(SimJoinHandle<Option<T>>);
 
 impl<T> Future for NodeJoinHandle<T> {

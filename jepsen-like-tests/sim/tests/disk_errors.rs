@@ -167,7 +167,8 @@ fn install(from: &Shard, to: &Arc<Shard>) -> Result<(), quorate_storage::Storage
     install.finish(snapshot.position, snapshot.membership.clone())
 }
 
-/// Run as a child with the shim. `QUORATE_TEST_DIR` is where the node's data is.
+/// The node's work. It runs as a child process with the shim preloaded. `QUORATE_TEST_DIR` names the node's data
+/// directory.
 #[test]
 #[ignore = "a child of the other test"]
 fn child_node_at_work() {
@@ -195,7 +196,7 @@ fn child_node_at_work() {
         // The process exits cleanly, as it does when a group fails.
         Err(error) => return println!("a snapshot was not taken in: {error}"),
     }
-    // What RocksDB does in the background when its buffers are full.
+    // Flush the memtables, as RocksDB does in the background when they are full.
     for family in [ENTRIES_CF, STATE_CF, quorate_storage::CF_SHARD_META] {
         let family = node.db.cf_handle(family).unwrap();
         if let Err(error) = node.db.flush_cf(&family) {
@@ -206,7 +207,7 @@ fn child_node_at_work() {
     node.append(&from, 8..=8);
 }
 
-/// The node's data before its work, and the tools for it.
+/// The test fixture, which holds the node's initial data.
 struct Bench {
     dir: tempfile::TempDir,
     device: u64,
@@ -317,8 +318,9 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The dangerous case is a failed sync of RocksDB's manifest while it ingests a file. The manifest change that names
-/// the file may survive, and RocksDB would delete the file. `open_database` ends the process before that.
+/// The dangerous case is a failed sync of RocksDB's manifest while RocksDB ingests a file. The manifest change that
+/// names the file may survive, although RocksDB goes on to delete the file. `open_database` makes the process end
+/// before that deletion.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_node_starts_again_after_any_call_to_the_disk_failed() {

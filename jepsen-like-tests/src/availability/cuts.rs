@@ -21,7 +21,8 @@ pub struct Cut {
 }
 
 impl Cut {
-    /// All ways to cut the six links of three nodes, of both sorts, in a random order. Cutting nothing is one of them.
+    /// Returns all ways to cut the six links of three nodes, as lost packets and as refused dials, in a random order.
+    /// This includes the empty cut.
     pub fn all_of_three(rng: &mut StdRng) -> Vec<Cut> {
         let links = Link::among(&[1, 2, 3]);
         let mut all = Vec::new();
@@ -82,7 +83,7 @@ impl FromStr for Cut {
     }
 }
 
-/// Applies cuts of one size to one cluster, each for the time `hold`.
+/// Applies the cuts to one cluster in turn, each for the time `hold`. All cuts must be for the same number of nodes.
 pub fn cuts(options: &Options, cuts: &[Cut], hold: Duration) -> Result<Report> {
     let nodes = cuts.first().context("there is no cut")?.nodes;
     let has_one_size = cuts.iter().all(|cut| cut.nodes == nodes);

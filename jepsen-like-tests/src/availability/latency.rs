@@ -70,9 +70,9 @@ pub fn regions(options: &Options, measured: Duration) -> Result<Report> {
     )
 }
 
-/// Measures a cluster in which one node is far away or has a narrow link. Each case is compared with a quiet time just
-/// before it, because the machine's speed varies. The cases take the nodes in turn, and each begins when its node leads
-/// a shard.
+/// Measures a cluster in which one node is far away or has a narrow link. Each case is compared with a period without
+/// faults just before it, because the machine's speed varies. Each case impairs the next node in turn, and begins once
+/// that node leads a shard.
 pub fn distant(options: &Options, measured: Duration) -> Result<Report> {
     let faults = |experiment: &Experiment<'_>| {
         let context = &experiment.context;

@@ -30,8 +30,8 @@ use crate::testbed::{Testbed, TestbedOptions, Wire};
 use crate::workload::services::{Brokers, Services};
 use crate::{nemesis, readback, workload};
 
-/// The shortest fault that is worth checking. It leaves a request that is sent up to two seconds after the recovery
-/// enough time to count as hanging.
+/// The shortest duration of a fault that is worth checking. A request that is sent up to two seconds after the recovery
+/// period then still has enough time to count as hanging.
 pub const MIN_HOLD: Duration = RECOVERY
     .saturating_add(MAX_DELAY)
     .saturating_add(Duration::from_secs(2));
@@ -53,7 +53,7 @@ pub struct Options {
     pub out_dir: PathBuf,
 }
 
-/// A measured value, and the max that it should have.
+/// A measured value and its upper limit.
 #[derive(Debug, Clone)]
 pub struct Figure {
     /// What was measured.
@@ -78,7 +78,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether no rule was broken and every bar is met.
+    /// Whether no rule was broken and every figure is within its limit.
     pub fn is_good(&self) -> bool {
         self.verdict.violations == 0 && self.figures.iter().all(|figure| figure.value <= figure.max)
     }
@@ -175,8 +175,8 @@ impl Shape {
     }
 }
 
-/// Starts a cluster, runs `faults`, and checks it. `figures` gets the result of
-/// `faults`, and the history once every request has ended.
+/// Starts a cluster, runs `faults`, and checks the cluster. Once every request has ended, `figures` is called with the
+/// result of `faults` and the history.
 fn measure<T>(
     options: &Options,
     name: &str,

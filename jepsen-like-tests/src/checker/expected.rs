@@ -28,11 +28,11 @@ pub(super) enum Why {
     Level,
 }
 
-/// The samples that reads have returned although no client knew that their batch was stored, each with the earliest
-/// time at which it was returned.
+/// The samples that reads have returned although no client knew that their batch was stored. Maps each series and
+/// timestamp to the sample's bits and the earliest time at which it was returned.
 pub(super) type Seen = HashMap<(SeriesId, i64), (u64, u64)>;
 
-/// What is known besides a read itself.
+/// Everything that the checker knows apart from the read that it checks.
 #[derive(Debug)]
 pub(super) struct Model<'a> {
     pub(super) outcomes: &'a Outcomes,
@@ -140,7 +140,7 @@ impl<'a> Model<'a> {
     }
 }
 
-/// What a read promises of one series.
+/// What a read has to show of one series.
 #[derive(Debug)]
 pub(super) struct View<'r> {
     /// Every replica that was read.
@@ -158,7 +158,7 @@ impl View<'_> {
         self.shards.iter().filter(may_have)
     }
 
-    /// Why the batch's samples of the series must be seen.
+    /// Returns why the read must see the batch's samples of the series, or `None` if it needn't.
     fn why(&self, known: &BatchOutcome) -> Option<Why> {
         let acked_us = known.acked_us?;
         if self.all_were(known, |commit, read| commit.all_at <= read.before) {
@@ -168,13 +168,14 @@ impl View<'_> {
         is_promised.then_some(Why::Level)
     }
 
-    /// Whether the batch's samples of the series were committed after what was read.
+    /// Whether the batch's samples of the series were committed after the log index of the read, so that the read must
+    /// not see them.
     pub(super) fn hides(&self, known: &BatchOutcome) -> bool {
         self.all_were(known, |commit, read| commit.none_before > read.after)
     }
 
-    /// Whether `holds` is true wherever the series may be: for every commit of the batch that may have the series,
-    /// paired with every replica of that shard which was read.
+    /// Whether `holds` is true for each pair of a commit that may contain the series and a replica of that commit's
+    /// shard that was read. Returns `false` if there is no such commit, or if a commit's shard wasn't read.
     fn all_were(&self, known: &BatchOutcome, holds: impl Fn(&Commit, &ShardRead) -> bool) -> bool {
         let may_have = |commit: &&Commit| self.own.is_none_or(|own| own == commit.shard);
         let mut commits = known.commits.iter().filter(may_have).peekable();

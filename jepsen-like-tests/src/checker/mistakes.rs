@@ -51,7 +51,7 @@ impl Span {
 pub struct Allowance {
     /// Writes that Raft can't protect. They may be lost if a node reports it.
     pub if_reported: Option<Span>,
-    /// Writes of which no disk has a trace, so that no node can miss them.
+    /// Writes that left no trace on any disk, so that no node can notice their loss.
     pub unknowable: Option<Span>,
     /// Whether a node has to report the mistake even if no sample is missing.
     pub needs_report: bool,
@@ -141,9 +141,9 @@ impl fmt::Display for Breach {
 pub struct Aftermath {
     /// The violations. A sample counts once for each rule.
     pub breaches: Vec<Breach>,
-    /// Acknowledged samples that are gone, as a node reported.
+    /// The number of acknowledged samples that are lost, and whose loss a node has reported.
     pub lost_reported: u64,
-    /// Acknowledged samples that are gone where no node can know it.
+    /// The number of acknowledged samples that are lost, and whose loss no node can notice.
     pub lost_unknowable: u64,
 }
 
@@ -193,7 +193,8 @@ pub fn check_mistake(
     aftermath
 }
 
-/// Checks that a sample which a response shows was sent to its series, and is in every response since it was committed.
+/// Checks a sample that a response shows. It must have been sent to its series, and every reading that began after its
+/// commit must have it.
 fn check_shown(outcomes: &Outcomes, readings: &[Reading], entry: Entry, first: &Reading) -> Option<Breach> {
     let Some(known) = find(outcomes, entry.series, entry.timestamp_ms, entry.bits) else {
         return Some(Breach::WrongSeries {

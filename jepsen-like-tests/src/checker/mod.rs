@@ -120,7 +120,8 @@ fn check_content(history: &[Operation], outcomes: &Outcomes, seen: &SeenSamples)
     verdict
 }
 
-/// What was read back after the last write: all writers' series of each node and level.
+/// Returns what was read back after the last write, grouped by node and read level. Each group has the series of all
+/// writers.
 fn readings(history: &[Operation]) -> Vec<Vec<&Found>> {
     let mut readings: Vec<Vec<&Found>> = Vec::new();
     let mut newest: Option<(u64, Option<Level>)> = None;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Violation;
 
-/// A request that a node sent before it was killed may be read this much later.
+/// The receiver may read a request up to this long after the node that sent it was killed.
 const READ_LATER_MS: i64 = 2_000;
 
 /// The beginning or the end of an alert.

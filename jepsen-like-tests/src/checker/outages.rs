@@ -1,7 +1,8 @@
 //! Checks that writes, and queries of locally stored time ranges, keep working while the store is unavailable.
 //!
 //! A single request may time out on a busy machine. So a failed request is a violation only if its error names the
-//! store, and a stalled service only if it acknowledges nothing for as long as any request may take.
+//! store. A stalled service is a violation only if it acknowledges nothing for the longest time that a request may
+//! take.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -14,8 +14,8 @@ pub struct Placement {
 }
 
 impl Placement {
-    /// Returns the placement that a history shows, and the contradictions in it. Nothing is concluded from reads across
-    /// several epochs, because they don't say which epoch they saw.
+    /// Returns the placement that a history shows, and the contradictions in it. If the history has several ring
+    /// epochs, reads are ignored, because they don't say which epoch they saw.
     pub fn of(history: &[Operation]) -> (Placement, Vec<Violation>) {
         let mut owners: HashMap<(SeriesId, u64), u32> = HashMap::new();
         let mut epochs: BTreeSet<u64> = BTreeSet::new();

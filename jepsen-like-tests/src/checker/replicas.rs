@@ -43,7 +43,8 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
     for sum in all.filter(|sum| !Signal::all_groups().contains(&sum.shard)) {
         copy.insert(sum.shard, sum);
     }
-    // A checksum doesn't read the archive, so it can't count what reads return.
+    // Checksums don't cover the archive. If the cluster may have archived data, their counts can't be compared with
+    // what reads return.
     if !history
         .iter()
         .any(|operation| operation.action.is_local_retention())
@@ -97,7 +98,7 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
     }
     let held_series: u64 = copy.values().map(|sum| sum.series).sum();
     let held_samples: u64 = copy.values().map(|sum| sum.samples).sum();
-    // A shard counts a series that ended and came back once for each life, and each life has at least one sample.
+    // A shard counts a series again each time that it ends and comes back. Each such life has at least one sample.
     let max_series = series + kept.map_or(0, |kept| kept.possible_returns());
     (!(series..=max_series).contains(&held_series) || held_samples != samples).then(|| Violation::Owner {
         detail: format!(

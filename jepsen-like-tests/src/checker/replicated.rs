@@ -123,7 +123,7 @@ fn check_groups(survey: &Survey, membership: &MembershipStatus) -> Vec<String> {
             continue;
         };
         let wanted = match id {
-            // The largest odd number that the nodes allow.
+            // The meta group has the largest odd number of voters that the live nodes and the limit allow.
             META_GROUP => live.len().min(MAX_META_VOTERS).saturating_sub(1) | 1,
             _ => survey.replication_factor,
         };

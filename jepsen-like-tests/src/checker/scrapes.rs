@@ -1,16 +1,19 @@
-//! Checks that every cycle of every scraped target is stored once (SCR-1), and that only series that have left their
-//! page end (SCR-2).
+//! Checks that every cycle of every scraped target is stored once (SCR-1), and that a series ends only if the target no
+//! longer exposes it (SCR-2).
 //!
-//! Each page has its number as the value of the series `page`, and of one of the series `turn`. For half of the
-//! targets, consecutive pages have different series `turn`. That reveals two scrapes in one cycle, although only the
-//! first value of a series is stored. The other targets are steady: they keep their series `turn` for many pages, so
-//! their cycles are stored in one write. There, a cycle that mixes two pages has different values in its two series.
+//! A page is one response of a target. It has two series, `page` and one of the `turn` series, and the value of both is
+//! the page's number.
+//!
+//! For half of the targets, consecutive pages have different `turn` series. That reveals two scrapes in one cycle,
+//! although only the first value of a series is stored. The other targets are steady: they keep their `turn` series for
+//! many pages, so their cycles are stored in one write. For these, a cycle that mixes two pages has different values in
+//! its two series.
 
 use std::collections::BTreeMap;
 
 /// The time between two cycles.
 pub const INTERVAL_MS: i64 = 5_000;
-/// How many series `turn` a target has.
+/// How many different `turn` series a target has.
 const TURNS: u64 = 16;
 /// For how many pages a steady target keeps its series.
 const STEADY_PAGES: u64 = 8;
@@ -25,10 +28,10 @@ pub fn is_steady(target: u64) -> bool {
     target % 2 == 1
 }
 
-/// The name of the series `turn` on a page of a target.
+/// Returns the name of the `turn` series on a page of a target.
 pub fn turn_of(target: u64, page: u64) -> String {
     let pages = if is_steady(target) { STEADY_PAGES } else { 1 };
-    // The target's number keeps the steady ones from changing all at once.
+    // The offset by the target's number keeps the steady targets from all changing their series at once.
     format!("turn{}", (page + target / 2) / pages % TURNS)
 }
 

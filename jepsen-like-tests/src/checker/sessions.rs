@@ -43,7 +43,7 @@ pub fn check_sessions(history: &[Operation]) -> Vec<Violation> {
 /// When processes may have been started again.
 #[derive(Debug, Default)]
 struct Starts {
-    /// The time of the newest such event of each node.
+    /// For each node, the latest time at which it may have been restarted.
     newest_us: BTreeMap<u64, u64>,
     newest_for_all_us: Option<u64>,
     /// The faults that are still in effect, with their victims.

@@ -5,8 +5,8 @@ use std::ops::Range;
 use super::Violation;
 use crate::history::{Action, CpuSample, Operation};
 
-/// A window is starved if the nodes have lost this share of it to other work. That is the share of the processors that
-/// one busy thread gets beside four threads of the run. The daemons of an idle machine get far less.
+/// A time window counts as starved if the nodes have lost this share of it to other work. One busy thread gets this
+/// share of the processors when it competes with four threads of the run. The daemons of an idle machine get far less.
 const STARVED_PERCENT: u64 = 20;
 
 /// A time bound that was missed.
@@ -31,8 +31,8 @@ impl Starvation {
         Starvation(samples.collect())
     }
 
-    /// Reports the first overrun that wasn't starved, so that a starved one hides no violation. If all were starved,
-    /// it reports the first as [`Violation::Starved`].
+    /// Reports the first overrun during which the nodes weren't starved, so that an earlier starved overrun can't hide
+    /// a violation. If all overruns were starved, reports the first as [`Violation::Starved`].
     pub(super) fn judge(
         &self,
         rule: &'static str,
@@ -77,8 +77,10 @@ fn describe(percent: u64) -> String {
     )
 }
 
-/// The time that the nodes have lost to other work. It is at most what that work took of each processor, so nodes that
-/// spin and wait for each other lose nothing. It is also at most what they waited, so paused or dead nodes lose nothing.
+/// Returns the time that the nodes have lost to work outside the run.
+///
+/// The result is at most the time that this work took per processor, so nodes that spin and wait for each other lose
+/// nothing. It is also at most the time that the nodes waited, so paused or dead nodes lose nothing.
 fn lost_us(sample: &CpuSample) -> u64 {
     let cpus = sample.cpus.max(1);
     let taken_us = (sample.outside_us + sample.steal_us) / cpus;

@@ -225,7 +225,8 @@ impl WriterChecker<'_> {
                 sent.push(bits);
             }
         }
-        // A sample from no contender has either the same bits again, or bits that nobody sent.
+        // These samples match no batch. Each is a repeat if a batch's sample is there too. Otherwise it was altered or
+        // invented.
         for bits in others {
             let entry = self.entry(series, timestamp_ms, *bits);
             let violation = match (there.is_empty(), sent.first()) {

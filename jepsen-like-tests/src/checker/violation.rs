@@ -9,7 +9,7 @@ use crate::values::Entry;
 pub enum Violation {
     /// An acknowledged sample is gone.
     Lost(Entry),
-    /// A sample is there that nobody sent, or that was refused for good.
+    /// A stored sample was never sent, or was refused permanently.
     Invented(Entry),
     /// A sample has another value than was sent.
     Altered {
@@ -31,7 +31,7 @@ pub enum Violation {
         /// How many samples the batch has.
         samples: u64,
     },
-    /// A series is there that nobody wrote.
+    /// A stored series was never written.
     UnknownSeries(String),
     /// Two leaders committed at one index of a shard.
     TwoTerms {
@@ -46,8 +46,8 @@ pub enum Violation {
     LogWentBack {
         /// The shard.
         shard: u32,
-        /// The term and index of the commit that was acknowledged before the second was sent, or that has the lower
-        /// index.
+        /// The term and index of the first commit. That is the commit that was acknowledged before the second was sent,
+        /// or the one with the lower index.
         first: (u64, u64),
         /// Term and index of the second.
         second: (u64, u64),
@@ -126,7 +126,8 @@ pub enum Violation {
         /// What the later read saw.
         then: u64,
     },
-    /// A read at an applied index lacks a sample that was committed at or before it, or has one committed after.
+    /// A read lacks a sample that was committed at or before its applied index, or has a sample that was committed
+    /// after it.
     Prefix {
         /// The node that responded.
         node: u64,
@@ -175,14 +176,14 @@ pub enum Violation {
     NeverFired(FaultKind),
     /// Nothing was written, or nothing was read: the run proves nothing.
     Idle(&'static str),
-    /// A sample is there that was deleted or had expired.
+    /// A sample is returned although it was deleted or has expired.
     Undeleted {
         /// The node that returned it.
         node: u64,
         /// The sample.
         sample: Sample,
     },
-    /// A sample is gone that neither a deletion nor retention took away.
+    /// A sample is gone although it was neither deleted nor expired.
     Vanished {
         /// The node that lacks it.
         node: u64,

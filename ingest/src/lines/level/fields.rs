@@ -32,8 +32,8 @@ const NAMES: [&str; 18] = [
     "syslog_severity",
     "priority",
 ];
-/// A label or metadata with one of this many first `NAMES` supplies its value as the level, even if it is not a known
-/// level.
+/// The number of names at the start of `NAMES` that accept any value. A label or metadata with such a name supplies its
+/// value as the level if no field has a known level.
 const VERBATIM_NAMES: usize = 3;
 
 /// A field whose name is one of [`NAMES`].

@@ -70,7 +70,8 @@ fn of_redis(text: &[u8]) -> Option<Level> {
     }
 }
 
-/// Returns the offset of the first `=`. One in a header's brackets, as in `[req=7]`, counts only if there is no other.
+/// Returns the offset of the first `=`. If that is inside a header's brackets, as in `[req=7]`, the first `=` after the
+/// brackets is preferred.
 fn first_field(text: &[u8]) -> Option<usize> {
     let first = memchr::memchr(b'=', text)?;
     let bracket = memchr::memrchr2(b'[', b']', &text[..first]);

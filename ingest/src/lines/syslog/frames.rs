@@ -58,7 +58,8 @@ impl Framer {
         input
     }
 
-    /// Ends the current message, if one has begun. What is missing from its length counts as cut.
+    /// Ends the current message, if one has begun. If the message is shorter than its declared length, the missing
+    /// bytes count as cut.
     pub fn finish(&mut self, found: impl FnOnce(&[u8], usize)) {
         let missing = match self.state {
             State::Counted(left) => left,

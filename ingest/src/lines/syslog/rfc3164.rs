@@ -69,7 +69,8 @@ fn host(message: &mut Message<'_>) {
     }
 }
 
-/// Reads a header like `52: router1: 000048: *Mar  1 18:46:11.123 UTC: `, of which only the first colon is certain.
+/// Reads a header like `52: router1: 000048: *Mar  1 18:46:11.123 UTC: `. Any part may be missing, except for one
+/// number with its colon.
 fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
     let mut message = Message::of_text(text);
     let mut has_number = false;

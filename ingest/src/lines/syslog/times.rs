@@ -69,8 +69,8 @@ impl<'a> Times<'a> {
         Some(time.into_guess(has_zone(word), self.earliest_ns(may_be_unset, true)))
     }
 
-    /// Reads the time like `Oct 11 22:14:15` that a text begins with, and returns the rest. It may have a fraction, a year
-    /// in one of three places, and the marks and the zone that Cisco adds.
+    /// Reads a time like `Oct 11 22:14:15` from the start of a text, and also returns the rest of the text. The time
+    /// may have a fraction, a year in one of three positions, and Cisco's leading `*` or `.` and zone.
     pub(super) fn rfc3164<'t>(&self, text: &'t [u8]) -> Option<(Time, &'t [u8])> {
         let unmarked = match text {
             [b'*' | b'.', rest @ ..] => rest,

@@ -57,7 +57,7 @@ pub(super) struct Columns<'a> {
 
 pub(super) enum TimeFormat {
     Seconds,
-    /// A Unix time in a unit of which this many make a millisecond.
+    /// A Unix time in a unit finer than a millisecond. Holds the number of units per millisecond.
     Finer(i64),
     Rfc3339,
     /// Patterns of `strptime`: one for each way to write the zone.

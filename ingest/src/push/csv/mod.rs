@@ -121,7 +121,7 @@ impl<'a> Table<'a> {
         let columns = Columns::parse(format.ok_or_else(|| DecodeError::Unreadable(missing.into()))?)?;
         let first_line = body.split(|byte| matches!(byte, b'\n' | b'\r')).next();
         let given = choice(context, "delimiter", &DELIMITERS)?.or(first_line.and_then(announced_delimiter));
-        // The delimiter is a comma, unless only another character gives the first row its columns.
+        // Use the first delimiter that splits the first row into enough columns. The default is a comma.
         let found_in = |rows: &[u8]| {
             DELIMITERS.iter().find_map(|(_, delimiter)| {
                 let mut row = Row::new(*delimiter);
@@ -160,7 +160,8 @@ impl<'a> Table<'a> {
         Err(what.into())
     }
 
-    /// Whether the row has its time and a value, or the mark of a missing one.
+    /// Whether the row is data: it has a valid time, if the format has one, and a value or a marker for a missing
+    /// value.
     fn is_data(&self) -> bool {
         let cell = |index: &usize| self.row.cell(*index).trim_ascii();
         let mut values = self.columns.metrics.iter().map(|(index, _)| cell(index));

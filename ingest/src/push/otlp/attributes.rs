@@ -33,7 +33,8 @@ pub(super) struct Resource {
 /// The labels that all points of a scope have.
 pub(super) struct Shared {
     all: LabelSet,
-    /// Labels that override the attributes of a point. The other labels are overridden by them.
+    /// The labels that take precedence over a point's attributes. For the other shared labels, the point's attributes
+    /// win.
     fixed: ByName,
 }
 

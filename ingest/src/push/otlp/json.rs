@@ -11,7 +11,7 @@ use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 
 /// How deep arrays and maps in a log record are nested at most. A deeper one is truncated.
 pub(crate) const MAX_LINE_VALUE_DEPTH: usize = 20;
-/// The error for an attribute of a point that is nested deeper than a limit of [`MAX_DEPTH`] messages allows.
+/// The error for a point's attribute whose nesting exceeds [`MAX_DEPTH`] protobuf messages.
 const TOO_DEEP: &str =
     "an attribute is nested too deeply: JSON takes 8 levels of maps; flatten it, or send protobuf";
 const SEVERITY_PREFIX: &str = "SEVERITY_NUMBER_";
@@ -218,7 +218,7 @@ pub(super) fn metrics_to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u
 }
 
 /// Converts a request with spans to protobuf. The result may take `max_bytes` or as much as the body, whichever is
-/// more. `limit` is what errors call that limit.
+/// more. `limit` is the name of that limit in error messages.
 pub(crate) fn spans_to_protobuf(
     body: &[u8],
     max_bytes: usize,
@@ -263,7 +263,8 @@ struct Writer {
 
 impl Writer {
     fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), PushError> {
-        // The decoders of spans and lines truncate a value above these depths, so they never read what is left out here.
+        // The decoders of spans and lines truncate values before they reach these depths, so they never read what is
+        // left out here.
         match self.request {
             Request if depth == MAX_DEPTH => return Err(TOO_DEEP.into()),
             TraceRequest if depth == MAX_DEPTH => return Ok(()),

@@ -39,7 +39,7 @@ pub struct Translation {
     pub without_suffixes: bool,
     /// Resource attributes that every series gets.
     pub promote: Vec<String>,
-    /// All resource attributes are promoted but those in `ignore`.
+    /// All resource attributes are promoted, except those in `ignore`.
     pub promote_all: bool,
     /// See `promote_all`.
     pub ignore: Vec<String>,

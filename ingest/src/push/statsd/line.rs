@@ -29,7 +29,7 @@ pub(super) struct Line<'a> {
     pub(super) parts: SmallVec<ValueGroup<'a>, 1>,
 }
 
-/// Values with one type and rate. `a:1|c:20:30|ms|@0.5` has two parts.
+/// Values that share a type and a rate. `a:1|c:20:30|ms|@0.5` has two groups.
 pub(super) struct ValueGroup<'a> {
     pub(super) kind: Kind,
     /// The number of events that each value stands for.
@@ -78,7 +78,8 @@ impl<'a> Line<'a> {
         if waiting.is_some() {
             return Err(MALFORMED);
         }
-        // In `a,host=b:80:1|c`, 80 is a port. Only timers come with both such tags and several values.
+        // In `a,host=b:80:1|c`, 80 is a port and not a value. Only timers can have both tags in the name and several
+        // values.
         if has_tags_in_name && parts[0].kind != Kind::Timer && parts[0].values.contains(&b':') {
             return Err("a tag in the name can't have a colon");
         }

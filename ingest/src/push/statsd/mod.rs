@@ -149,8 +149,9 @@ impl Gathered {
         Ok(())
     }
 
-    /// Takes out what has been aggregated, for [`fill`]. Series stay for the next flush, gauges with their value and
-    /// the others empty, unless their last line arrived before `forget_before_ms` or stated a time.
+    /// Takes out what has been aggregated, for [`fill`]. A series is then forgotten if its last line arrived before
+    /// `forget_before_ms` or stated a time. The others stay for the next flush: gauges keep their value, and the other
+    /// types are reset.
     pub fn flush(&mut self, forget_before_ms: i64) -> Vec<Series> {
         let taken = self.series.values_mut().map(|series| Series {
             identity: series.identity.clone(),
@@ -202,7 +203,8 @@ impl Series {
         let now_ms = sink.context.now_ms;
         let time_ms = match (self.time_ms, &self.state) {
             (None, _) => now_ms,
-            // Equal deltas at one time count as a resend. So the millisecond differs by node and by flush.
+            // Equal deltas with the same timestamp count as a resend. To avoid that, add an offset of less than a
+            // second that differs by node and by flush.
             (Some(time_ms), State::Counter(_) | State::Timer(_)) => {
                 time_ms.saturating_add((now_ms % 1_000 + now_ms / 1_000).rem_euclid(1_000))
             }

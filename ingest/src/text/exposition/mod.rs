@@ -56,7 +56,7 @@ pub enum ExpositionValue<'a> {
 /// A sample of a body.
 #[derive(Debug, Clone, Copy)]
 pub struct ExpositionSample<'a> {
-    /// Name and labels as in the text format. Not checked before [`ExpositionSample::labels`].
+    /// The name and labels, as in the text format. They are validated only by [`ExpositionSample::labels`].
     pub series: &'a str,
     /// The value.
     pub value: ExpositionValue<'a>,

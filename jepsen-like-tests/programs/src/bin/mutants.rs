@@ -1,5 +1,5 @@
-//! `make mutants`: runs every planted bug and prints which checker caught it and after how long. Ends with 1 when
-//! one is missed, is caught by another checker than the one meant for it, or when a clean cluster raises an alarm.
+//! `make mutants`: runs every planted bug, and prints which checker caught it and how long that took. Exits with 1 if a
+//! bug is missed or is caught by the wrong checker, or if a cluster without a bug fails a check.
 
 use std::cell::Cell;
 use std::path::Path;
@@ -173,7 +173,7 @@ async fn simulate(bugs: &[&Simulated], program: &Path, tests: &MutantTests) -> u
     wrong
 }
 
-/// Runs bugs through an operator's mistakes; returns how many runs were wrong.
+/// Runs the bugs that need a scenario with an operator's mistakes. Returns how many runs were wrong.
 async fn run_operated(arguments: &Arguments, program: &Path) -> u64 {
     two_at_once(&arguments.operated, async |bug| {
         let (name, scenario, expected) = bug;
@@ -189,7 +189,7 @@ async fn run_operated(arguments: &Arguments, program: &Path) -> u64 {
     .await
 }
 
-/// Runs bugs through their tests; returns how many runs were wrong.
+/// Runs the tests that have to catch the given bugs. Returns how many runs were wrong.
 async fn run_tests(bugs: &[&Tested], tests: &MutantTests, program: &Path) -> u64 {
     two_at_once(bugs, async |bug| {
         let (name, _, test) = bug;
@@ -201,8 +201,8 @@ async fn run_tests(bugs: &[&Tested], tests: &MutantTests, program: &Path) -> u64
     .await
 }
 
-/// Runs two bugs at a time, and adds up what `run` returns for each. This is meant for bugs without a time limit, whose
-/// tests and scenarios also run side by side when no bug is planted.
+/// Runs two bugs at a time, and adds up what `run` returns for each. Use it only for bugs without a time limit. Their
+/// tests and scenarios also run in parallel when no bug is planted.
 async fn two_at_once<Bug>(bugs: &[&Bug], run: impl AsyncFn(&Bug) -> u64) -> u64 {
     let next = Cell::new(0);
     let lane = async || {
@@ -281,7 +281,8 @@ fn check_clean(name: &str, trial: &Result<Trial>) -> u64 {
     u64::from(alarm.is_some())
 }
 
-/// Prints a line with the first of `words`, or with the second if `why` names a failure.
+/// Prints the result of a trial. `words` has the word for success and the word for failure. `why` is the reason of a
+/// failure.
 fn print(name: &str, place: &str, trial: &Result<Trial>, words: (&str, &str), why: Option<&str>) {
     let word = why.map_or(words.0, |_| words.1);
     match trial {

@@ -36,7 +36,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 const BURST: Duration = Duration::from_millis(1_300);
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 
-/// Plays the case on a running group, and heals its trouble.
+/// Injects the case's network trouble into a running group, checks availability, and heals the trouble.
 pub(crate) async fn play(world: &Arc<World>, case: &Case) {
     let agents = agent::start(world, case);
     R::sleep(WORKS_WITHIN).await;
@@ -57,7 +57,7 @@ pub(crate) async fn play(world: &Arc<World>, case: &Case) {
         _ => Duration::from_secs(20),
     };
     let until = R::now() + lasts;
-    // A group that is busy all the time would need no heartbeats.
+    // The clients stop after at most 15 s. A group that is always busy needs no heartbeats, so those would go untested.
     let busy_until = until.min(R::now() + Duration::from_secs(15));
     let work = |client| R::spawn(Worker::new(world.clone(), client).work(busy_until));
     let clients: Vec<_> = world.plan.clients.clone().into_iter().map(work).collect();
@@ -247,7 +247,7 @@ fn stale_leader(world: &World, case: &Case) -> Option<Address> {
         .find(|node| *node != leader && calls_all(*node) && leads(*node))
 }
 
-/// The checker of a broken rule, and the details.
+/// A violation: the name of the checker, and the details.
 type Broken = (&'static str, String);
 
 async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration) -> Result<(), Broken> {
@@ -279,7 +279,7 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
             }));
         }
         let served: BTreeSet<Address> = join_all(requests).await.into_iter().flatten().flatten().collect();
-        // A WAN is no fault, so it gets no time to recover.
+        // Latency between regions is not a fault, so the group gets no time to recover from it.
         if at < WORKS_WITHIN && case.trouble != Trouble::Regions {
             R::sleep(PAUSE.min(WORKS_WITHIN - at)).await;
             continue;
@@ -308,8 +308,8 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
         let later_terms = match case.trouble {
             _ if fate == Some(Fate::Stays) => 0,
             Trouble::Flapping(_) => u64::MAX,
-            // The leader that ended the outage may still hand over to a better one. That one in turn hands over to the
-            // preferred node if the preferred node's links are as good.
+            // The leader that ended the outage may still hand over to a better voter. That voter in turn hands over to
+            // the preferred node, if the preferred node's links are equally good.
             Trouble::Lost(_) | Trouble::Refused(_) => 1 + u64::from(has_returned),
             _ => 0,
         };

@@ -1,4 +1,5 @@
-//! STO-6 and STO-23: where the samples of each tenant begin, and what a change of a retention does.
+//! STO-6 and STO-23: the retention cut of each tenant, which is its oldest valid time, and how a change of retention
+//! moves the cut.
 
 use quorate_storage::RETENTION_GRACE_MS;
 
@@ -75,8 +76,8 @@ impl Model {
         }
     }
 
-    /// Applies the retention of the current limits, and those of tenants. Where a cut moves back, what had expired is
-    /// deleted.
+    /// Applies the retention in the current limits, and the per-tenant retentions in `own_ms`. If a cut moves back, the
+    /// samples that had already expired are deleted, so that they don't reappear.
     pub(super) fn change_cuts(&mut self, index: u64, own_ms: &[Option<u64>]) {
         let before: Vec<i64> = (0..own_ms.len()).map(|tenant| self.gone_ms(tenant)).collect();
         let now_ms = self.now_ms;
@@ -99,7 +100,7 @@ impl Model {
         }
     }
 
-    /// The retention that each tenant has of its own.
+    /// Returns the per-tenant retentions.
     pub(super) fn own_retentions(&self) -> Vec<Option<u64>> {
         self.tenants
             .iter()

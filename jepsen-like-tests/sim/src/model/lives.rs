@@ -10,14 +10,14 @@ use super::{Live, Model, Share, span_of};
 use crate::content::{Named, Part};
 use crate::series::{Series, tenant_of};
 
-/// What has happened since series last ended.
+/// What has happened since the last time that inactive series were ended.
 #[derive(Debug, Default)]
 pub(super) struct SinceEnding {
-    /// The activity span that the log's time was in when series last ended.
+    /// The activity span of the log's time at that point.
     span: Option<i64>,
-    /// How many ids had been assigned when series last ended.
+    /// How many ids had been assigned at that point.
     ids: usize,
-    /// The spans before the current ones in which series became active.
+    /// The older activity spans that were written to since then. These spans no longer count for the limits.
     written: BTreeSet<i64>,
 }
 

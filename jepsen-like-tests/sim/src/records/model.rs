@@ -33,7 +33,7 @@ pub struct RecordModel {
     remembered: VecDeque<(Option<Part>, i64)>,
     /// The checkpoints, by the index of the entry that set each.
     checkpoints: BTreeMap<u64, Checkpoint>,
-    /// The steps of span metrics that were counted, by the index after which each begins.
+    /// The steps of span metrics that were counted, keyed by the log index after which the step begins.
     steps: BTreeMap<u64, Checkpoint>,
     /// Whether a part that is sent again after a deletion still counts as a repeat.
     pub deletions_keep_parts: bool,

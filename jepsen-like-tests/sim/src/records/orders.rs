@@ -85,8 +85,8 @@ impl RecordOrder {
         }
     }
 
-    /// Returns a random command of an operator: a deletion, a step back of the log's time, or a watermark that `store`
-    /// computes for a disk limit or for records that arrived before `expired_ms`.
+    /// Returns a random operator command: a deletion, a step back of the log's time, or a watermark. `store` computes
+    /// the watermark, either for a disk limit or to expire the records that arrived before `expired_ms`.
     pub fn of_operator(random: &mut Random, store: Option<&Store>, expired_ms: i64) -> RecordOrder {
         let tenant = random.permille(600).then(|| *random.pick(&TENANTS));
         let watermark = match random.below(10) {

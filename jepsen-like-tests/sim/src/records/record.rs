@@ -9,7 +9,7 @@ use quorate_records::{Result, Signal, Store, TableBuilder};
 
 use crate::random::Random;
 
-/// The tenants. Nothing of the last tenant is deleted, so the group never forgets that tenant's recent parts.
+/// The tenants. No deletion applies to the last tenant, so the group never forgets that tenant's recent parts.
 pub const TENANTS: [&str; 3] = ["a", "b", "c"];
 const NAMES: [&str; 3] = ["get", "put", "scan"];
 pub(super) const SHADES: u64 = 5;
@@ -61,7 +61,8 @@ pub(super) fn time_ns_of(number: u64) -> u64 {
     2 * (number % SLOTS) + 1
 }
 
-/// Returns a record's shade. Some records have none, and only a negated choice selects them.
+/// Returns a record's shade, which is the value that a `Choice` filters on. Some records have none, and only a negated
+/// choice selects them.
 pub(super) fn shade_of(number: u64) -> Option<u64> {
     (!number.is_multiple_of(7)).then_some(number % SHADES)
 }

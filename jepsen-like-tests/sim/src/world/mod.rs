@@ -71,14 +71,14 @@ pub struct Counts {
     pub others: u64,
 }
 
-/// What a node has of the group.
+/// The state of a node's replica of the group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tenure {
     /// The node has no replica, so it runs no process.
     Empty,
     /// A replica that takes part in the group.
     Member,
-    /// What is left of a replica that has left the group.
+    /// The replica has left the group, and its data is being erased.
     Erasing,
 }
 
@@ -409,7 +409,8 @@ impl World {
         self.with_node(node, |state| state.db = Some(db));
     }
 
-    /// Handles the end of a node's process. What its disk keeps is decided before anything of the process is dropped.
+    /// Handles the end of a node's process. It decides which data survives on the disk before any destructor of the
+    /// process runs.
     fn died(self: &Arc<Self>, node: Address, death: Death) -> Box<dyn Any + Send> {
         let (process, db, disk, down, may_abort) = self.with_node(node, |state| {
             let process = std::mem::replace(&mut state.process, Process::Down);

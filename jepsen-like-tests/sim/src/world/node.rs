@@ -291,7 +291,7 @@ fn select(
         if columns.is_empty() {
             continue;
         }
-        // A series that nobody wrote shows as invented.
+        // A series that nobody wrote gets an invalid number, so that the observer reports it as invented.
         let series = world.catalogue.find(tenant, &selected.labels).unwrap_or(u32::MAX);
         let samples = columns.iter().enumerate().map(|(at, (t, number))| {
             let histogram = columns.histogram(at).map(|histogram| &**histogram);
@@ -303,7 +303,7 @@ fn select(
     Ok(())
 }
 
-/// The number of flushes, counted by their index, between two compactions of all flushed data.
+/// A flush is followed by a compaction of all flushed data if its log index is a multiple of this.
 const FLUSHES_PER_COMPACTION: u64 = 3;
 
 /// Flushes from time to time and purges the log, until the process ends.

@@ -42,7 +42,7 @@ fn applied(store: &Store) -> u64 {
     store.applied().map_or(0, |position| position.index)
 }
 
-/// Runs a check of a store, which gets the model and the store's index, and reports what it finds.
+/// Calls `check` with the model and the store's applied index, and reports a violation if it returns one.
 pub fn verify(
     world: &World,
     node: Address,
@@ -111,7 +111,7 @@ pub fn flush(world: &World, node: Address, store: &Store) -> Result<Option<u64>,
 
 /// Takes a step of compaction from time to time, until the process ends.
 pub async fn compactions(world: Weak<World>, node: Address, store: Arc<Store>, mut random: Random) {
-    // Where compactions are rare, deletions stay pending, and a snapshot that is sent again has the same files.
+    // Some nodes compact rarely. Their deletions stay pending, and a snapshot that they send again has the same files.
     let max_pause_ms = *random.pick(&[500, 4_000]);
     loop {
         R::sleep(Duration::from_millis(random.between(10, max_pause_ms))).await;

@@ -63,7 +63,7 @@ impl World {
 }
 
 impl Syncs {
-    /// Counts a sync, and returns the crash that comes before it.
+    /// Counts a sync, and returns the crash that is due before this sync, if any.
     fn take_due(&mut self) -> Option<(Address, SyncCrash)> {
         let (node, work) = self.working?;
         let at = self.armed.iter().position(|crash| crash.work == work)?;

@@ -44,7 +44,8 @@ fn erase(start: i64, end: i64) -> Order {
     })
 }
 
-/// A replica that applied these commands, each at its time after [`NOW`].
+/// Returns an observer that has seen a replica apply these commands. Each command has its time as an offset from
+/// [`NOW`].
 fn applied(orders: &[(i64, Order)]) -> Observer {
     let mut observer = Observer::default();
     observer.stands(1, None);

@@ -55,7 +55,7 @@ impl Links<'_> {
         !self.0.iter().any(breaks) && self.round_trip_ms(link) <= MAX_ROUND_TRIP_MS
     }
 
-    /// The voters that belong to a majority in which each can dial each other.
+    /// Returns the voters that belong to a majority whose members can all dial each other.
     pub(super) fn connected_majority(self, voters: &[u64]) -> BTreeSet<u64> {
         let subset = |bits: u32| -> Vec<u64> {
             let chosen = voters.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
@@ -70,8 +70,8 @@ impl Links<'_> {
         majorities.filter(is_connected).flatten().collect()
     }
 
-    /// Whether the only impairments are cuts and slow look-ups, and each node can dial each other one directly or
-    /// through a third.
+    /// Whether the only impairments are cuts and slow look-ups, and every node can dial every other node, either
+    /// directly or through a third node.
     pub(super) fn can_relay_all(self, nodes: &[u64]) -> bool {
         let is_cut = |impairment: &Impairment| {
             matches!(

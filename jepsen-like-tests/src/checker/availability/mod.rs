@@ -137,7 +137,8 @@ struct Observed<'a> {
     voters: &'a [Vec<u64>],
     polls: BTreeMap<u64, Vec<Poll<'a>>>,
     requests: BTreeMap<(u64, Service), Vec<Request<'a>>>,
-    /// For each task, the time at which each result was seen and the time at which it was due, sorted by the first.
+    /// The results of each task, as pairs of the time at which the result was seen and the time at which it was due.
+    /// They are sorted by the time at which they were seen.
     progress: BTreeMap<Task, Vec<(u64, u64)>>,
 }
 
@@ -304,15 +305,16 @@ impl Check<'_> {
             seconds(end - start),
             request.error.unwrap_or("success")
         );
-        // A request that fails at once does so because of what happened before it was sent.
+        // The window that is checked for starvation lasts `max_us`. For a request that fails at once, it lies before
+        // the request, because that is where the cause is.
         let breach_us = end.min(start + max_us);
         self.overrun(start, breach_us.saturating_sub(max_us)..breach_us, &what)
         });
         self.starvation.judge("ready_but_failing", overruns)
     }
 
-    /// Checks that a command that is in flight when the recovery period ends finishes as soon as a command that begins
-    /// then would have to.
+    /// Checks the commands that are in flight when the recovery period ends. They have the same deadline as a command
+    /// that begins at that moment.
     fn commands_end(&self, node: u64) -> Option<Violation> {
         let recovered_us = self.checked_us.start;
         let due_us = recovered_us + self.max_delay_us(Some(node));
@@ -363,7 +365,7 @@ impl Check<'_> {
         let overruns = uncovered.into_iter().map(|(node, poll)| {
             let reason = poll.error.unwrap_or_default();
             let what = format!("none of the nodes {nodes:?} was ready; node {node}: {reason}");
-            // A cluster has the time of recovery to become ready again.
+            // A cluster may take the recovery period to become ready again.
             self.overrun(
                 poll.time_us,
                 poll.time_us.saturating_sub(RECOVERY_US)..poll.time_us,
@@ -405,8 +407,8 @@ impl Check<'_> {
     }
 }
 
-/// Returns the start of each stall of a task. After a stall, the check restarts as it does after the recovery period.
-/// So a task that stays behind once the machine is no longer starved has another stall.
+/// Returns the start of each stall of a task. After a stall, the check starts over as it does after the recovery
+/// period. So if a task is still behind once the machine is no longer starved, that counts as another stall.
 fn stalls(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> impl Iterator<Item = u64> {
     let next = move |since_us: &u64| stalled_since(progress, &(since_us + max_us..checked_us.end), max_us);
     std::iter::successors(stalled_since(progress, checked_us, max_us), next)
@@ -415,8 +417,8 @@ fn stalls(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> impl
 /// Returns the time up to which a task had done its work, if it then fell behind by more than `max_us`. `progress` is
 /// as in [`Observed`].
 fn stalled_since(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> Option<u64> {
-    // No progress is required while the cluster may still recover. But afterwards a rule first evaluates the ticks that
-    // it has missed, in order.
+    // No progress is required while the cluster may still recover. Afterwards, a recording rule first evaluates the
+    // ticks that it has missed, in order, so working off that backlog counts as progress.
     let (before, after) =
         progress.split_at(progress.partition_point(|(seen_us, _)| *seen_us <= checked_us.start));
     let backlog_from_us = before.iter().map(|(_, due_us)| *due_us).max();

@@ -187,7 +187,7 @@ fn a_cluster_that_recovers_within_ten_seconds_passes() {
 #[test]
 fn a_ready_node_has_to_serve_every_kind_of_request() {
     for service in SERVICES {
-        // These are the first second that counts, a relapse, and a failure after the healing.
+        // The failures are in the first second that is checked, later during the fault, and after the fault is healed.
         for seconds in [0..11, 25..26, 45..46] {
             let run = isolated().failing(&[1], service, seconds.clone());
             assert_eq!(run.broken(), ["ready_but_failing"], "{service:?} {seconds:?}");

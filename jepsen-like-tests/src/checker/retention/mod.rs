@@ -106,8 +106,8 @@ impl Reading<'_> {
         self.orders.written.iter().filter_map(is_missing)
     }
 
-    /// Whether the read has another value at this timestamp, which may have been archived before this write. An import is not
-    /// compared with the archive, so it is acknowledged, and the earlier sample stays.
+    /// Whether the read has another value at the sample's timestamp that may have been archived before this write. An
+    /// import is not compared with the archive, so the write is acknowledged although the earlier sample wins.
     fn yields_to_archived(&self, sample: Sample, written: Time, found: &BTreeSet<&Sample>) -> bool {
         let [lowest, highest] = [0, u64::MAX].map(|bits| Sample { bits, ..sample });
         let rivals = found.range::<Sample, _>(lowest..=highest);
@@ -130,8 +130,8 @@ impl Reading<'_> {
         };
         let retention_ms = match (tenant, extent) {
             (KEPT, _) => MIN_RETENTION_MS,
-            // Every shortened retention was raised again before the final read, and this tenant never makes a
-            // shortening final.
+            // Every shortened retention was raised again before the final read, and this tenant never makes a shorter
+            // retention permanent.
             (ARCHIVE, Extent::All) => return true,
             _ => MIN_MONTHS_RETENTION_MS,
         };

@@ -76,7 +76,8 @@ impl<'a> Orders<'a> {
         taking.map(|(_, time)| *time)
     }
 
-    /// Whether a deletion had certainly removed the sample that the write `written` stored, before the moment `by_us`.
+    /// Whether a deletion had certainly removed the sample before `by_us`. `written` is the time of the write that
+    /// stored the sample.
     pub(super) fn is_deleted(&self, sample: Sample, written: Time, by_us: u64) -> bool {
         self.taking(sample)
             .any(|deleted| deleted.is_acked_by(by_us) && written.is_settled_by(deleted.began_us))

@@ -15,7 +15,8 @@ use crate::session;
 use crate::step::{Build, Step};
 use crate::table::{Row, Status};
 
-/// The usual number of steps that run at once. Most steps wait for half of their time, and the tier is set for two cores.
+/// The default number of steps that run at once. It is chosen for two cores, because most steps spend half of their
+/// time waiting.
 pub(crate) const LANES: NonZeroUsize = NonZeroUsize::new(3).expect("three is not zero");
 
 /// One invocation of the long tier.
@@ -161,7 +162,7 @@ impl<'a> Runner<'a> {
         log
     }
 
-    /// Records an attempt. The row that it returns shows this attempt alone.
+    /// Records an attempt, and returns a table row that shows only this attempt.
     fn record(&mut self, step: &Step, mut attempt: Attempt) -> Result<Row> {
         let is_unchanged = (self.is_unchanged)();
         // If the checkout has changed, the step may have compiled the change, so its pass doesn't count. A failure is

@@ -19,17 +19,18 @@ pub(crate) enum Build {
     MutantTests,
 }
 
-/// What a step does to the machine, which decides the steps that may run beside it.
+/// How a step uses the machine. This decides which other steps may run at the same time.
 ///
-/// Steps begin in this order. The first kinds run one at a time, and would leave a lane empty if they came last.
+/// Steps begin in the order of these variants. Steps of the first two kinds can't run beside others of their kind, so
+/// they would leave a lane idle if they came last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     /// The step installs packages, which two steps can't do at once. It may create mount namespaces too.
     Installing,
     /// The step keeps all cores busy, so nothing is gained by running two such steps at once.
     Computing,
-    /// The step creates mount namespaces. Those would hold copies of a testbed's mounts, which would keep its disks
-    /// from losing power.
+    /// The step creates mount namespaces. A namespace would hold copies of a running testbed's mounts, and that would
+    /// prevent power cuts of the testbed's disks.
     Namespaces,
     /// The step needs about one core, and nothing else.
     Plain,

@@ -1,4 +1,4 @@
-//! Tests of the runner with small real commands, and of the steps that the tier makes of a list of tests.
+//! Tests the runner with small real commands, and tests how the tier turns a list of tests into steps.
 //!
 //! A step without a kind runs alone, so such steps run in the order in which they are given.
 
@@ -82,7 +82,8 @@ fn a_failure_shows_its_log_and_later_steps_run() {
 fn a_free_lane_takes_the_first_step_that_may_run_beside_the_other() {
     let dir = tempdir().unwrap();
     let of_kind = |kind, name, text| script(name, dir.path(), text).of_kind(kind);
-    // The first step can only end if the third one runs beside it. The others fail unless it has ended.
+    // The first step can only end if the third one runs beside it. The second and the fourth fail unless the first has
+    // ended.
     let steps = [
         of_kind(
             Kind::Computing,

@@ -37,7 +37,8 @@ const SIMULATION_TEST: &str = "seeds::no_seed_breaks_a_rule";
 /// A test that gets its own step, because it takes as long as a whole step of other tests.
 const RECOVERIES_TEST: &str = "recovery::no_sequence_on_real_processes_loses_data";
 
-/// A test that plays every kind of fault of a mix, and asserts more than `jepsen` does. It runs in place of that program.
+/// A test that runs instead of the program `jepsen` for one mix. It injects every kind of fault of the mix, and asserts
+/// more than `jepsen` does.
 struct MixTest {
     mix: &'static str,
     test: &'static str,
@@ -219,7 +220,8 @@ impl Tier {
         if !has_crash_points {
             return step.needing(&[Build::Programs]);
         }
-        // `jepsen` looks for the binary with crash points beside the one under test, and QUORATE_BIN has none beside it.
+        // `jepsen` expects the binary with crash points in the directory of the binary under test. The directory of
+        // `QUORATE_BIN` has none, so the built binary is tested instead.
         step.command
             .extend(command(["--binary", &self.program("quorate")]));
         step.needing(&[Build::Programs, Build::Mutants])
@@ -263,8 +265,8 @@ impl Tier {
         let mut steps = Vec::new();
         let mut seen = BTreeSet::new();
         for mut bugs in places {
-            // `--only` tries a bug in every place that lists it, so a bug is named only in the steps of the first such
-            // place.
+            // `--only` runs a bug for every list in `places` that has it. So a bug that is in several lists is named
+            // only in the steps of the first one.
             bugs.names.retain(|name| seen.insert(*name));
             for (number, names) in (1..).zip(bugs.names.chunks(bugs.per_step)) {
                 steps.push(
@@ -310,7 +312,7 @@ fn step_of_fault_tests(tests: &[&Test]) -> Step {
     let module = module(tests[0]);
     let kind = match module {
         "availability" | "testbed_wire" => Kind::Exclusive,
-        // A scrape has to be stored within its slot, although its shard changes its leader.
+        // These tests require a scrape to be stored within its cycle, even while its shard changes leaders.
         "membership" | "takeover" => Kind::Exclusive,
         _ => Kind::Testbed,
     };
