@@ -111,7 +111,8 @@ impl Counters {
                 .map(|(thread, ns)| ns.saturating_sub(earlier_ns(thread).unwrap_or(0)))
                 .sum::<u64>()
         });
-        // The rest of the busy time includes processes that were too short-lived to be listed, as a compiler's are.
+        // All other busy time counts as outside the run. It includes processes that were too short-lived to be listed,
+        // such as those of a compiler.
         let busy_ticks = self.machine.busy_ticks.saturating_sub(before.machine.busy_ticks);
         CpuSample {
             since_us: before.time_us,

@@ -115,8 +115,8 @@ pub fn failovers_by_kind(history: &[Operation]) -> BTreeMap<FaultKind, Times> {
         .collect()
 }
 
-/// Counts how often a shard acknowledged nothing for [`STALL_MS`] although its leader stayed. The time of a failover
-/// doesn't show that, because it ends with the first acknowledgement.
+/// Counts how often a shard acknowledged nothing for [`STALL_MS`] although its leader didn't change. Failover times
+/// don't show such stalls, because a failover ends with the first acknowledgement.
 pub fn stalls(history: &[Operation]) -> usize {
     let acks = Acks::of(history);
     let pairs = acks.0.values().flat_map(|acks| acks.array_windows());
@@ -221,7 +221,7 @@ pub fn query_failovers(history: &[Operation], level: Level, nodes: &[u64]) -> Ti
     Times::new(times)
 }
 
-/// A query without a response at a node that was alive.
+/// A query that failed although its node was alive.
 #[derive(Debug, Clone, PartialEq)]
 pub struct QueryFailure {
     /// The node asked.
@@ -232,8 +232,8 @@ pub struct QueryFailure {
     pub error: String,
 }
 
-/// Returns how many queries of `level` were sent to nodes that were neither killed nor just restarted, and those of
-/// them that failed.
+/// Returns the number of queries of `level` that were sent to live nodes, and the failures among them. Nodes that were
+/// killed or just restarted don't count as live.
 pub fn query_failures(history: &[Operation], level: Level) -> (u64, Vec<QueryFailure>) {
     let is_fault =
         |operation: &&Operation| matches!(operation.action, Action::Kill { .. } | Action::Restart { .. });

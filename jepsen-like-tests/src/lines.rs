@@ -1,7 +1,8 @@
-//! The log lines that tests send. Each [trace](crate::spans) has a line for each of its spans, with its id in the text, and
-//! they are sent in the same requests.
+//! The log lines that tests send. Each [trace](crate::spans) has one line for each of its spans. The text of a line
+//! contains the trace id, and lines are divided into requests in the same way as spans.
 //!
-//! All lines are decades old, and those of a request share their time. Some are equal, within a request or in several.
+//! All lines are decades old, and the lines of one request have the same time. Some lines are equal, within a request
+//! or across several.
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
@@ -16,9 +17,9 @@ use crate::spans::{RequestKey, SPANS, TraceKey, part_of, spans_of};
 pub const GROUPS: RangeInclusive<u32> = 0x2_0040..=0x2_0042;
 /// The route of Loki's push.
 pub const PUSH: &str = "/loki/api/v1/push";
-/// The position in a round of the trace whose lines are equal within each request.
+/// The trace at this position of each round has lines that are equal within each request.
 pub const PAIRED: u8 = 2;
-/// The position in a round of the trace whose lines are all equal. That trace has a stream of its own, so that a Raft
+/// The trace at this position of each round has lines that are all equal. It has a stream of its own, so that a Raft
 /// group often gets the same lines from several requests, and nothing else.
 pub const SHARED: u8 = 3;
 const FIRST_ROUND_S: u64 = 1_000_000_000;

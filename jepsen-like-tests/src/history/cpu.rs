@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The use of the processors that a run may use, from `since_us` until the sample was recorded. Times are summed over
-/// the processors.
+/// The CPU usage from `since_us` until the sample was recorded. It covers the processors that the run may use, and
+/// times are summed over them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CpuSample {
     /// When the previous sample was taken, since the history's start.
@@ -12,7 +12,8 @@ pub struct CpuSample {
     pub cpus: u64,
     /// The time of the processes that the run has started: the nodes, and tools such as the Kafka brokers.
     pub nodes_us: u64,
-    /// How long the threads of one such process were runnable without a processor, for the one that waited most.
+    /// The time that threads were runnable but had no processor. It is summed over the threads of each such process,
+    /// and this is the largest sum.
     pub waited_us: u64,
     /// The time of processes that are not part of the run. Kernel threads are left out, because they may work for the
     /// run.

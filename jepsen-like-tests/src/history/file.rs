@@ -33,7 +33,8 @@ impl Sink {
         })
     }
 
-    /// Adds an operation. Faults are flushed at once, so that the file has every fault that could make the run die.
+    /// Adds an operation. Faults are flushed at once, so that the file has every fault even if one of them kills the
+    /// run.
     pub(super) fn add(&mut self, operation: &Operation) {
         if self.failure.is_some() {
             return;

@@ -48,7 +48,7 @@ pub struct GroupSum {
     pub samples: u64,
 }
 
-/// Sorts what a node returned of a writer into batches, series by series.
+/// Matches the samples that a node returned for one writer to that writer's batches, series by series.
 #[derive(Debug)]
 pub struct Sorter<'a> {
     outcomes: &'a WriterOutcomes,

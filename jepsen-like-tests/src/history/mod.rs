@@ -1,4 +1,5 @@
-//! What was done to the cluster and its responses, one operation a line, in Jepsen's shape.
+//! The history of a run: what was done to the cluster, and how it responded. Each line is one operation, in a form like
+//! Jepsen's.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, Write};

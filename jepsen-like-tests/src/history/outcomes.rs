@@ -86,7 +86,8 @@ impl Outcomes {
                     known.add_commits(receipts, counts.as_ref());
                 }
             }
-            // The first value at a timestamp wins, so no earlier or later attempt can have stored this batch.
+            // The first value at a timestamp wins. So if all samples were refused because their timestamps are taken,
+            // no earlier or later attempt can have stored this batch.
             known.overruled |= operation.stage == Stage::Fail && counts.as_ref().is_some_and(is_overruled);
         }
         for writer in outcomes.writers.values_mut() {
@@ -224,7 +225,7 @@ impl WriterOutcomes {
 impl BatchOutcome {
     /// Adds the log indexes that an acknowledged attempt reports for each shard.
     fn add_commits(&mut self, receipts: &[Receipt], counts: Option<&Counts>) {
-        // An attempt is known to be the first only if it found no duplicates.
+        // Only an attempt that found no duplicates is known to be the first that stored the samples.
         let is_first = counts.is_some_and(|counts| counts.duplicate == 0);
         let mut own: Vec<Commit> = Vec::with_capacity(receipts.len());
         for receipt in receipts {

@@ -84,8 +84,8 @@ pub enum RecordCall {
     Read(Moment, Vec<FoundTrace>),
     /// The lines of some rounds, read page by page.
     Pages(Moment, Vec<FoundTrace>),
-    /// All lines of [`crate::spans::COUNTED`] that a follower got. It ran from before the first write until after the
-    /// last.
+    /// All lines of [`crate::spans::COUNTED`] that a client received by following new lines. The client ran from before
+    /// the first write until after the last.
     Followed(Vec<FoundTrace>),
     /// A search of spans.
     Search(Moment, SpanSearch),

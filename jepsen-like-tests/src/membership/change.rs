@@ -10,7 +10,7 @@ use quorate_client::{MembershipStatus, SetSettingsRequest};
 use super::machines::{LIMIT, Machines};
 use crate::wait;
 
-/// How long a node is down before its replicas are rebuilt, once a run asks for healing.
+/// How long a node is down before its replicas are rebuilt elsewhere. `Change::Lose` sets this on the cluster.
 const REPLACE_AFTER_MS: u64 = 15_000;
 /// How long all moves of a change may take.
 const MOVES_LIMIT: Duration = Duration::from_secs(600);
@@ -134,7 +134,8 @@ impl Progress {
         for member in &status.members {
             let id = member.id;
             let is_running = machines.is_running(member.id);
-            // Nothing is balanced while a node counts as down, so the lack of moves would say nothing.
+            // The cluster doesn't rebalance while a node counts as down, so having no moves wouldn't prove that it is
+            // done.
             ensure!(
                 member.up == is_running,
                 "node {id} runs: {is_running}; it is up: {}",

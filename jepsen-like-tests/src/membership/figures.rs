@@ -20,7 +20,7 @@ fn shards(status: &MembershipStatus) -> impl Iterator<Item = &GroupPlacement> {
     status.groups.iter().filter(|group| is_shard(group.group))
 }
 
-/// Each shard with each node that has a replica of it, or is getting one.
+/// Returns a pair of shard and node for each replica that a node has or is getting.
 fn held(status: &MembershipStatus) -> BTreeSet<(u32, u64)> {
     let mut held = BTreeSet::new();
     for shard in shards(status) {

@@ -180,7 +180,7 @@ async fn interrupt(
 }
 
 impl Tally {
-    /// Returns a random one of the cases with the fewest kills, at the step `from` or later. Two misses count as one
+    /// Picks a random case among those with the fewest kills, at the step `from` or later. Two misses count as one
     /// kill, so that a step that is too short to be seen doesn't use up all attempts.
     fn rarest(&self, operation: Operation, from: Step, rng: &mut StdRng) -> Option<Case> {
         let mut cases = Vec::new();

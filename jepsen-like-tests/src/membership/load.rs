@@ -77,7 +77,7 @@ pub async fn run(programs: &Programs, options: Options, directory: &Path) -> Res
         changes.push(run.measure(change).await?);
         periods.push((name, began_us..recorder.now_us()));
         probe_new_nodes(&mut probes, &run.machines, &recorder)?;
-        // The planner has a choice only when the cluster has five nodes or four.
+        // Check for needless moves only with five or four nodes. With three, the planner has no choice.
         if matches!(changes.len(), 2 | 3) {
             moves_at_rest += run.rest(options.quiet).await?;
         }

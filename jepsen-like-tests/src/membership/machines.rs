@@ -195,7 +195,8 @@ impl Machines {
     fn install(&mut self, at: usize, id: Option<u64>, flags: Vec<String>) -> Result<PathBuf> {
         self.installations += 1;
         let directory = self.directory.join(format!("node-{}", self.installations));
-        // Every node can sign, so that any of them may be removed.
+        // Every node gets the certificate authority, so that the cluster can still sign certificates after any node is
+        // removed.
         std::fs::create_dir_all(directory.join("authority"))?;
         for file in std::fs::read_dir(self.directory.join("certificates/authority"))? {
             let file = file?;

@@ -20,7 +20,8 @@ pub struct Options {
     pub samples_per_second: u64,
     /// The number of shards.
     pub shards: u32,
-    /// How long the first three nodes get writes, and for how long nothing may move once there are nine.
+    /// The length of the two periods in which no replica may move: one with the first three nodes, and one with all
+    /// nine.
     pub quiet: Duration,
     /// The seed of the load.
     pub seed: u64,

@@ -216,7 +216,8 @@ impl Run {
         ));
         violations.extend(check_notifications(&events, &self.machines.kills_ms));
 
-        // The rule `owner` compares all that the shards hold with the history.
+        // Delete the series that are not in the history, because the rule `owner` compares everything in the shards
+        // with the history.
         self.client
             .delete_series(&["{__name__!=''}".to_owned()], None, None)
             .await?;

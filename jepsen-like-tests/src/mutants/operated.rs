@@ -8,13 +8,13 @@ use super::{Findings, Trial};
 use crate::operator::{self, Scenario, ScenarioOptions};
 use crate::testbed::Medium;
 
-/// A planted bug, the scenario of the mix `operator` or `full` that reveals it, and the rules of which it has to break
-/// at least one.
+/// A planted bug: its name, the scenario of the mix `operator` or `full` that reveals it, and the rules that may catch
+/// it. At least one of these rules has to be broken.
 pub type Operated = (&'static str, &'static str, &'static [&'static str]);
 
 /// All planted bugs that a scenario of `operator` or `full` has to catch.
 pub const OPERATED: &[Operated] = &[
-    // Nodes don't compare their starts, so nobody notices a data directory that was rolled back.
+    // Nodes don't compare their incarnations, so nobody notices a data directory that was rolled back.
     ("rollback_unnoticed", "images-1-stopped", &["unreported"]),
     // Like `rollback_unnoticed`, and a replica also follows a leader that contradicts what the replica has committed.
     (
@@ -33,7 +33,7 @@ pub const OPERATED: &[Operated] = &[
     ("ready_without_vote", "disks-in-turn", &["stuck", "lost"]),
     // A database without `IDENTITY` counts as empty.
     ("founds_over_data", "identity-deleted-3", &["lost", "stuck"]),
-    // A start doesn't compare the segments of the journal with their synced lengths.
+    // A starting node doesn't compare the segments of the journal with their synced lengths.
     (
         "shortened_log_unnoticed",
         "segment-cut-3",
@@ -45,13 +45,13 @@ pub const OPERATED: &[Operated] = &[
         "archive-manifest-refused",
         &["dropped_early"],
     ),
-    // The collector runs although no backup names some archived items.
+    // The collector runs although some archived items are not named by any backup.
     (
         "collector_trusts_old_backup",
         "archive-backup-deleted",
         &["locked_out"],
     ),
-    // A cluster wraps the headers of a store with its key before it has claimed that store.
+    // A cluster changes the headers of a store to its own encryption key before it has claimed that store.
     ("key_changed_before_claim", "archive-neighbours", &["locked_out"]),
     // A cluster that was recovered without a store inherits the store of the original cluster.
     ("old_directory_inherits_store", "archive-neighbours", &["taken"]),
@@ -65,7 +65,7 @@ pub const OPERATED: &[Operated] = &[
     ),
     // Readiness doesn't ask whether there is room.
     ("ready_without_room", "disks-2-spans", &["two_decisions"]),
-    // A leader takes the refusal of a full follower for a success, and keeps those entries for it.
+    // A leader doesn't treat the refusal of a full follower as a failure, and keeps the refused entries for it.
     ("refusal_ends_stream_silently", "disks-1-samples", &["pinned_log"]),
     // A leader counts as working while its heartbeats are answered.
     (

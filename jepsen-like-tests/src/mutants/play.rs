@@ -72,7 +72,7 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
     Ok(extra)
 }
 
-/// Waits for an event that happens only in some clusters. It is no error if it doesn't.
+/// Waits for an event that happens only in some clusters. It is no error if the event doesn't happen.
 async fn perhaps(what: &str, check: impl AsyncFnMut() -> Result<()>) {
     let _either = wait::until_async(what, PERHAPS, check).await;
 }
@@ -106,7 +106,7 @@ async fn power_cuts(stage: &Stage) -> Result<()> {
             stage.testbed.disk_fault(*id, DiskFault::Slow { ms: 60 })?;
         }
         stage.acknowledged(20).await?;
-        // The moment of the cut is anywhere in a sync.
+        // Vary the delay, so that the power cut can come at any point of a sync.
         tokio::time::sleep(Duration::from_millis((stage.seed * 7 + round * 23) % 60)).await;
         stage.testbed.power_cut(&ids)?;
         for id in &ids {
@@ -124,7 +124,8 @@ async fn sync_fails(stage: &Stage) -> Result<()> {
     for id in &ids {
         stage.testbed.disk_fault(*id, DiskFault::FsyncEio)?;
     }
-    // A correct node exits, while a mutant keeps acknowledging. The last node left has no reason to sync.
+    // A correct node exits, while a mutant keeps acknowledging. Only a majority has to exit, because the last node has
+    // nothing to sync.
     let from = stage.recorder.len();
     wait::until("a majority to end, or to go on", READY, || {
         let running = ids.iter().filter(|id| stage.testbed.is_running(**id)).count();
@@ -173,7 +174,7 @@ async fn deaf_leader(stage: &Stage) -> Result<()> {
         stage.testbed.cut(&between(leader, *other))?;
     }
     led_by_another(stage, &others, leader).await?;
-    // Both sides have clients.
+    // Clients write to both sides of the partition.
     stage.acknowledged(150).await
 }
 
@@ -287,9 +288,11 @@ async fn wiped_disk(stage: &Stage) -> Result<()> {
     stage.start(&[VICTIM]).await
 }
 
-/// Makes a node die just when a snapshot takes effect. The leader that sent it would send another, which would repair
-/// what is wrong with the first. So that leader is killed, and another one has to find out how far the node is. Nobody
-/// writes meanwhile, so that the new leader still has the log that follows the snapshot.
+/// Makes a node die just when a snapshot takes effect.
+///
+/// The leader that sent the snapshot would send another, which would repair any damage. So that leader is killed, and a
+/// new leader has to find out how far the node is. Nobody writes meanwhile, so that the new leader still has the log
+/// entries that follow the snapshot.
 async fn crash_in_install(stage: &Stage) -> Result<()> {
     flushed_to(stage, 600).await?;
     stage.quiet().await?;
@@ -316,9 +319,10 @@ async fn crash(stage: &Stage, id: u64, point: &str) -> Result<()> {
     Ok(())
 }
 
-/// Makes a node die in its third flush, which is the second flush of one shard. If the first flush purged too much of
-/// the log, those entries are in no flush yet. Syncs are slow, so that many entries are applied between the index that
-/// a flush covers and the flush's end.
+/// Makes a node die in its third flush, which is the second flush of one shard.
+///
+/// If that shard's first flush purged too much of the log, the purged entries are now lost, because no flush has them
+/// yet. Syncs are slow, so that many entries are applied while a flush runs.
 async fn crash_in_flush(stage: &Stage) -> Result<()> {
     stage.testbed.kill(VICTIM)?;
     stage.testbed.disk_fault(VICTIM, DiskFault::Slow { ms: 30 })?;
@@ -448,7 +452,8 @@ async fn many_series(stage: &Stage) -> Result<u64> {
             client.write((0..2 * MAX_SERIES).map(series).collect()).await
         }));
     }
-    // Refusals are summed over all requests, because with the planted bug the first may get far more than the limit.
+    // Sum the refusals over all requests. With the planted bug, the first request may be allowed far more series than
+    // the limit.
     let mut refused = 0;
     for request in requests {
         refused += request.await??.samples_rejected();
@@ -487,8 +492,8 @@ async fn late_samples(stage: &Stage) -> Result<u64> {
     Ok(outdated)
 }
 
-/// Runs the load of `months` until the retention of all tenants was shortened. Records what every node holds after that
-/// is undone.
+/// Runs the load of the mix `months` until the retention of all tenants has been shortened. Once the workload has
+/// raised the retention again, records what every node holds.
 async fn months(stage: &Stage) -> Result<()> {
     let nodes = stage.testbed.nodes();
     let recorder = &stage.recorder;

@@ -15,7 +15,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 const CRASH_POINT: &str = "span_metrics_before_mark";
 const LINES_ON_DISK: &str = "quorate_line_disk_bytes";
 
-/// Each node reaches the leaders of two groups, but not that of the third.
+/// Plays a scenario in which each node reaches the leaders of two span groups, but not the leader of the third.
 pub(super) async fn parts_fail(stage: &Stage) -> Result<()> {
     let load = start(stage, Spans).await?;
     for (group, node) in Spans.groups().zip(stage.testbed.ids()) {

@@ -16,7 +16,8 @@ use super::{Findings, LIMIT, MutantTests, Trial};
 pub struct Simulated {
     /// The value of `QUORATE_MUTANT`.
     pub name: &'static str,
-    /// The rules of which one has to be broken first. Which one it is depends on the order of events.
+    /// The rules that may catch the bug. The first rule that is broken has to be one of them, and which one depends on
+    /// the order of events.
     pub expected: &'static [&'static str],
 }
 
@@ -114,7 +115,7 @@ const SIMULATED: [Simulated; 31] = [
     bug("vote_not_fsynced", &["vote_lost", "voted_twice", "two_leaders"]),
 ];
 
-/// The planted bugs that take availability away while the network half works. They are tried on the simulation's named
+/// The planted bugs that make a group unavailable on a half-working network. They are tried on the simulation's named
 /// network cases.
 const NETWORK_BUGS: [Simulated; 11] = [
     // AVL-1: distant voters campaign with the timeouts of near ones, and split the vote again and again.

@@ -150,8 +150,8 @@ impl Stage {
             .collect()
     }
 
-    /// Refuses the dials of `from` to `to`, and likewise around the circle of the three nodes. Every leader keeps a
-    /// majority. With only one broken link, the leaders would hand over to the node that all reach.
+    /// Refuses the dials from `from` to `to`, from `to` to the third node, and from that node to `from`. Every leader
+    /// keeps a majority. With only one broken link, the leaders would hand over to the node that all others reach.
     pub(super) fn refuse_in_a_circle(&self, from: u64, to: u64) -> Result<()> {
         let third = self.others(from).into_iter().find(|id| *id != to);
         let third = third.context("there is no third node")?;
@@ -187,7 +187,7 @@ impl Stage {
         self.load.lock().await.is_some()
     }
 
-    /// Stops load and probes once all that was sent is answered or given up.
+    /// Stops the load and the probes, once every request has been answered or given up.
     pub(super) async fn quiet(&self) -> Result<()> {
         if let Some(load) = self.load.lock().await.take() {
             load.stop().await?;

@@ -27,7 +27,7 @@ pub enum Scenario {
     SyncFails,
     /// All nodes are killed just after flushes.
     KillAfterFlush,
-    /// A leader that clients reach is cut off from its followers.
+    /// A leader is cut off from its followers, while clients still reach it.
     DeafLeader,
     /// One reader asks node after node while a write is under way.
     ReadsInTurn,
@@ -121,7 +121,7 @@ pub const MUTANTS: [Mutant; 42] = [
         Scenario::DeafLeader,
         "stale_linearizable",
     ),
-    // RDS-1: a response that a majority gave before a read began confirms the leader for this read.
+    // RDS-1: a leader confirms its leadership for a read with responses that a majority gave before the read began.
     mutant("old_answer_confirms", Scenario::DeafLeader, "stale_linearizable"),
     // RDS-6: the read index is what the leader has applied, though others may have applied more. A leader has
     // nearly always applied as much as the others, so here every replica applies slowly.
@@ -163,7 +163,8 @@ pub const MUTANTS: [Mutant; 42] = [
     mutant("drop_400_for_retryable", Scenario::PartsFail, "refused_retryable"),
     // ACK-1: a write is acknowledged before apply decided about it.
     mutant("reply_before_apply", Scenario::Overwrites, "altered"),
-    // STO-15: the meta group forgets what it gave a shard of a tenant's limit, and gives it to another one.
+    // STO-15: the meta group forgets which share of a tenant's limit it has granted to a shard, and grants that share
+    // to another shard too.
     mutant("quota_given_twice", Scenario::ManySeries, "over_limit"),
     // RDS-5: a shard doesn't note that a late sample has changed its minute, so the query cache lacks it.
     mutant("late_sample_unmarked", Scenario::LateSamples, "outdated"),
@@ -177,7 +178,7 @@ pub const MUTANTS: [Mutant; 42] = [
     mutant("shorter_retention_drops_at_once", Scenario::Months, "vanished"),
     // STO-15: an inactive series becomes active without quota.
     mutant("returning_series_not_counted", Scenario::Months, "over_limit"),
-    // STO-15: a shard forgets what it has returned of its quota when it is granted more.
+    // STO-15: when a shard is granted more quota, it forgets how much it has returned.
     mutant("grant_undoes_return", Scenario::Months, "over_limit"),
     // TRC-1: a request is acknowledged when one group has stored its spans.
     mutant(
@@ -206,7 +207,7 @@ pub const MUTANTS: [Mutant; 42] = [
     mutant("line_index_lacks_ids", Scenario::FlushedLines, "line_lost"),
     // LIN-4: a page that ends among the lines of one stream and time loses the rest of them.
     mutant("line_cursor_skips_ties", Scenario::FlushedLines, "line_unfound"),
-    // LIN-4: the position of a follower skips an entry.
+    // LIN-4: the position of a client that follows new lines skips an entry.
     mutant(
         "line_follow_skips_entry",
         Scenario::FlushedLines,

@@ -41,7 +41,8 @@ impl MutantTests {
         let mut programs = build_with_bugs("--lib", &for_unit_tests)?;
         programs.extend(build_with_bugs("--test=main", &for_integration_tests)?);
         if needs_node_tests {
-            // Cargo builds `quorate` with these tests, and it must have no planted bugs. They start `quorate-mutant`.
+            // These tests are built without planted bugs, because Cargo builds `quorate` along with them, and that must
+            // have none. They get the bugs by starting `quorate-mutant`.
             programs.extend(test_programs::build(&["--package=quorate-node", "--test=main"])?);
         }
         Ok(MutantTests(programs))

@@ -94,7 +94,7 @@ pub(super) async fn check(stage: &Stage, played: Result<Extra>) -> Result<(Findi
         match compare(&nodes).await {
             Ok(diverged) => {
                 findings.add("diverged", diverged);
-                // Each replica must hold what all of them have applied.
+                // The replicas have applied the same entries, so even a local read must return everything.
                 levels.push(ReadLevel::Local);
             }
             Err(error) => trouble.push(format!("{error:#}")),
@@ -207,7 +207,7 @@ async fn look(
         .iter()
         .for_each(|(checker, times)| findings.add(*checker, *times));
 
-    // Samples of requests that were answered 400: their senders will not send them again.
+    // Senders don't retry a request that got a 400, so any of its valid samples that are missing are lost.
     found.sort_unstable();
     let given_up = extra.given_up.iter().flat_map(|batch| batch.entries());
     let missing = given_up

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 pub enum Claim {
     /// The process of a node, which is killed, stopped or paused.
     Process(u64),
-    /// One of the permits to stop a process. There are so few that a majority keeps running.
+    /// The permit to stop a process. Only one fault holds it at a time, so that a majority keeps running.
     Majority,
     /// Destroying the data of one node. Only one fault may do so at a time, or a majority could lose what it agreed on.
     Data,

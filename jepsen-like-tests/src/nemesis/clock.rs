@@ -14,7 +14,8 @@ use crate::testbed::Clock;
 const SECOND_MS: i64 = 1_000;
 const HOUR_MS: i64 = 3_600 * SECOND_MS;
 const YEAR_MS: i64 = 365 * 24 * HOUR_MS;
-/// Jumps, in milliseconds; mostly a year. Half a minute is within what a node may be off.
+/// The sizes of clock jumps, in milliseconds. A year is the most likely. Half a minute is within the clock skew that a
+/// cluster tolerates.
 const JUMPS_MS: [i64; 4] = [YEAR_MS, YEAR_MS, HOUR_MS, 30 * SECOND_MS];
 /// Speeds of a drifting clock.
 const RATES: [f64; 4] = [0.8, 0.95, 1.05, 1.5];

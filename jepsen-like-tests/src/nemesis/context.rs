@@ -26,7 +26,7 @@ const STATUS: Duration = Duration::from_secs(1);
 const TRANSFER: Duration = Duration::from_secs(6);
 /// How long a node may take from its start until it is ready, while other faults go on.
 pub const BACK: Duration = Duration::from_secs(90);
-/// How long the rest of the cluster may take to be complete before data of a node is destroyed.
+/// How long the other nodes may take to catch up before the data of a node is destroyed.
 const COMPLETE: Duration = Duration::from_secs(90);
 /// How long reading all that a node stores may take.
 const RESCAN: Duration = Duration::from_secs(60);
@@ -322,8 +322,8 @@ impl<'a> FaultContext<'a> {
         wait::until_every(Duration::from_millis(2), what, BACK, check)
     }
 
-    /// Waits until the nodes `ids` have caught up. In each group, those of them that hold a replica must have applied
-    /// everything that any of them knew to be committed, and must name the same leader. All replicas must be voters.
+    /// Waits until the nodes `ids` have caught up. In each group, their replicas must have applied everything that any
+    /// of these nodes knew to be committed, and must name the same leader. All replicas must be voters.
     ///
     /// Each group then keeps a majority with one more node down. If every node holds every group, losing all other
     /// disks loses no data either.

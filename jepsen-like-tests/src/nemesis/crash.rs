@@ -15,9 +15,10 @@ use super::context::FaultContext;
 use super::damage::data_of;
 use super::fault::Fault;
 
-/// The crash points that every node passes repeatedly under load if its logs are small. They are around a batch of the
-/// log writer, around applying an entry, at the steps of a flush up to the purge of the log, and after span metrics are
-/// written. At `log_before_sync`, the batch is already written.
+/// The crash points that every node passes repeatedly under load if its logs are small.
+///
+/// They lie around a batch of the log writer, around applying an entry, at the steps of a flush up to the purge of the
+/// log, and after span metrics are written. At `log_before_sync`, the batch is already written.
 const UNDER_LOAD: [&str; 13] = [
     "log_before_write",
     "log_before_sync",
@@ -102,7 +103,8 @@ impl Fault for CrashPoint {
         let all = self.ids.iter().map(|id| Claim::Process(*id));
         match self.filled {
             Some(id) => data_of(id).into_iter().chain(all).collect(),
-            // A node that is cut off has nothing to write.
+            // Also claim the cuts, because a node that is cut off has nothing to write and wouldn't reach the crash
+            // point.
             None => all.chain([Claim::Cuts]).collect(),
         }
     }

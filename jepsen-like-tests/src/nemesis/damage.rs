@@ -98,7 +98,8 @@ impl Fault for Damage {
     fn begin(&mut self, context: &FaultContext<'_>) -> Result<()> {
         context.will_be_down(&[self.victim]);
         context.testbed.kill(self.victim)?;
-        // From now on, no write is acknowledged that only the victim and one other node have.
+        // The victim is down, so every write that is acknowledged from now on is on both other nodes. Wait until they
+        // have the earlier writes too.
         context.await_complete(&context.others(&[self.victim]))?;
         if !matches!(self.harm, Harm::Wipe) {
             context.note_damage(self.victim);
@@ -195,7 +196,7 @@ fn rescan(context: &FaultContext<'_>, id: u64) -> &'static str {
     }
 }
 
-/// A node with an empty disk is filled by snapshots and killed in the middle. Then the sender is killed.
+/// A node with an empty disk is killed while it receives snapshots. When it receives them again, the sender is killed.
 pub(super) struct InterruptedSnapshot {
     victim: u64,
     others: Vec<u64>,

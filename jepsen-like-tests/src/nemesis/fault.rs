@@ -25,7 +25,7 @@ pub(super) trait Fault: Send {
         None
     }
 
-    /// Returns the claims on what no other fault may break meanwhile.
+    /// Returns the fault's claims, which name the things that no other fault may break meanwhile.
     fn claims(&self) -> Vec<Claim>;
 
     /// Whether the victims still have the role that they were chosen for, once the claims are granted.
@@ -51,8 +51,8 @@ pub(super) trait Fault: Send {
     fn end(&mut self, context: &FaultContext<'_>) -> Result<()>;
 }
 
-/// The claims of a fault that stops the processes of some nodes. Three times out of four they leave a majority running;
-/// otherwise such faults may overlap.
+/// Returns the claims of a fault that stops the processes of some nodes. Three times out of four they include
+/// `Claim::Majority`, which keeps a majority running. Without it, such faults may overlap.
 pub(super) fn processes(victims: &[u64], rng: &mut StdRng) -> Vec<Claim> {
     let mut claims: Vec<Claim> = victims.iter().map(|id| Claim::Process(*id)).collect();
     if rng.random_ratio(3, 4) {

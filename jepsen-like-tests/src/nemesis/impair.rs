@@ -1,5 +1,5 @@
-//! Faults after which the network half works. Each is a list of impairments, so the checker of availability knows
-//! exactly what was broken.
+//! Faults that leave the network half working. Each is a list of impairments, so the availability checker knows exactly
+//! what was broken.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -40,7 +40,7 @@ impl Impair {
         }
     }
 
-    /// Has `node` killed and started once the impairments are in place.
+    /// Makes the fault kill and restart `node` once the impairments are in place.
     pub(super) fn restarting(self, node: Option<u64>) -> Impair {
         Impair {
             restarted: node,

@@ -121,8 +121,8 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    /// Plays the kinds without effect again, and returns how often. Each fault runs alone, because other faults are
-    /// the usual reason why one has no effect.
+    /// Retries the kinds of faults that have had no effect, and returns the number of retries of each kind. Each retry
+    /// runs alone, because a fault usually has no effect due to other faults.
     fn redraw(&self) -> BTreeMap<FaultKind, u64> {
         let mut redrawn = BTreeMap::new();
         while let Some(planned) = self.next_redraw() {

@@ -32,7 +32,8 @@ pub struct Planned {
     pub is_lasting: bool,
     /// The seed of the fault's other random choices: victims, sides and sizes.
     pub seed: u64,
-    /// If the fault replaces faults without effect, the number of this redraw of its kind, counted from 1.
+    /// Set if this fault is a redraw, which retries a kind that has had no effect. It counts the redraws of that kind,
+    /// from 1.
     pub redraw: Option<u64>,
 }
 
@@ -139,7 +140,7 @@ fn hold_ms(kind: FaultKind) -> RangeInclusive<u64> {
         FaultKind::HungDisk => 500..=6_000,
         FaultKind::TornLogTail | FaultKind::BitRot | FaultKind::WipedDisk => 0..=1_500,
         FaultKind::InterruptedSnapshot | FaultKind::RollingRestart | FaultKind::CrashPoint => 0..=500,
-        // Two checks a second apart have to see the clock, or the free space, in any case.
+        // The fault must last long enough for two checks, a second apart, to see the wrong clock or the full disk.
         FaultKind::ClockForward | FaultKind::ClockBack | FaultKind::DiskFull => 1_500..=8_000,
         // The store is silent for two thirds of this time, which is longer than a request may take.
         FaultKind::StoreAway => 18_000..=24_000,

@@ -15,7 +15,7 @@ use crate::testbed::Peer;
 /// The bandwidths of a slow link. They range from less than the load, which leaves a node behind, to several times the
 /// load.
 const KBIT_PER_S: std::ops::RangeInclusive<u32> = 1_000..=20_000;
-/// How long connections are reset, and how long they may live, in milliseconds.
+/// How long each period of resets lasts, in milliseconds. `ALIVE_MS` is the time between two such periods.
 const RESET_MS: std::ops::RangeInclusive<u64> = 10..=100;
 const ALIVE_MS: std::ops::RangeInclusive<u64> = 100..=1_500;
 

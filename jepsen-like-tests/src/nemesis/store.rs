@@ -80,8 +80,9 @@ impl Fault for Flaky {
     }
 }
 
-/// The bucket is silent, and then fails each request. A node has to start meanwhile, which also empties its cache.
-/// No other fault runs beside it, so [`crate::checker::check_outages`] can blame the store for every stall.
+/// The bucket first doesn't respond, and then fails each request. A node is restarted meanwhile, which also empties its
+/// cache. No other fault runs at the same time, so [`crate::checker::check_outages`] can blame the store for every
+/// stall.
 pub(super) struct Outage {
     store: Arc<Store>,
     restarted: u64,

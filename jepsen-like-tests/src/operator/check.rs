@@ -30,7 +30,7 @@ pub(super) fn check_and_repair(
     let mut readings = Vec::new();
     let mut waiting = look(stage, &mut readings)?;
     note_reports(stage, &waiting, result)?;
-    // A service manager starts a node again, which must not be enough to get it back in.
+    // Start the nodes that have ended again, as a service manager would. That must not be enough for them to rejoin.
     let ended = stage.ended();
     if !ended.is_empty() {
         stage.start(&ended)?;
@@ -62,8 +62,8 @@ pub(super) fn check_and_repair(
         ended.contains(id) || has_yielded(&waiting) || (!serving.is_empty() && !serving.contains(id))
     };
     let mut out: Vec<u64> = mistake.may_stop.iter().copied().filter(is_out).collect();
-    // Two old nodes may find each other a moment before the node with the newest data starts. That node can't work with
-    // them even if its data is accepted, so it is sorted last and gets the empty disk.
+    // Two nodes with old data may find each other a moment before the node with the newest data starts. That node then
+    // can't work with them even if its data is accepted. So it is sorted last, and gets the empty disk.
     out.sort_by_key(|id| stage.logged(*id).is_ok_and(|log| log.contains(ONLY_COPY)));
     if out.len() > 1 && !mistake.is_rollback {
         // A majority has lost files. The nodes have said so, and only a backup helps.
@@ -82,7 +82,8 @@ pub(super) fn check_and_repair(
     }
 }
 
-/// Lets the nodes settle, writes through each that serves, and reads everything. Returns the nodes that wait.
+/// Lets the nodes settle, writes through each node that serves, and reads everything. Returns the nodes that are still
+/// running but not serving, each with its reason.
 fn look(stage: &mut Stage, readings: &mut Vec<Reading>) -> Result<Vec<(u64, String)>> {
     let waiting = settle(stage);
     let ids = serving(stage, &waiting);
@@ -176,8 +177,8 @@ fn check(stage: &Stage, readings: &[Reading], allowance: Allowance, result: &mut
     }
 }
 
-/// Does what the nodes advise. Of the nodes that are out, the last gets an empty disk. The others are needed for a
-/// majority, so their old data is accepted.
+/// Repairs the cluster as the nodes advise. The last node in `out` gets an empty disk. The others in `out` are needed
+/// for a majority, so their old data is accepted.
 fn repair(stage: &mut Stage, out: &[u64]) -> Result<()> {
     if let Some((last, needed)) = out.split_last() {
         out.iter().try_for_each(|id| stage.testbed.kill(*id))?;

@@ -32,8 +32,8 @@ pub(super) fn clean_up(data: &Path, what: CleanUp, rng: &mut StdRng) -> Result<S
         CleanUp::SegmentCut => return cut_segment(data, rng),
         CleanUp::LogsDeleted | CleanUp::LogsEmptied => {
             let mut logs = segments(data)?;
-            // RocksDB's own log is removed only sometimes. RocksDB notices that at once, which would hide whether the
-            // journal notices a missing segment.
+            // RocksDB's write-ahead log is removed only sometimes. RocksDB notices its loss at once, and that would
+            // hide whether the journal notices a missing segment.
             if rng.random_ratio(1, 3) {
                 logs.extend(listed(&data.join("db"), |path| {
                     path.extension().is_some_and(|end| end == "log")

@@ -12,8 +12,8 @@ use crate::checker::{Allowance, Span};
 use crate::testbed::Peer;
 use crate::wait;
 
-/// After this time, nodes have stored that a peer has advanced beyond its image. They need 2 s, and more on a busy
-/// machine.
+/// The time after which the other nodes have recorded that a node is ahead of its disk image. They need 2 s, and more
+/// on a busy machine.
 const KNOWN_AFTER: Duration = Duration::from_secs(6);
 /// The length of a long log. It exceeds the lag that openraft allows a replica that is to become a voter.
 const LONG_LOG: u64 = 5_500;
@@ -27,8 +27,8 @@ pub(super) struct Mistake {
     pub(super) allowance: Allowance,
     /// The nodes that may stop, those with the newest data first.
     pub(super) may_stop: Vec<u64>,
-    /// The node that has the only copy of some samples, and the time before which it has everything that was
-    /// acknowledged.
+    /// The node that has the only copy of some samples, and a time. The node has everything that was acknowledged
+    /// before that time.
     pub(super) only_copy: Option<(u64, u64)>,
     /// Whether the disks are sound and only old, so that the operator can accept them.
     pub(super) is_rollback: bool,
@@ -66,8 +66,8 @@ fn take_images(stage: &mut Stage, ids: &[u64], taken: Taken, away: Option<u64>) 
     ids.iter().try_for_each(|id| stage.await_ready(*id))
 }
 
-/// Waits until the running nodes know that the images are old. Sometimes a leader changes first, so that the terms of
-/// the history that will be lost can be lower than, equal to or higher than those of the history that replaces it.
+/// Waits until the running nodes know that the images are old. Sometimes it changes the leader first. That way the lost
+/// history may have lower, equal or higher terms than the history that replaces it.
 fn age_images(stage: &mut Stage, leader: u64) -> Result<()> {
     let since = Instant::now();
     if stage.rng.random() {
@@ -77,7 +77,7 @@ fn age_images(stage: &mut Stage, leader: u64) -> Result<()> {
     stage.let_age(since, KNOWN_AFTER)
 }
 
-/// Starts `old` without `newest`, lets them take writes unless one refuses, and only then starts `newest`.
+/// Starts the nodes `old`, writes to them unless one of them refuses, and only then starts `newest`.
 fn start_without(stage: &mut Stage, old: [u64; 2], newest: u64) -> Result<()> {
     stage.observe()?;
     stage.start(&old)?;
@@ -101,8 +101,8 @@ fn take_out(stage: &mut Stage, id: u64) -> Result<()> {
     stage.write_for_a_while()
 }
 
-/// Describes a rollback. Writes since `from_us` may be lost, and the nodes have to report the images even if nothing
-/// is.
+/// Describes a rollback. Writes since `from_us` may be lost. The nodes have to report the old images even if nothing is
+/// lost.
 fn rollback(from_us: u64, only_copy: (u64, u64), restored: &[u64]) -> Mistake {
     Mistake {
         allowance: Allowance {
@@ -388,7 +388,8 @@ fn found_again(stage: &mut Stage, place: Newest) -> Result<Mistake> {
         }
         Newest::Away => {
             stage.take_down(&[other, newest])?;
-            // A node that reaches no peer can't know that its disk is an old one, and answers `local` reads from it.
+            // Start another node first. A node that reaches no peer can't know that its disk is old, and would answer
+            // `local` reads from it.
             stage.start(&[other])?;
             wait::until("a node to answer alone", WAIT_LIMIT, || stage.shards_at(other))?;
             stage.observe()?;

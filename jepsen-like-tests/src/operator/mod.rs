@@ -178,7 +178,7 @@ fn play_into(options: &ScenarioOptions, result: &mut ScenarioResult) -> Result<(
     if let Scenario::Full(full) = scenario {
         return full::play(full, options, result);
     }
-    // One log gets long sooner than two.
+    // `DisksInTurn` needs a long log, and a single shard gets one sooner than two.
     let shards = if scenario == Scenario::DisksInTurn { 1 } else { 2 };
     let certificates = options.certificates || matches!(scenario, Scenario::BootstrappedAgain(_));
     let mut stage = Stage::new(options, shards, certificates)?;

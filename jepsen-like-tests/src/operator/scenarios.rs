@@ -168,7 +168,7 @@ impl Scenario {
         ]
     }
 
-    /// How many scenarios at the start of a [`Scenario::round`] show every kind once.
+    /// The number of kinds of mistakes. A [`Scenario::round`] begins with one scenario of each kind.
     pub const KINDS: usize = 5;
 
     /// Every mistake once, in an order that follows from the seed. Their kinds take turns.

@@ -242,8 +242,8 @@ impl Stage {
         Ok(())
     }
 
-    /// Creates new series, so that two histories give one id to different series. Then waits until every shard has
-    /// acknowledged some more writes. Gives up at once if a node ends.
+    /// Creates new series, so that two diverged histories give the same id to different series. Then waits until every
+    /// shard has acknowledged some more writes. Gives up at once if a node ends.
     pub(super) fn write_for_a_while(&mut self) -> Result<()> {
         self.write_unless(|stage| !stage.ended().is_empty())
     }
@@ -290,8 +290,8 @@ impl Stage {
         Ok(())
     }
 
-    /// Writes to all series of [`Stage::write_for_a_while`] through a node, which may know them by ids that the leader
-    /// gave to other series. The history has the outcomes.
+    /// Writes to all series of [`Stage::write_for_a_while`] through a node. The node may know these series by ids that
+    /// the leader has given to other series. The outcomes are recorded in the history.
     pub(super) fn write_again_through(&mut self, id: u64) -> Result<()> {
         let node = self.node(id)?;
         self.runtime.block_on(async {
@@ -367,7 +367,8 @@ impl Stage {
         })
     }
 
-    /// Returns a moment such that these nodes have applied all that was acknowledged before it.
+    /// Waits until the nodes `ids` have caught up, and returns a time. They have applied everything that was
+    /// acknowledged before that time.
     pub(super) fn caught_up(&self, ids: &[u64]) -> Result<u64> {
         let now_us = self.recorder.now_us();
         let observer = self.observer()?;

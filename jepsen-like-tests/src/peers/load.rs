@@ -147,7 +147,7 @@ impl Load {
 
 impl Drop for Load {
     fn drop(&mut self) {
-        // This also ends the writers of a load that isn't stopped because something has failed.
+        // This also ends the writers if an error has kept the caller from calling `stop`.
         self.stop.store(true, Ordering::Relaxed);
     }
 }

@@ -80,7 +80,7 @@ pub struct Options {
 pub struct Struck {
     /// Samples acknowledged since the strike before.
     pub acked: u64,
-    /// Acknowledged samples that were there before and are gone now, or that never were there.
+    /// The number of acknowledged samples that are missing for the first time after this strike.
     pub lost: u64,
     /// How long before the strike the oldest lost sample was acknowledged, in seconds, or 0 if none is lost.
     pub reach_s: f64,

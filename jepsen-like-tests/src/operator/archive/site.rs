@@ -171,7 +171,8 @@ impl Site {
         server.start(program, &flags)
     }
 
-    /// A node with the id of the first member, which is not a part of the cluster. Its disk is empty.
+    /// Returns a neighbour with an empty disk. A neighbour has the id of the first member, but is not a part of the
+    /// cluster.
     pub(super) fn new_neighbour(&mut self) -> Result<Server> {
         self.starts += 1;
         let directory = self.store.directory().join(format!("neighbour-{}", self.starts));
@@ -206,7 +207,7 @@ impl Site {
         Ok(())
     }
 
-    /// Kills the first node, and returns one that keeps running.
+    /// Kills the first node, and returns another node that is still running.
     pub(super) fn kill_first(&mut self) -> Server {
         self.running.remove(&FIRST);
         self.servers[1].clone()

@@ -30,8 +30,8 @@ pub(super) struct Request {
     pub(super) obstacle: Option<Obstacle>,
 }
 
-/// One step of an operator. Steps name stores by a number, which is taken modulo the number of existing stores plus one
-/// empty location.
+/// One step of an operator. A step names a store by a number, which wraps around over the existing stores and one
+/// additional empty location.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Step {
     /// Imports samples into old days, and writes spans and lines.
@@ -70,7 +70,8 @@ pub(super) enum Step {
         goes_back: bool,
     },
     RotateKey,
-    /// All disks are lost. A backup with up to `age` later ones is restored, from the cluster's store or another.
+    /// All disks are lost, and a backup is restored from the cluster's store or from another. `age` is the number of
+    /// newer backups to skip, at most.
     Restore {
         from: Option<usize>,
         age: usize,
@@ -133,7 +134,8 @@ impl Sequence {
                 Step::Archive,
             ],
             Script::Neighbours => return Sequence::with_neighbours(),
-            // No backup names the days that the restored cluster lists, because the later ones have rewritten them.
+            // Later backups rewrite the archived days. So once the restored backup is deleted, no backup names the
+            // items that the restored cluster uses.
             Script::RestoredBackupDeleted => vec![
                 Step::Write,
                 SET_ALL,

@@ -25,7 +25,8 @@ const REQUESTS_TO_FALL_BEHIND: usize = 16;
 const ENTRIES_TO_PURGE: usize = 700;
 /// Free space that is half of the disk floor.
 const BELOW_FLOOR_BYTES: u64 = RESERVE_BYTES / 8;
-/// A node with a low disk trims its logs every second, so it has nothing left if it has freed nothing for this long.
+/// A node that is low on disk space trims its logs every second. If it has freed nothing for this long, it has nothing
+/// left to trim.
 const TRIMMED_AFTER: Duration = Duration::from_secs(4);
 const POLL: Duration = Duration::from_millis(500);
 
@@ -107,7 +108,8 @@ fn leave_behind(site: &Site, flood: &mut Flood) -> Result<()> {
     Ok(())
 }
 
-/// Leaves node 3 behind with nothing to trim from its logs. Otherwise it would get room for a moment, and catch up.
+/// Makes node 3 fall behind, with nothing left to trim from its logs. Otherwise trimming would free space for a moment,
+/// and the node would catch up.
 fn leave_behind_for_good(site: &Site, flood: &mut Flood) -> Result<()> {
     fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)?;
     leave_behind(site, flood)?;
@@ -208,7 +210,8 @@ pub(super) fn one_is_full_and_one_dies(judge: &mut Judge<'_>, flood: &mut Flood)
     judge.check_recovery(&DISK)
 }
 
-/// Node 3 is behind and has no space to catch up, and node 1 dies. Nothing commits, so requests must fail soon and name its disk.
+/// Plays the scenario in which node 3 is behind and has no space to catch up, and node 1 dies. Nothing commits, so
+/// requests must fail soon, with an error that names the disk of node 3.
 pub(super) fn one_is_at_its_floor_and_one_dies(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     flood_disks(site, flood, &[3])?;

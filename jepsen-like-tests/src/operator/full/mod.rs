@@ -188,7 +188,8 @@ fn limit_is_exceeded(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let is_bounded = wait::until_every(POLL, "the disk limit", LIMIT, || {
         for id in NODES {
             let bytes = figure(id, "disk_bytes")?;
-            // Replicas cut their blocks differently, and erase a block once half of it has expired.
+            // Allow twice the limit. Replicas divide their records into blocks differently, and erase a block only once
+            // half of it has expired.
             ensure!(
                 bytes <= 2.0 * RECORD_LIMIT_BYTES as f64,
                 "node {id} has {bytes} bytes"

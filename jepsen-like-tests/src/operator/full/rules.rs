@@ -181,8 +181,8 @@ impl Judge<'_> {
     }
 }
 
-/// Checks that each running node is ready exactly if `takes_writes` is true, and that it is always ready for a load
-/// balancer that excludes the quorum from the check.
+/// Checks that each running node is ready if and only if `takes_writes` is true. With `exclude=quorum`, which a load
+/// balancer may use, each node must always be ready.
 pub(super) fn check_readiness(site: &Site, takes_writes: bool) -> Result<()> {
     for id in site.running() {
         let http = site.http(id)?;

@@ -19,8 +19,8 @@ impl Player<'_> {
         self.recover_from_loss_of(&lost).map(|()| true)
     }
 
-    /// Recovers the cluster from a survivor that has every write, but knows neither the last backups nor what they have
-    /// archived.
+    /// Recovers the cluster from a survivor that has every write, but doesn't know about the last backups or the data
+    /// that they have archived.
     pub(super) fn recover_stale(&mut self) -> Result<bool> {
         if self.site.members() == 1 || !self.back_up(Request::default()) {
             return Ok(false);

@@ -25,7 +25,8 @@ const BATCHES_PER_WRITE: u64 = 3;
 /// How long a ready node may fail to read, as during an election.
 const READABLE: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(250);
-/// A thinned backup is removed after a day, and its objects in the second pass of the collector after that.
+/// The days until the objects of a thinned backup are gone. The backup is removed after a day, and its objects in the
+/// collector's second pass after that.
 const COLLECTING_DAYS: u32 = 3;
 
 /// What a cluster or a backup holds.
@@ -87,7 +88,8 @@ impl<'a> Player<'a> {
             self.result.blame("crashed", format_args!("{error:#}"));
         }
         if self.result.violations.is_empty() {
-            // The other steps don't touch the store, or have restarted the nodes.
+            // Restart the nodes to empty their caches. The excluded steps either don't touch the store, or have already
+            // restarted the nodes.
             if !matches!(step, Step::Write | Step::SetLocal(_) | Step::Restore { .. }) {
                 self.site.restart_all(&[])?;
             }
@@ -175,7 +177,7 @@ impl Player<'_> {
         }
     }
 
-    /// Each read has to be whole, or to fail. Returns the kinds that can't be read.
+    /// Checks that each read either returned all data or failed. Returns the kinds that can't be read.
     fn read_whole_or_nothing(&mut self, reads: Vec<(Kind, Result<Found>)>, when: &str) -> Vec<Kind> {
         let mut failed = Vec::new();
         for (kind, read) in reads {
@@ -193,7 +195,8 @@ impl Player<'_> {
     /// Starts the nodes and reads from one while the store is away. Returns the kinds that can't be read.
     fn read_without_store(&mut self) -> Result<Vec<Kind>> {
         let reads = self.site.without_store(|site| {
-            // Any replica may respond from its cache, which a leader fills when it counts archived spans.
+            // Restart all nodes, because any replica may respond from its cache. A leader fills its cache when it
+            // counts archived spans.
             site.restart_all(&[]).context("while the store is away")?;
             Ok(read_all(site))
         })?;
@@ -228,8 +231,8 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// Deletes the oldest batch of each kind. Returns false if the backup before a deletion is refused, which refuses
-    /// the deletion too.
+    /// Deletes the oldest batch of each kind. Returns false if a deletion is refused because the backup that precedes
+    /// it was refused.
     fn delete(&mut self, backs_up: bool) -> Result<bool> {
         let http = self.site.http();
         for kind in Kind::ALL {
@@ -308,7 +311,7 @@ impl Player<'_> {
             None => "backup create",
             Some(Overruling::Flag) => "backup create --take-over",
             Some(Overruling::Commands) => {
-                // The take-over may fail, because an empty location can't be taken over, and needn't be.
+                // A failure is ignored: an empty location can't be taken over, and doesn't need to be.
                 self.create(self.site.own, "backup take-over --yes");
                 "backup accept-store --yes"
             }
@@ -347,7 +350,8 @@ impl Player<'_> {
     /// Makes backups until each signal has archived data, because a sequence in which nothing was archived would prove
     /// nothing.
     fn archive(&mut self) -> Result<()> {
-        // A restart sets the removal time back, so no record would get old enough between restarts.
+        // The nodes keep running in this loop. A restart sets the removal time back, so with restarts no record would
+        // get old enough.
         wait::until_every(POLL, "archived data of each signal", LIMIT, || {
             ensure!(self.back_up(Request::default()), "the backup was refused");
             let status: Value = serde_json::from_str(&self.site.run("archive status --json")?)?;
@@ -424,7 +428,7 @@ impl Player<'_> {
             overruling,
             obstacle: None,
         };
-        // As the guide says, the copy follows a backup.
+        // Make a backup before the copy, as the guide says.
         let is_current = (copies_first || !goes_back) && self.back_up(Request::default());
         let is_copied = copies_first && self.copy(former, new);
         self.site.own = new;
