@@ -25,7 +25,7 @@ pub type Labels = Vec<(String, String)>;
 /// Samples by series: timestamps in milliseconds with the values' bits.
 pub type Samples = BTreeMap<Labels, Vec<(i64, u64)>>;
 
-/// Which of the programs are missing, with the package to install.
+/// Returns a message that names the missing programs and their packages, or `None` if all are installed.
 pub fn missing() -> Option<String> {
     let missing: Vec<&str> = [PROMETHEUS, NODE_EXPORTER]
         .into_iter()
@@ -64,7 +64,7 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts Prometheus. `config` makes its configuration from its address.
+    /// Starts Prometheus. `config` is called with the server's address, and returns the text of its configuration.
     pub fn start(directory: &Path, name: &str, config: impl FnOnce(&str) -> String) -> Result<Prometheus> {
         let address = ports::free_address()?;
         let path = directory.join(format!("{name}.yml"));

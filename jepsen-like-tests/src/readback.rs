@@ -40,9 +40,10 @@ pub async fn check(nodes: &[Node], level: ReadLevel, history: &[Operation]) -> R
     Ok(checker::check_history(&all))
 }
 
-/// Checks a run whose faults are healed and whose load has stopped: replicas are the same, every node returns
-/// everything at every level, PromQL results fit, and the history has no contradiction. All that it reads is recorded,
-/// so that the recorder's file can be checked again without the cluster.
+/// Checks a run after its faults are healed and its load has stopped. Replicas must be equal, every node must return
+/// all samples at every read level, PromQL results must match, and the history must be consistent.
+///
+/// All reads are recorded, so that the recorder's file can be checked again without the cluster.
 ///
 /// An error means that the cluster could not be checked, not that it broke a rule.
 pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -> Result<Verdict> {
@@ -241,7 +242,7 @@ pub async fn compare_replicas(nodes: &[Node], limit: Duration) -> Result<u64> {
     Ok(samples)
 }
 
-/// Checksums of every shard and record group from every node that holds it, once all of them have applied the same.
+/// Waits until the replicas of each shard and record group have the same applied index, and returns their checksums.
 async fn settled_sums(nodes: &[Node], limit: Duration) -> Result<Sums> {
     let mut clients = Vec::new();
     for node in nodes {

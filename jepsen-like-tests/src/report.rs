@@ -37,13 +37,13 @@ pub fn seeded_rng(test: &str) -> StdRng {
     StdRng::seed_from_u64(seed(test))
 }
 
-/// The value at or below which `share` (0 to 1) of the sorted values are: nearest rank.
+/// Returns the quantile `share` (0 to 1) of the sorted values, by the nearest-rank method.
 pub fn quantile<T: Copy>(sorted: &[T], share: f64) -> Option<T> {
     let rank = (share * sorted.len() as f64).ceil() as usize;
     sorted.get(rank.clamp(1, sorted.len().max(1)) - 1).copied()
 }
 
-/// A line that compares a figure with the most that it should be.
+/// Formats a measurement with its target `max`, and says whether the target was met.
 pub fn against(what: &str, figure: f64, max: f64) -> String {
     let verdict = if figure <= max { "met" } else { "MISSED" };
     format!("{what}: {figure:.2} (target: at most {max}, {verdict})")

@@ -71,7 +71,7 @@ pub fn tenant_of(series: u32) -> &'static str {
     }
 }
 
-/// How many series a tenant with this limit must be able to have: refusals may begin at 95 %.
+/// Returns the number of series that must be accepted under the limit `max_series`. Refusals may begin at 95 %.
 pub fn min_refilled(max_series: u64) -> u64 {
     max_series * 95 / 100
 }
@@ -115,8 +115,8 @@ pub enum Order {
     Write(Page),
     /// Samples to delete.
     Delete(Deletion),
-    /// Samples that reach the end of their retention. The order is acknowledged when a read no longer shows them. It
-    /// counts as a deletion, so the removal time of their shards must have passed them.
+    /// Samples that reach the end of their retention. The order is acknowledged when a read no longer shows them. The
+    /// checker treats it as a deletion, so their shards' removal time must already be past these samples.
     Expire(Deletion),
     /// How many series [`LIMITED`] may have.
     MaxSeries(u64),
@@ -138,7 +138,8 @@ pub enum Order {
     Clean,
     /// Samples to read.
     Read(Extent),
-    /// Notes that all active series of [`LIMITED`] were deleted, and that it now sends as many as this limit allows.
+    /// Records that all active series of [`LIMITED`] were deleted, and that the tenant now sends as many series as this
+    /// limit allows.
     Refill(u64),
 }
 
@@ -161,7 +162,7 @@ pub struct Sample {
     pub series: u32,
     /// Milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
-    /// The bits of a float, or those of a histogram's sum if the rest of the histogram matches that sum. Otherwise
+    /// The bits of a float, or of a histogram's sum. A histogram whose other fields don't match its sum gets
     /// [`UNWRITTEN_BITS`].
     pub bits: u64,
 }
@@ -230,7 +231,7 @@ impl Deletion {
     }
 }
 
-/// The samples of a series that a node returned. `None` if it has no number.
+/// Converts a series that a node returned to samples. Returns `None` if its labels contain no series number.
 pub fn read(data: &SeriesData) -> Option<Vec<Sample>> {
     let series = number_of(&data.labels)?;
     let numbers = data.samples().map(|sample| Sample {

@@ -100,7 +100,7 @@ impl Store {
         Ok(store)
     }
 
-    /// Starts the `minio` in `PATH` beside the mock. The stores below [`Store::minio_url`] are there.
+    /// Starts the `minio` from `PATH` in addition to the mock. It serves all store URLs below [`Store::minio_url`].
     pub fn start_minio(&mut self) -> Result<()> {
         let directory = self.path("minio");
         std::fs::create_dir(&directory)?;

@@ -1,4 +1,4 @@
-//! Has Cargo build test programs, and learns where they are. Calling them directly saves Cargo's checks for each test.
+//! Builds test programs with Cargo, and finds their paths. Running them directly avoids Cargo's checks for each test.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

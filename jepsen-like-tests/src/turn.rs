@@ -10,8 +10,8 @@ use quorate_test_support::process::programs_directory;
 #[derive(Debug)]
 pub struct Turn(#[expect(dead_code, reason = "its lock is released when it is dropped")] File);
 
-/// The variable that names another file for the lock. The long tier gives each step its own, because it decides itself
-/// which steps run side by side.
+/// The environment variable that overrides the path of the lock file. The long tier gives each step its own file,
+/// because the tier itself decides which steps run concurrently.
 pub const LOCK_VARIABLE: &str = "QUORATE_TEST_LOCK";
 
 /// Waits until no other test of this build has a cluster, in this process or in another.

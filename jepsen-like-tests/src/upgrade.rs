@@ -41,7 +41,7 @@ pub struct Options {
     pub seed: u64,
 }
 
-/// Replaces the program of three nodes under load. An error says what was lost, differs or was refused without need.
+/// Upgrades three nodes under load. Fails if data was lost, replicas differ, or a request was refused without reason.
 pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     let mut servers = Server::cluster(3, directory)?;
     for server in &mut servers {
@@ -160,8 +160,10 @@ async fn replace(server: &Server, process: &mut Process, program: &Path) -> Resu
     Ok(restart)
 }
 
-/// Rejects 4xx responses, which make senders drop samples, and 5xx responses while the leaders stayed the same. A node
-/// refuses requests from its signal until it is ready again, and no leader changes meanwhile if it leads no group.
+/// Fails on any 4xx response, because it makes senders drop samples. Also fails on a 5xx response, unless a leader
+/// changed around that time or the node was restarting.
+///
+/// Restarts need their own exception, because no leader changes if the restarted node leads no group.
 fn check_service(seen: &[Seen], changes: &[Instant], restarts: &BTreeMap<u64, Range<Instant>>) -> Result<()> {
     let is_expected = |refusal: &&Refusal| {
         let is_near = |at: &Instant| refusal.at.max(*at) - refusal.at.min(*at) <= ELECTION;
@@ -196,7 +198,7 @@ fn check_service(seen: &[Seen], changes: &[Instant], restarts: &BTreeMap<u64, Ra
     Ok(())
 }
 
-/// How long no change of leaders was near and no node was restarting. Nodes restart one after the other.
+/// Returns the total time that was neither near a leader change nor during a restart. Restarts must not overlap.
 fn calm(run: Range<Instant>, changes: &[Instant], restarts: &BTreeMap<u64, Range<Instant>>) -> Duration {
     let from = std::iter::once(&run.start).chain(changes);
     let gaps = from.zip(changes.iter().chain([&run.end]));

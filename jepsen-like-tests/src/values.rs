@@ -11,10 +11,10 @@ pub const PROBE_METRIC: &str = "probe_value";
 const METRICS: u32 = 10;
 /// For how many batches a series lives, in a writer whose series come and go.
 pub const LIFE: u64 = 6;
-/// One of this many samples has a value that careless code alters.
+/// One in this many samples has a value from `SPECIAL_BITS`.
 const SPECIAL_EVERY: u64 = 61;
 
-/// Values whose bits do not survive comparison, arithmetic or printing done without care.
+/// Values whose bits are easily changed by careless comparison, arithmetic or printing.
 const SPECIAL_BITS: [u64; 10] = [
     0x7ff0_0000_0000_0002, // Prometheus's stale marker, a signalling NaN
     0x7ff8_0000_0000_0001, // the NaN that Go makes
@@ -156,7 +156,7 @@ impl Batch {
             .wrapping_add(u64::from(at));
         match Kind::of(self.writer) {
             Kind::Probe => (self.number as f64).to_bits(),
-            // Unique over all writers, and a hundred of them add up below 2^53.
+            // The value is unique among all writers, and the sum of a hundred values stays below 2^53.
             Kind::Whole => (((u64::from(self.writer % 1_000) + 1) << 36 | sequence) as f64).to_bits(),
             // Overwrites get no special values, because contenders for one timestamp must be distinguishable.
             kind if kind != Kind::Overwrite && sequence % SPECIAL_EVERY == 0 => {
@@ -183,7 +183,7 @@ impl SeriesId {
             ("instance", format!("writer-{}", self.writer)),
             ("job", job.to_owned()),
         ];
-        // A label that only some of them have.
+        // Only some series have this label.
         let zone = match (kind, self.number % 3) {
             (Kind::Whole | Kind::Storm | Kind::Churn, 0) => Some("east"),
             (Kind::Whole | Kind::Storm | Kind::Churn, 1) => Some("west"),

@@ -240,7 +240,7 @@ fn unreadable(now_ms: i64) -> Result<Vec<Unreadable>> {
         case(
             "remote write 2.0 that is said to be 1.0",
             proper(),
-            // One symbol, the empty one.
+            // The request has only the empty symbol.
             remote_write::compress(&[0x22, 0])?,
             415,
             "is a remote write 2.0 request",
@@ -584,8 +584,8 @@ fn out_of_order(tester: &Tester, now_ms: i64) -> Result<()> {
         )])
     };
     let before = tester.rejected("out_of_order")?;
-    // Samples that are in order are accepted at any age. Late ones follow: within the window of 30 minutes, at its edge
-    // and beyond it.
+    // Samples that are in order are accepted at any age. The later cases are out of order: within the window of 30
+    // minutes, at its edge, and beyond it.
     for (minutes, status) in [
         (600, 204),
         (60, 204),
@@ -619,7 +619,7 @@ fn out_of_order(tester: &Tester, now_ms: i64) -> Result<()> {
 fn unordered_request(tester: &Tester, now_ms: i64) -> Result<()> {
     let samples = [3, 1, 2].map(|offset| (now_ms + offset, offset as f64));
     let series = || TimeSeries::new(labels("unordered", "unordered"), samples);
-    // The same series twice in one request, too.
+    // A request that contains the same series twice is also accepted.
     expect(&tester.send(vec![series(), series()])?, 204)?;
     let stored = tester.stored("unordered")?;
     let times: Vec<i64> = stored.iter().map(|(_, at_ms, _)| at_ms - now_ms).collect();
@@ -672,7 +672,7 @@ fn slow_sender(tester: &Tester, now_ms: i64) -> Result<()> {
         "stored: {:?}",
         tester.stored("slow")?
     );
-    // Meanwhile and after, others are served.
+    // Other requests are still served.
     expect(&tester.send(vec![good("slow", now_ms)])?, 204)
 }
 

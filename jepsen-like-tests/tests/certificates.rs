@@ -175,7 +175,7 @@ async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
         verdict.acked as f64 / loaded_s,
         failed.len()
     ));
-    // A machine that can't carry the load refuses writes for that reason.
+    // An overloaded machine may refuse writes, which has nothing to do with the certificates.
     let is_overloaded = verdict.acked as f64 / loaded_s < 0.9 * samples_per_second as f64;
     verdict.into_result()?;
     ensure!(

@@ -27,7 +27,7 @@ fn nothing_acknowledged_is_lost_in_chaos() -> Result<()> {
     Ok(())
 }
 
-/// Each kind of fault has its turn, however short the time is.
+/// Every kind of fault is injected at least once, however short the run is.
 #[test]
 #[ignore = "long: make test-long"]
 fn nothing_deleted_returns_and_no_limit_is_exceeded_in_months() -> Result<()> {

@@ -73,7 +73,7 @@ fn count(response: &Response) -> Result<u64> {
     Ok(value.context("no series")?.parse()?)
 }
 
-/// Settings with which requests wait this long, unless the node fails them earlier.
+/// Returns settings that make requests time out after `DEADLINE`, unless the node fails them earlier.
 fn deadlines() -> Vec<(String, String)> {
     let keys = ["write.request_timeout", "read.timeout"];
     keys.map(|key| (key.to_owned(), format!("{}s", DEADLINE.as_secs())))
@@ -249,8 +249,8 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
     testbed.stop()
 }
 
-/// Followers commit what a leader with a hung disk can't store. So unless it hands over, that leader would keep leading
-/// and block all requests to it, until it has to store a vote.
+/// Followers can commit entries that a leader with a hung disk can't store. Without a handover, that leader would keep
+/// leading until it has to store a vote, and all requests to it would block.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
@@ -286,7 +286,7 @@ async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
         Ok(())
     })?;
     wait::until("the stall to be noticed", HEAL, || {
-        // Any write of the victim's log will do.
+        // Any write to the victim's log makes it notice the stall.
         write(other, 3)?;
         ensure!(http(victim).figure("quorate_disk_stalled")? == 1.0, "not yet");
         Ok(())

@@ -44,7 +44,7 @@ async fn write_some(server: &Server, run: &str) -> Result<u64> {
         .with_timeout(HEAL)
         .write((0..200).map(series).collect())
         .await?;
-    // A retry finds what its first attempt stored.
+    // After a retry, the samples that the first attempt stored count as duplicates.
     ensure!(
         result.samples_stored + result.samples_duplicate == 200 && result.rejections.is_empty(),
         "{result:?}"
@@ -143,7 +143,7 @@ async fn nodes_start_in_any_order_stop_in_order_and_find_their_data() -> Result<
         process.terminate(SHUTDOWN)?;
         slowest = slowest.max(started.elapsed());
     }
-    // The second run, in another order, has the same cluster and data.
+    // The nodes restart in reverse order, and must have the same cluster and data.
     let reversed: Vec<Server> = servers.iter().rev().cloned().collect();
     let mut processes = start_all(&reversed, HEAL)?;
     for server in &servers {
@@ -159,7 +159,7 @@ async fn nodes_start_in_any_order_stop_in_order_and_find_their_data() -> Result<
     }
     written += write_some(third, "two").await?;
     readback::compare_replicas(&as_nodes(&servers), HEAL).await?;
-    // One after another, as an upgrade does it: nothing is missed.
+    // Restart the nodes one by one, as in an upgrade. No node may miss a write.
     for (server, process) in reversed.iter().zip(&mut processes) {
         process.terminate(SHUTDOWN)?;
         *process = server.start()?;
@@ -268,7 +268,7 @@ async fn wiped_nodes_do_not_found_a_second_cluster() -> Result<()> {
         async || cluster_of(second).await.is_some() || cluster_of(third).await.is_some(),
     )
     .await?;
-    // That node comes back. It alone can't tell what the others knew, so no new cluster may be bootstrapped.
+    // The node with data comes back. It can't know what the others had stored, and no new cluster may be bootstrapped.
     let _first = first.start()?;
     never("a second cluster", async || {
         let other = async |server: &Server| cluster_of(server).await.is_some_and(|other| other != id);

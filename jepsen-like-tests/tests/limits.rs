@@ -268,7 +268,7 @@ async fn a_node_over_its_memory_budget_refuses_writes_and_answers_reads() -> Res
         read.series.len()
     );
 
-    // With room again, what was refused is taken.
+    // Once there is enough memory again, the refused samples are accepted.
     for process in &mut processes {
         process.terminate(LIMIT)?;
     }

@@ -152,8 +152,8 @@ async fn fill(cluster: &Cluster, end_ms: i64) -> Result<()> {
     Ok(())
 }
 
-/// Asks every query of every node, as an instant and as a range, pushed down and not. Returns the bytes that nodes sent
-/// each other for each way.
+/// Runs every query on every node, as an instant and as a range query, with and without push-down. Returns how many
+/// bytes the nodes sent each other in each of these two modes.
 fn compare(nodes: &[&Node], end_ms: i64) -> Result<(f64, f64)> {
     let end = seconds(end_ms);
     let start = seconds(end_ms - 40 * STEP_MS);
@@ -198,7 +198,8 @@ fn compare(nodes: &[&Node], end_ms: i64) -> Result<(f64, f64)> {
     Ok((bytes[0], bytes[1]))
 }
 
-/// Asks every node for labels and for the first series. The other nodes must send their answers, not their series.
+/// Asks every node for label lists and for the first series. Its peers must send it only their results, and not all of
+/// their series.
 fn check_lists(nodes: &[&Node]) -> Result<()> {
     let of_host = |mode: &str| serde_json::json!({"__name__": "p_cpu_seconds_total", "instance": "host-0", "job": "node", "mode": mode});
     let lists = [

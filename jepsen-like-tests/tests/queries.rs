@@ -82,7 +82,7 @@ async fn every_node_protocol_and_level_agrees() -> Result<()> {
     await_leaders(&cluster, HEAL).await?;
     let end_ms = now_ms() / STEP_MS * STEP_MS;
     let samples = fill(&cluster, end_ms).await?;
-    // Weaker levels promise the same only once every replica has everything.
+    // The weaker read levels return the same results only after every replica has all samples.
     let stored = readback::compare_replicas(cluster.nodes(), HEAL).await?;
     ensure!(stored == samples, "{stored} of {samples} samples are stored");
 

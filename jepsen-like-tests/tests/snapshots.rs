@@ -1,4 +1,4 @@
-//! A node that lost its disk after the log it would need was purged: snapshots have to bring it back.
+//! A node loses its disk after the log entries that it needs were purged, so it has to recover from snapshots.
 
 use std::time::{Duration, Instant};
 

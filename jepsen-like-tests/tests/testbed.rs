@@ -1,5 +1,5 @@
-//! Every fault that a testbed offers, done to real nodes: it must really happen, be seen by the node, and end when it
-//! should. What wires and disks do by themselves is shown in `testbed_wire.rs` and `testbed_disks.rs`.
+//! Injects every fault that a testbed offers into real nodes. Each must take effect, be seen by the node, and end when
+//! it should. `testbed_wire.rs` and `testbed_disks.rs` test the network and the disks without nodes.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -489,7 +489,7 @@ fn child_orchestrator() -> Result<()> {
     }
 }
 
-/// All that a testbed may leave behind, by its name.
+/// Lists the resources that still exist of the testbed that is called `base`.
 fn remains(base: &str) -> Result<Vec<String>> {
     let number = base.rsplit('-').next().context("no number")?;
     let mut listings = String::new();

@@ -35,7 +35,7 @@ pub(crate) fn testbed(test: &str, options: &TestbedOptions) -> Result<Option<Tes
     .map(Some)
 }
 
-/// Does something as a process in the node's namespace would. Its sockets stay there.
+/// Runs `act` in the peer's network namespace. Sockets that it opens stay in that namespace.
 fn inside<T: Send>(testbed: &Testbed, peer: Peer, act: impl FnOnce() -> Result<T> + Send) -> Result<T> {
     let Peer::Node(id) = peer else {
         return act();
@@ -90,7 +90,7 @@ impl Ends {
         Ok(())
     }
 
-    /// The numbers that arrive within `limit`, until `enough` have.
+    /// Receives numbers until `enough` have arrived or `limit` has passed.
     fn receive(&self, at: Peer, enough: usize, limit: Duration) -> Result<Vec<u32>> {
         let socket = &self.of_peer(at)?.2;
         let deadline = Instant::now() + limit;
@@ -140,7 +140,7 @@ impl Ends {
         Ok(())
     }
 
-    /// Sends numbers from 0, evenly, and returns what arrives until nothing does any more.
+    /// Sends the numbers from 0 at an even pace. Returns those that arrive before the link falls silent.
     fn stream(&self, from: Peer, to: Peer, count: u32) -> Result<Vec<u32>> {
         std::thread::scope(|scope| {
             let receiver = scope.spawn(|| {

@@ -205,7 +205,8 @@ fn start_examples(directory: &Path, of_proxy: &Server, of_sdks: &Server) -> Resu
     Ok((services, front))
 }
 
-/// Copies a file of Traefik's with other addresses, because a configuration file excludes flags and variables.
+/// Copies a Traefik configuration file and replaces its addresses. Traefik can't combine a configuration file with
+/// flags or environment variables.
 fn copy_config(name: &str, directory: &Path, replacements: &[(&str, String)]) -> Result<PathBuf> {
     let mut text = std::fs::read_to_string(example("traefik").join(name))?;
     for (old, new) in replacements {

@@ -18,7 +18,7 @@ const YEAR_MS: i64 = 365 * 86_400_000;
 const SERIES: usize = 32;
 const JSON: &[(&str, &str)] = &[("content-type", "application/json")];
 const RULES: &str = "groups: [{name: g, interval: 10s, rules: [{record: recorded, expr: vector(1)}, {alert: Always, expr: vector(1), for: 1s}]}]";
-/// What scrapes, rules, notifications and pushed groups write all the time.
+/// The series that scrapes, rules, notifications and pushed groups write continuously.
 const CONTINUOUS: [&str; 4] = ["up{job='self'}", "recorded", "notified_truncatedAlerts", "pushed"];
 
 struct Story {
@@ -175,7 +175,7 @@ impl Story {
         )
     }
 
-    /// Checks what [`Story::works`] has stored in `steps` steps, of which `right` had the right time.
+    /// Checks the data that `steps` calls of [`Story::works`] have stored. In `right` of them, the clocks were correct.
     fn has_everything(&self, steps: u32, right: usize) -> Result<()> {
         let found = self.value("sum(count_over_time(written[1h]))")?;
         ensure!(found == (right * SERIES) as f64, "{found} samples");

@@ -1,4 +1,4 @@
-//! Everything that a server holds, through the HTTP API that its users have.
+//! Reads back all samples that a server holds, through its public HTTP API.
 
 use std::time::Duration;
 

@@ -15,7 +15,7 @@ use crate::{process, wait};
 
 /// Where Debian's package puts the VictoriaMetrics program.
 const VICTORIA_METRICS: &str = "/usr/bin/victoria-metrics";
-/// How long a server may take until it is ready, its log replayed.
+/// How long a server may take to replay its log and become ready.
 const READY: Duration = Duration::from_secs(120);
 /// How long a graceful shutdown may take.
 const STOP: Duration = Duration::from_secs(60);
@@ -162,12 +162,12 @@ impl Server {
         self.subject
     }
 
-    /// `host:port` of the HTTP of each node.
+    /// Returns each node's HTTP address, as `host:port`.
     pub fn addresses(&self) -> Vec<String> {
         self.testbed.nodes().into_iter().map(|node| node.http).collect()
     }
 
-    /// Starts all nodes, none of which runs, and waits until they are ready.
+    /// Starts all nodes, and waits until they are ready. None of them may be running.
     pub fn start_again(&self) -> Result<()> {
         for node in self.testbed.nodes() {
             match self.subject {
@@ -204,7 +204,7 @@ impl Server {
         Ok(())
     }
 
-    /// Strikes all nodes at once.
+    /// Cuts the power of all nodes at once, or kills or stops them, depending on `strike`.
     pub fn strike(&self, strike: Strike) -> Result<()> {
         match strike {
             Strike::PowerCut => self.testbed.power_cut(&self.testbed.ids()),

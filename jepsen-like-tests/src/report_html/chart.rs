@@ -23,7 +23,7 @@ pub(crate) const NODE_COLOURS: u64 = 7;
 
 struct Chart<'a> {
     timeline: &'a Timeline,
-    /// How far down the panels reach so far.
+    /// The lower edge of the panels that have been drawn so far.
     y: f64,
 }
 
@@ -335,7 +335,7 @@ impl Chart<'_> {
         }
     }
 
-    /// The axis of all panels. Returns how far down it reaches.
+    /// Draws the time axis that all panels share, and returns its lower edge.
     fn axis(&self, markup: &mut Markup) -> f64 {
         let bottom = self.y - GAP + 6.0;
         let step_s = [

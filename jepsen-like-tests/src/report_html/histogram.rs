@@ -151,7 +151,7 @@ fn quantile_mark(svg: &mut Markup, x: f64, name: &str, ms: f64) {
         ("y2", &BOTTOM),
     ];
     svg.empty("line", line);
-    // To the left of the line where there is no room on the right.
+    // The label goes to the left of the line if there is no room on the right.
     let (anchor, x) = if x > RIGHT - 90.0 {
         ("end", x - 5.0)
     } else {

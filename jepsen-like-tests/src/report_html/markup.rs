@@ -27,7 +27,7 @@ impl Markup {
         self.element(name, attributes, |inside| inside.text(text));
     }
 
-    /// An element that has no inside.
+    /// Adds an element without content.
     pub(crate) fn empty(&mut self, name: &str, attributes: &[Attribute]) {
         self.open(name, attributes);
         self.out.push_str("/>");
@@ -97,7 +97,7 @@ fn push_escaped(out: &mut String, text: impl Display) {
     let _incomplete = write!(Escaping(out), "{text}");
 }
 
-/// A coordinate, to a tenth: more digits make the page larger and no picture better.
+/// A coordinate that is printed with one decimal. More digits would only make the page larger.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Px(pub(crate) f64);
 

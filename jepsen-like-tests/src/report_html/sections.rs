@@ -73,7 +73,8 @@ fn figure(figures: &mut Markup, name: &str, value: impl std::fmt::Display) {
     });
 }
 
-/// The upper bound on the rate of losses after this many trials without one, by the rule of three.
+/// States the upper bound on the share of faults that cause a violation, by the rule of three. Returns `None` unless
+/// the run passed and had enough faults.
 fn bound(summary: &RunSummary, timeline: &Timeline) -> Option<String> {
     let faults = timeline.faults.len();
     let clean = summary.outcome == Outcome::Passed && summary.violations() == 0;

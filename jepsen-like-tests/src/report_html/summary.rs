@@ -24,7 +24,7 @@ pub struct RunSummary {
     pub facts: Vec<(String, String)>,
     /// What came out.
     pub outcome: Outcome,
-    /// Samples that had to be there in the end.
+    /// The number of acknowledged samples, which had to be stored at the end of the run.
     pub acked: u64,
     /// Samples with an unknown outcome that are there.
     pub unknown_stored: u64,
@@ -51,9 +51,9 @@ pub enum Outcome {
     Passed,
     /// There was a violation.
     Failed,
-    /// The run proves nothing, and why.
+    /// The run proves nothing. The text gives the reason.
     Void(String),
-    /// The harness could not finish its work, and why.
+    /// The harness could not finish its work. The text gives the reason.
     Broken(String),
     /// No outcome was set.
     #[default]

@@ -13,8 +13,8 @@ use crate::testbed::Testbed;
 
 const FIRST_ITEMS: Duration = Duration::from_secs(120);
 
-/// Waits until something of each signal is archived. Frequent restarts hold the removal time back, so that nothing more may
-/// become due once the faults have begun.
+/// Waits until an item of each signal is archived. Once the faults have begun, frequent restarts hold the removal time
+/// back, so it is possible that nothing else becomes due.
 pub(super) fn await_first_items(testbed: &Testbed) -> Result<()> {
     wait::until_every(
         Duration::from_secs(1),
@@ -44,7 +44,7 @@ pub struct Items {
 /// The work of a run with an archive.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Archived {
-    /// The days of shards.
+    /// The archived samples. Each item is one day of a shard.
     pub samples: Items,
     /// The items of span groups.
     pub spans: Items,
@@ -52,7 +52,7 @@ pub struct Archived {
     pub lines: Items,
     /// The objects that the collector has deleted.
     pub collected: u64,
-    /// Whether old samples could not be read without the store in the end.
+    /// Whether a read of old samples failed at the end of the run because the store was unavailable.
     pub needs_store: bool,
     /// How often a backup has found that replicas have different data.
     pub disagreements: u64,
@@ -100,7 +100,7 @@ impl Archived {
         ]
     }
 
-    /// What never happened, so that the run proves nothing about it.
+    /// Lists the steps of archiving that never happened. The run proves nothing about those steps.
     pub(super) fn omissions(&self) -> Vec<String> {
         let mut omissions = Vec::new();
         for (signal, items) in self.by_signal() {

@@ -2,8 +2,8 @@
 //!
 //! [`run`] starts a testbed, waits for leaders, puts load on it and runs a nemesis. Then it heals the cluster, waits
 //! until every shard acknowledges writes again, reads everything back from every node, restarts all nodes, and reads
-//! once more. A run in which some kind of its mix had no effect, even when it was drawn again, proves nothing, and is
-//! an error.
+//! once more. A kind of fault that had no effect is drawn again. If it still has none, the run proves nothing and
+//! returns an error.
 
 mod archived;
 mod monitor;
@@ -48,7 +48,7 @@ const DISK_MIB: u64 = 1_024;
 /// second.
 const RECORD_PAUSE: Duration = Duration::from_millis(400);
 
-/// With an archive, the light load is slower by this factor. The processors go to backups instead.
+/// The factor by which the light load is slowed down in a run with an archive, to leave CPU time for backups.
 const ARCHIVE_DIVISOR: u32 = 8;
 /// The rate at which the clients of the mix `archive` run at full speed. A lower rate slows them down, for machines on
 /// which they would starve the backups.
@@ -73,7 +73,8 @@ pub struct RunOptions {
     pub certificates: bool,
     /// Environment of the nodes, e.g. which bug a mutant has.
     pub environment: Vec<(String, String)>,
-    /// Where a failing run leaves history, logs and configurations, and any run its result.
+    /// The output directory. Every run writes its result there. A failed run also leaves its history, logs and
+    /// configurations.
     pub out_dir: PathBuf,
 }
 
@@ -135,7 +136,7 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
     Ok(result)
 }
 
-/// Adds to an error whether the machine was too busy. No checker reports that for a run that ends early.
+/// Adds a note to the error if the machine was too busy. No checker reports that for a run that ends early.
 fn with_starvation(error: anyhow::Error, recorder: &Recorder) -> anyhow::Error {
     let Some(starvation) = describe_starvation(&recorder.operations()) else {
         return error;

@@ -50,7 +50,7 @@ fn newest_leaders(statuses: &[StatusResponse]) -> Vec<(u32, Option<u64>, u64)> {
     best.into_iter().map(leader).collect()
 }
 
-/// Notes processes that end although no fault made them, and starts them again as a supervisor would.
+/// Records processes that exit without a fault as the cause, and restarts them as a supervisor would.
 pub(super) fn processes(context: &FaultContext<'_>, stop: &AtomicBool) -> Vec<String> {
     let mut troubles = Vec::new();
     while !stop.load(Ordering::Relaxed) {

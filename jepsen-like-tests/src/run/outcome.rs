@@ -26,9 +26,9 @@ pub struct RunResult {
     pub mix: String,
     /// Faults by kind, begun and undone.
     pub fired: BTreeMap<FaultKind, u64>,
-    /// How often each kind was drawn again, because none of its faults had had an effect.
+    /// How often each kind of fault was drawn again because it had no effect until then.
     pub redrawn: BTreeMap<FaultKind, u64>,
-    /// Samples that had to be there.
+    /// The number of acknowledged samples, which had to be stored.
     pub acked: u64,
     /// Samples that had to be gone because they were deleted.
     pub deleted: u64,
@@ -161,7 +161,7 @@ impl RunResult {
         self.shown.push((checker.to_owned(), what));
     }
 
-    /// Adds what the history itself says.
+    /// Adds the crashes, failover times, stalls and lasting faults that the history shows.
     pub(super) fn measure(&mut self, history: &[Operation]) {
         // If the checkers have run, they have already counted the crashes.
         let checked = self.violations.contains_key("crashed");

@@ -18,7 +18,7 @@ pub struct Totals {
     pub runs: u64,
     /// Runs that prove nothing.
     pub void: u64,
-    /// Samples that had to be there.
+    /// The number of acknowledged samples, which had to be stored.
     pub acked: u64,
     /// Faults by kind.
     pub fired: BTreeMap<FaultKind, u64>,
@@ -26,7 +26,7 @@ pub struct Totals {
     pub violations: BTreeMap<String, u64>,
     /// Runs that did not get to their end.
     pub unfinished: u64,
-    /// First acknowledgements after a leader's SIGKILL in runs with no other faults, in milliseconds.
+    /// The times from a leader's SIGKILL to the first acknowledgement, in milliseconds, in runs with no other faults.
     pub clean_failover_ms: Vec<f64>,
     /// Like `clean_failover_ms`, but for runs in which other faults overlapped.
     pub failover_ms: Vec<f64>,
@@ -34,9 +34,10 @@ pub struct Totals {
     pub clean_stalls: usize,
     /// How often each scenario of an operator's mistake was played. Each counts as a run.
     pub scenarios: BTreeMap<String, u64>,
-    /// Samples that such mistakes destroyed with their majority, as the nodes reported.
+    /// Samples that were lost because a mistake destroyed a majority of their replicas. A node reported each loss.
     pub lost_reported: u64,
-    /// Samples that were newer than the images of all nodes.
+    /// Samples that were lost because they were newer than the disk images of all nodes. No node can detect such a
+    /// loss.
     pub lost_unknowable: u64,
 }
 

@@ -17,10 +17,10 @@ use crate::{readback, wait};
 
 /// How long a healed cluster may take until it is whole.
 const HEAL: Duration = Duration::from_secs(120);
-/// A read that has to fail is repeated for this long, in which the nodes elect their leaders.
+/// How long a read that is expected to fail is retried. This gives the nodes time to elect their leaders.
 const ELECTED: Duration = Duration::from_secs(10);
 
-/// Undoes every fault once more, whatever state its end left, and waits until all nodes are ready.
+/// Undoes all kinds of faults again, in case one wasn't fully undone, and waits until all nodes are ready.
 pub(crate) fn heal(testbed: &Testbed, context: &FaultContext<'_>) -> Result<()> {
     testbed.heal_network()?;
     testbed.calm()?;
@@ -98,8 +98,10 @@ pub(super) async fn read_all(nodes: &[Node], recorder: &Recorder) -> Result<Verd
     readback::final_check(nodes, recorder, HEAL).await
 }
 
-/// Reads old samples from nodes with empty caches while their store refuses, and then brings the store back. Returns whether
-/// a read has failed and named the store. One that succeeds is recorded, so it has to be whole.
+/// Reads old samples while the store refuses requests and the nodes' caches are empty. Then it repairs the store and
+/// reads again. Returns whether a read failed with an error that names the store.
+///
+/// Each successful read is recorded, so the checker requires it to be complete.
 pub(super) async fn needs_store(store: &Store, nodes: &[Node], recorder: &Recorder) -> Result<bool> {
     let read = async |node: &Node| {
         let kept = read_kept(node, Level::Linearizable, Extent::All, ELECTED, recorder).await?;

@@ -9,7 +9,7 @@ pub(super) const ROOTS: [&str; 2] = ["/sys/fs/cgroup/cpu", "/sys/fs/cgroup"];
 /// The period of the CPU quota, in microseconds.
 const PERIOD: u64 = 100_000;
 
-/// The control group of a node, which exists once the node was starved.
+/// The control group of a node. It is created when the node's CPU time is first limited.
 #[derive(Debug)]
 pub(super) struct CpuGroup {
     parent: PathBuf,

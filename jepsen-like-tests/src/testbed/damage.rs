@@ -15,9 +15,9 @@ const SECTOR: u64 = 512;
 /// The size of a log's block. `HEADER` is the size of the header before each part of a record.
 pub(crate) const BLOCK: usize = 32 << 10;
 pub(crate) const HEADER: usize = 7;
-/// The size of a record that gets a hole: several sectors.
+/// The payload size of the record that `Tear::Hole` damages. It covers several sectors.
 const HOLED_BYTES: u64 = 8 << 10;
-/// How many bits rot flips.
+/// The number of bits that `rot` flips.
 const FLIPS: usize = 8;
 
 /// Appends a record to the newest log of the database in `data`, removes a part of it, and describes what was done.
@@ -80,7 +80,7 @@ pub(crate) fn framed(at: u64, payload_bytes: usize) -> Vec<u8> {
     record
 }
 
-/// Flips bits in the middle half of a file, the same ones for the same seed, and says which.
+/// Flips bits in the middle half of a file, and returns a description of the damage. The seed determines the bits.
 pub(super) fn rot(data: &Path, what: Rot, seed: u64) -> Result<String> {
     let mut random = StdRng::seed_from_u64(seed);
     let (path, length) = match what {
@@ -127,8 +127,8 @@ fn database(data: &Path) -> PathBuf {
     data.join("db")
 }
 
-/// Returns the newest log that isn't empty, and its length, or the newest log if all are empty. The newest may not have
-/// been written to yet, and all may have been flushed.
+/// Returns the path and length of the newest log that isn't empty, or of the newest log if all are empty. A log can be
+/// empty because it is new, or because everything has been flushed.
 fn newest_log(data: &Path, wal: Wal) -> Result<(PathBuf, u64)> {
     let journal = database(data).join("journal");
     let folder = if wal == Wal::Journal && journal.is_dir() {

@@ -16,7 +16,7 @@ use crate::{command, wait};
 
 /// The mount options. Without `noauto_da_alloc`, ext4 protects programs that rename a file without having synced it.
 const OPTIONS: &CStr = c"noauto_da_alloc";
-/// How long an unmount may take. A process that was just killed may hold its files for a moment.
+/// How long to retry a mount or an unmount. A process that was just killed may hold its files for a moment.
 const UNMOUNT: Duration = Duration::from_secs(20);
 const FILLER: &str = "filler";
 /// Major number of loop devices.
@@ -134,7 +134,7 @@ impl Disk {
         }
     }
 
-    /// What is free.
+    /// Returns the free space in bytes.
     pub(super) fn free_bytes(&self) -> Result<u64> {
         let space = statvfs(&self.mountpoint)?;
         Ok(space.f_bavail * space.f_frsize)
@@ -147,8 +147,8 @@ impl Disk {
         command::run("mkfs.ext4", &["-q", "-F", "-m", "0", "-E", eagerly, device]).map(|_| ())
     }
 
-    /// Mounts the disk, and retries while the device is busy. A process that another thread is starting can hold a copy
-    /// of the file descriptor with which [`Disk::unmount`] checked the device, until it executes its program.
+    /// Mounts the disk, and retries while the device is busy. [`Disk::unmount`] opens the device to check it. A child
+    /// process that another thread forks at that moment holds a copy of the file descriptor until it calls `exec`.
     fn mount(&self) -> Result<()> {
         let what = format!(
             "{} to be mounted at {}",
@@ -165,9 +165,8 @@ impl Disk {
         mounted.with_context(|| format!("can't get {what}"))
     }
 
-    /// Unmounts the disk, and returns when the kernel has released the file system. That doesn't happen while any
-    /// process has a copy of the mount, as in a mount namespace made meanwhile. If the disk were mounted again before
-    /// that, it would still be shut down.
+    /// Unmounts the disk, and waits until the kernel has released the file system. Another mount namespace can keep it
+    /// alive. Mounting before it is released would reuse the file system that `power_off` shut down.
     fn unmount(&self) -> Result<()> {
         let what = format!("{} to be unmounted", self.mountpoint.display());
         wait::until(&what, UNMOUNT, || {

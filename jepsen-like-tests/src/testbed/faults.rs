@@ -29,8 +29,7 @@ impl Testbed {
         self.host(id)?.lock().cpu.throttled()
     }
 
-    /// Lets the process open no file whose number would be `max` or more, until it ends. With a small `max`,
-    /// it can open none at all.
+    /// Limits the current process to file descriptors below `max`. With a small `max`, it can't open any file.
     pub fn limit_files(&self, id: u64, max: u64) -> Result<()> {
         self.host(id)?.lock().limit(id, Resource::Nofile, Some(max))
     }
@@ -66,7 +65,7 @@ impl Testbed {
         Ok(sum)
     }
 
-    /// Lets the process take `headroom_bytes` of address space more than it has, until it ends.
+    /// Limits the address space of the current process to its present size plus `headroom_bytes`.
     pub fn limit_memory(&self, id: u64, headroom_bytes: u64) -> Result<()> {
         let mut state = self.host(id)?.lock();
         let pid = state.running_pid(id)?;
@@ -79,7 +78,7 @@ impl Testbed {
         self.host(id)?.lock().limit(id, Resource::As, None)
     }
 
-    /// Takes the disk's space but for about `leave_bytes`.
+    /// Fills the disk until about `leave_bytes` are free.
     pub fn fill_disk(&self, id: u64, leave_bytes: u64) -> Result<()> {
         self.host(id)?.lock().disk.fill(leave_bytes)
     }
@@ -97,8 +96,8 @@ impl Testbed {
 
 /// Power and damage.
 impl Testbed {
-    /// Cuts the power of all these nodes at once. What they had not synced is gone. They stay down, their disks
-    /// mounted, until they are started. Nodes that were down before lose what their kernel still held.
+    /// Cuts the power of these nodes at once, so that they lose all data that they haven't synced. That includes the
+    /// page cache of nodes that were already down. The disks are mounted again, but the nodes aren't started.
     pub fn power_cut(&self, ids: &[u64]) -> Result<()> {
         let hosts = self.hosts(ids)?;
         let mut states: Vec<_> = hosts.iter().map(|host| (host.id, host.lock())).collect();
@@ -130,7 +129,7 @@ impl Testbed {
         state.disk.wipe()
     }
 
-    /// Deletes the file that says to which cluster the data belongs and its copy, and leaves the rest. The node must be down.
+    /// Deletes both copies of the file that names the data's cluster, and keeps all other files. The node must be down.
     pub fn lose_identity(&self, id: u64) -> Result<()> {
         let host = self.host(id)?;
         let mut state = host.lock();
@@ -148,7 +147,8 @@ impl Testbed {
         damage::tear_log_tail(&host.data(&state), wal, tear)
     }
 
-    /// Flips bits in a file, the same ones for the same seed, and says which. The node must be down.
+    /// Flips bits in a file, and returns a description of the damage. The seed determines the bits. The node must be
+    /// down.
     pub fn rot(&self, id: u64, what: Rot, seed: u64) -> Result<String> {
         let host = self.host(id)?;
         let mut state = host.lock();
@@ -159,7 +159,7 @@ impl Testbed {
 
 /// The network.
 impl Testbed {
-    /// Drops all that the first of each pair sends to the second, besides what is cut already. Pairs are one-way.
+    /// Drops all packets from the first peer of each pair to the second, in that direction only. Earlier cuts remain.
     pub fn cut(&self, pairs: &[(Peer, Peer)]) -> Result<()> {
         self.network()?.cut(pairs)
     }
@@ -219,7 +219,8 @@ impl Testbed {
         firewall::refuse_server(&self.names, self.host(id)?.id, port)
     }
 
-    /// Ends [`Testbed::refuse`] and [`Testbed::drop_large`] towards this node, and [`Testbed::refuse_server`] of its own.
+    /// Ends [`Testbed::refuse`] and [`Testbed::drop_large`] for packets to this node, and [`Testbed::refuse_server`]
+    /// for packets from it.
     pub fn open_ports(&self, id: u64) -> Result<()> {
         firewall::open(&self.names, self.host(id)?.id)
     }

@@ -21,7 +21,8 @@ fn filter(names: &Names, node: u64, hook: &str, packets: &str, verdict: &str) ->
     inside(names, node, &["nft", "-f", "-"], &rules).map(drop)
 }
 
-/// Closes the gRPC port of node `to` for node `from`. Connections that `to` has dialled use other ports, and live.
+/// Closes the gRPC port of node `to` for node `from`. Connections that `to` has opened use other ports, so they keep
+/// working.
 pub(super) fn refuse_peer(names: &Names, from: u64, to: u64, refusal: Refusal) -> Result<()> {
     let flags = match refusal {
         Refusal::Dials => "tcp flags & (syn | ack) == syn",

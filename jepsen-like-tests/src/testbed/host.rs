@@ -230,7 +230,7 @@ impl State {
     }
 }
 
-/// A status as people read it: the signal's name matters more than its number.
+/// Describes an exit status, with the signal's name instead of its number for SIGABRT and SIGKILL.
 pub(super) fn describe(status: ExitStatus) -> String {
     match status.signal().and_then(Signal::from_named_raw) {
         Some(Signal::ABORT) => "aborted (SIGABRT)".to_owned(),

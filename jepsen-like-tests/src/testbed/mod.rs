@@ -98,7 +98,7 @@ impl Testbed {
             binary,
             names,
         };
-        // From here on, whatever fails, dropping the testbed removes what there is.
+        // If a later step fails, dropping the testbed removes everything that was created.
         std::fs::create_dir(&images).with_context(|| images.display().to_string())?;
         let library = shim::compile(&testbed.names.directory)?;
         if options.certificates {
@@ -245,7 +245,7 @@ impl Testbed {
         self.host(id)?.start(&self.binary, environment)
     }
 
-    /// Starts another program where the node would run, with its address and its disk: see [`Testbed::nodes`].
+    /// Starts another program instead of the node, with the node's address and disk. See [`Testbed::nodes`].
     pub fn start_program(&self, id: u64, program: &Path, arguments: &[String]) -> Result<()> {
         self.host(id)?.start_program(program, arguments)
     }
@@ -261,7 +261,7 @@ impl Testbed {
             .is_ok_and(|host| host.lock().running_pid(id).is_ok())
     }
 
-    /// How the last process of a node that doesn't run has ended.
+    /// Describes how the node's last process exited. Returns `None` while the node runs.
     pub fn exit_of(&self, id: u64) -> Option<String> {
         let mut state = self.host(id).ok()?.lock();
         state.look();

@@ -1,5 +1,5 @@
-//! What everything of a testbed is called. All names follow from the testbed's number, so that cleaning up needs to
-//! know nothing else.
+//! The names of a testbed's resources. All are derived from the testbed's number, so the clean-up needs only that
+//! number.
 
 use std::path::{Path, PathBuf};
 

@@ -20,7 +20,7 @@ pub struct TestbedOptions {
     pub binary: PathBuf,
     /// Configuration by key, as in `("flush.interval", "5s")`.
     pub settings: Vec<(String, String)>,
-    /// Whether nodes and clients have certificates, and nothing goes without encryption.
+    /// Whether nodes and clients have certificates, and all connections are encrypted.
     pub certificates: bool,
     /// Whether nodes know each other by names, which the shim resolves, instead of by addresses.
     pub named_peers: bool,
@@ -137,7 +137,7 @@ pub struct Switched {
 /// A node's clock.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Clock {
-    /// How far the wall clock is ahead of the true one from now on; negative: behind.
+    /// How far the wall clock is ahead of the true time from now on. A negative value puts it behind.
     pub offset_ms: i64,
     /// How fast the clock runs, where 1.0 is correct.
     pub rate: f64,

@@ -1,5 +1,5 @@
-//! Cleans up when a testbed ends, however it ends. A shell in a session of its own waits for the end of a pipe
-//! whose other end only the orchestrator holds: the kernel closes it even when the orchestrator is killed.
+//! Cleans up when a testbed ends, however it ends. A shell in its own session waits for a pipe to close. Only the
+//! orchestrator holds the pipe's other end, so the kernel closes it even when the orchestrator is killed.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -37,7 +37,7 @@ impl Reaper {
         Ok(Reaper { shell })
     }
 
-    /// Has everything cleaned up and waits for it.
+    /// Starts the clean-up, and waits until it has finished.
     pub(super) fn finish(&mut self) -> Result<()> {
         if let Some(mut pipe) = self.shell.stdin.take() {
             // Without this line the shell cleans up as after a kill, which only takes longer.

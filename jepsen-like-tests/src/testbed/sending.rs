@@ -57,8 +57,8 @@ pub(super) fn uncap(names: &Names, node: u64) -> Result<u64> {
     waited.context("tc says nothing of what had to wait")
 }
 
-/// Answers whatever a node sends to these peers by a reset. The node learns at once that its connections are gone,
-/// and the peer when it uses them again.
+/// Answers each packet that a node sends to these peers with a TCP reset. The node learns at once that its connections
+/// are gone. A peer learns it when it next uses them.
 pub(super) fn reset(names: &Names, node: u64, to: &[Peer]) -> Result<()> {
     let addresses: Vec<String> = to.iter().map(|peer| address(names, *peer)).collect();
     let rules = format!(

@@ -54,7 +54,7 @@ pub(super) struct Control {
     monotonic: Shown,
 }
 
-/// A clock that shows `to` when the true one shows `from`, and runs `rate` times as fast from there.
+/// A faked clock. It shows `to_ns` when the true clock shows `from_ns`, and then runs `rate` times as fast.
 #[derive(Debug, Clone, Copy)]
 struct Shown {
     from_ns: i64,
@@ -230,7 +230,8 @@ mod tests {
 
     const CHILD: &str = "testbed::shim::tests::child_prints_what_it_sees";
 
-    /// Run as a child with the shim: prints what its clocks say, and for how long it waits, over a true second.
+    /// Runs as a child process with the shim, for one true second. Prints the readings of its clocks, and how many
+    /// timed waits it completed.
     #[test]
     #[ignore = "a child of the other tests"]
     fn child_prints_what_it_sees() {
@@ -251,7 +252,7 @@ mod tests {
         let lock = Mutex::new(());
         let condition = Condvar::new();
         let mut waits = 0;
-        // Half a second of the shown clock at a time.
+        // Each wait lasts half a second on the faked clock.
         while uptime_s() - uptime < 0.99 {
             let asleep =
                 condition.wait_timeout_while(lock.lock().unwrap(), Duration::from_millis(500), |()| true);

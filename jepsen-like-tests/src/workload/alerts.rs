@@ -37,8 +37,8 @@ pub struct Alerts {
 }
 
 impl Alerts {
-    /// Applies a rule and a receiver to the client's tenant, and keeps `concurrent` alerts changing. The webhook
-    /// listens at `host`.
+    /// Configures a rule and a receiver for the client's tenant, and makes `concurrent` alerts at a time fire and
+    /// resolve. The webhook listens at `host`.
     pub async fn start(client: &Client, host: &str, concurrent: u64) -> Result<Alerts> {
         let listener = TcpListener::bind((host, 0)).await?;
         let config = format!(
@@ -92,7 +92,8 @@ impl Alerts {
     }
 }
 
-/// Begins and ends one alert after another. Each change waits for its notification, because a newer one would replace it.
+/// Makes one alert after another fire and resolve. It waits for the notification of each change, because the next
+/// change would replace a pending notification.
 async fn cause(
     client: Client,
     first: u64,

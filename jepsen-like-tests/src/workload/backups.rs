@@ -1,7 +1,7 @@
 //! Requests one backup after another, so that the cluster archives, rewrites and collects all the time.
 //!
-//! Between two backups, all but the newest are deleted, and a day passes in the store. A schedule would do no more, and
-//! could not be stopped when the replicas are to be compared.
+//! Between two backups, all but the newest are deleted, and a day passes in the store. Scheduled backups would test
+//! nothing more, and couldn't be stopped before the replicas are compared.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,8 @@ const PAUSE: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(200);
 /// How long the outcome of one backup is awaited.
 const FINISHED: Duration = Duration::from_secs(60);
-/// One in this many backups comes before a deletion. It archives nothing, but the collector runs after it.
+/// One in this many backups is triggered by a deletion of series. Such a backup archives nothing, but the collector
+/// runs after it.
 const BEFORE_DELETION: u64 = 5;
 /// How many of the newest backups are not deleted.
 const KEPT: usize = 2;
@@ -39,7 +40,7 @@ impl Backups {
         let client = client.attempt_timeout(Duration::from_secs(3)).connect()?;
         back_up(&client).await.context("the first backup")?;
         let (stop, stopped) = watch::channel(false);
-        // The compiler can't prove that these calls may move between threads.
+        // The task gets its own thread, because the compiler can't prove that its future is `Send`.
         let runtime = tokio::runtime::Handle::current();
         let own = client.clone();
         let task = tokio::task::spawn_blocking(move || runtime.block_on(repeat(own, store, stopped)));

@@ -1,5 +1,5 @@
-//! Clients that load all nodes at a set pace, in every way that the cluster has to bear, and record all outcomes.
-//! [`crate::values::Kind`] says what each kind of writer does.
+//! Clients that put every kind of load on all nodes at a set pace, and record all outcomes. [`crate::values::Kind`]
+//! says what each kind of writer does.
 
 pub mod alerts;
 mod append;
@@ -51,7 +51,7 @@ const LIGHT_LOAD: LoadOptions = LoadOptions {
     series: 10,
 };
 
-/// How much of everything.
+/// The size and the seed of a workload.
 #[derive(Debug, Clone, Copy)]
 pub struct WorkloadOptions {
     /// The approximate rate of all writers together, in samples a second.
@@ -111,7 +111,8 @@ pub async fn start_all(nodes: &[Node], options: WorkloadOptions, recorder: &Reco
     Ok(Workload { probes, ..others })
 }
 
-/// Only probes and a load of a few series, for clusters whose shards have room for no more. Their rates are divided by `divisor`.
+/// Starts only the probes and a load of a few series, for clusters whose shards have no room for more. Their rates are
+/// divided by `divisor`.
 pub async fn start_light(nodes: &[Node], shards: u32, divisor: u32, recorder: &Recorder) -> Result<Workload> {
     let load = LoadOptions {
         samples_per_second: LIGHT_LOAD.samples_per_second / u64::from(divisor),
@@ -125,8 +126,8 @@ pub async fn start_light(nodes: &[Node], shards: u32, divisor: u32, recorder: &R
     })
 }
 
-/// Only a few writers that append, and readers that ask seldom. That shows lost samples and stale reads, and leaves the
-/// processors to whatever is measured.
+/// Starts only a few appending writers, and readers that query rarely. That is enough to detect lost samples and stale
+/// reads, and leaves the CPU to the work that is being measured.
 pub fn start_appends(
     nodes: &[Node],
     samples_per_second: u64,

@@ -83,8 +83,8 @@ impl Rounds {
         }
     }
 
-    /// The contenders of a round: two or three for a new time, or one for a time of an earlier round, whose samples
-    /// may be in another file by now.
+    /// Returns the competing batches of the next round: either two or three with a new timestamp, or one with the
+    /// timestamp of an earlier round. That round's samples may be in another file by now.
     fn next(&mut self, now_ms: i64) -> Vec<Batch> {
         let is_old = !self.times.is_empty() && self.rng.random_ratio(1, 3);
         let (timestamp_ms, contenders) = if is_old {

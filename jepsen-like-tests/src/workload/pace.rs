@@ -14,7 +14,7 @@ use super::send::{MAX_IN_FLIGHT, Target, send};
 use crate::history::Recorder;
 use crate::values::{Batch, Kind};
 
-/// How late a late sample is at most. The cluster accepts up to half an hour, counted from the series' newest sample.
+/// The maximum delay of a late sample. The cluster accepts up to half an hour before the series' newest sample.
 const LATEST_MS: i64 = 20 * 60 * 1_000;
 
 /// A writer's batches, one after another.

@@ -113,8 +113,8 @@ impl Probes {
     }
 }
 
-/// Finds a writer for each shard, and returns its first batch. The writers that are tried and not needed have also
-/// written one batch.
+/// Finds a writer for each shard, and returns the first batch of each. Every candidate writes one batch, even if it
+/// isn't chosen.
 async fn one_in_each_shard(client: &Client, shards: u32, recorder: &Recorder) -> Result<Vec<Batch>> {
     let mut found: BTreeMap<u32, Batch> = BTreeMap::new();
     for writer in FIRST_PROBE..FIRST_PROBE + MAX_CANDIDATES {

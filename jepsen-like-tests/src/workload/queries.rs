@@ -133,7 +133,7 @@ impl QueryGenerator {
                 matcher("instance", false, Pattern::Prefix(format!("writer-{writer}"))),
                 self.zone(),
             ],
-            // One target: one shard owns it.
+            // These matchers select a single target, whose series are in one shard.
             3 => vec![is("__name__", metric), job(), instance()],
             4 => vec![instance(), self.some_numbers(series)],
             5 => vec![

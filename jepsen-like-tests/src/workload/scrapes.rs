@@ -95,7 +95,7 @@ impl Scrapes {
         .await
     }
 
-    /// Checks the cycles in a span, after which every target has to have been scraped.
+    /// Checks the scrape cycles in `span`. Every target must have been scraped again since the end of `span`.
     pub async fn check(&self, span: Span) -> Result<Cycles> {
         let stalls: Vec<Span> = self.stalls.lock().clone();
         let mut cycles = Cycles {
@@ -170,7 +170,8 @@ async fn histories(client: &Client) -> Result<BTreeMap<u64, History>> {
     Ok(histories)
 }
 
-/// Notes when writing to all shards and reading them takes more than half an interval. An election takes less.
+/// Records a stall whenever a write to all shards and a read of them take more than half an interval. An election takes
+/// less time than that.
 async fn probe(client: Client, stalls: Arc<Mutex<Vec<Span>>>) {
     let mut last_ms = now_ms();
     loop {
@@ -192,7 +193,7 @@ async fn probe(client: Client, stalls: Arc<Mutex<Vec<Span>>>) {
     }
 }
 
-/// All targets, each at its path.
+/// Serves the page of each target at its own path.
 async fn serve(listener: TcpListener) {
     let numbers = Arc::<Mutex<BTreeMap<u64, u64>>>::default();
     let page = move |path: String| {

@@ -240,7 +240,7 @@ fn remote_refusal(batch: Batch, response: &Response) -> (Stage, Option<Counts>) 
     }
     let refused = reasons_in(&response.text());
     if refused.is_empty() {
-        // A 400 may have stored a part.
+        // A request that got a 400 may have been stored in part.
         let stage = match response.status {
             413 | 415 => Stage::Fail,
             _ => Stage::Info,
@@ -257,7 +257,8 @@ fn remote_refusal(batch: Batch, response: &Response) -> (Stage, Option<Counts>) 
     (stage_of(batch, &counts.refused), Some(counts))
 }
 
-/// Reasons with numbers of samples, in the words of the server: "...; 3 too_old, first: ...; 1 series_limit, first: ...".
+/// Parses the reasons and their sample counts from an error message of the server, such as "...; 3 too_old, first: ...;
+/// 1 series_limit, first: ...".
 fn reasons_in(text: &str) -> Vec<(String, u64)> {
     let reasons = text.split("; ").skip(1).filter_map(|part| {
         let (samples, reason) = part.split_once(", first: ")?.0.split_once(' ')?;

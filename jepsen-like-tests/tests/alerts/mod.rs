@@ -31,7 +31,7 @@ receivers:
   - {to: me@example.org, send_resolved: true, headers: {Subject: '{{ .Status }} {{ .GroupLabels.round }}'}}
 ";
 
-/// Alerts begin and end, each time with a kill. `QUORATE_TEST_KILLS` sets the number of alerts, and
+/// Makes alerts fire and resolve, and kills a node at each change. `QUORATE_TEST_KILLS` sets the number of alerts, and
 /// `QUORATE_TEST_INTERVAL` the rule's interval in seconds.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
@@ -161,7 +161,7 @@ async fn failing_receivers_delay_no_others() -> Result<()> {
     ensure!(untrusted.count() == 2, "{tested:?}");
     let http = Http::new(&cluster.node(1)?.http, HEAL);
     ensure!(http.figure("quorate_group_leads{group=\"65536\"}")? == 1.0);
-    // The rules in deploy/rules query it in the same way.
+    // The rules in `deploy/rules` query this metric in the same way.
     let failed =
         http.figure("quorate_notification_attempts_total{integration=\"email\",outcome=\"failed\"}")?;
     ensure!(
@@ -202,7 +202,8 @@ async fn a_node_without_a_majority_says_so_and_resolves_nothing() -> Result<()> 
     nodes[0].kill()
 }
 
-/// The alerts' change takes several log entries, and their notifications are queued when the leader dies.
+/// Many alerts fire at once, so the change takes several Raft entries. Their notifications are still queued when the
+/// leader dies.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn a_storm_is_delivered_though_its_leader_dies() -> Result<()> {

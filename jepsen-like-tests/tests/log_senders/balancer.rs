@@ -76,7 +76,7 @@ impl Balancer {
         state.has_recovered = false;
     }
 
-    /// Fails until the sender has hit the expected fault, if there is one, and has written successfully since.
+    /// Returns an error unless the sender has hit the expected fault, if any, and has written successfully since.
     pub(super) fn check_recovered(&self) -> Result<()> {
         let state = self.state.lock();
         ensure!(state.failures_due == 0, "it has not met the fault");
@@ -142,7 +142,7 @@ fn send(request: &Request, node: &str) -> Result<http::Response> {
     let headers = head.lines().skip(1).filter_map(|line| line.split_once(": "));
     let headers = Vec::from_iter(headers.filter(|(name, _)| !OWN_HEADERS.contains(name)));
     let target = format!("{}?{}", request.path(), request.query());
-    // A new connection, because one that was kept from before a kill would fail after the restart.
+    // Use a new connection each time, because a connection from before a kill would fail after the restart.
     Http::new(node, LIMIT).send(
         request.method(),
         target.trim_end_matches('?'),

@@ -202,7 +202,8 @@ struct Scene<'a> {
 }
 
 impl Scene<'_> {
-    /// Returns how many lines were written before all senders had found the restarted node.
+    /// Exposes the senders to each fault. Returns the number of lines that had been written when all senders had
+    /// reconnected to the restarted node.
     fn cause_faults(&mut self, first: &Server, node: &mut Process) -> Result<usize> {
         self.await_new_lines("the first lines")?;
         self.meet(Fault::LostResponse)?;

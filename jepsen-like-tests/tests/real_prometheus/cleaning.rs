@@ -1,5 +1,5 @@
-//! A pair of Prometheus servers loses its elected one (CLN-1), and the cluster the leader of its meta group. Meanwhile
-//! other tenants have samples aggregated (CLN-2).
+//! Kills the elected server of a Prometheus HA pair (CLN-1), and the leader of the cluster's meta group. Meanwhile the
+//! cluster aggregates the samples of other tenants (CLN-2).
 //!
 //! What is stored is compared with what was scraped and acknowledged, so a slow machine changes no verdict.
 
@@ -95,7 +95,7 @@ async fn a_pair_and_aggregates_outlive_a_server_and_a_node() -> Result<()> {
     Ok(())
 }
 
-/// Returns a client of the tenant, once all nodes know its file.
+/// Sets the tenant's cleaning file, waits until all nodes know it, and returns a client of the tenant.
 async fn apply(cluster: &Cluster, tenant: &str, yaml: &str) -> Result<Client> {
     let client = cluster.client().tenant(tenant).connect()?;
     client.set_cleaning(tenant, yaml).await?;
@@ -194,7 +194,7 @@ async fn aggregate(client: Client, stop: watch::Receiver<bool>) -> Result<()> {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     let counts = samples(&client, "m:2s_without_instance_count_samples").await?;
-    // The inputs would be selected too, if the tenant had them.
+    // This selector also matches the input series, which must not have been stored.
     let totals = samples(&client, "{__name__=~'m|.*_total'}").await?;
     let mut counted = 0.0;
     for ((_, count), (_, total)) in counts.iter().zip(&totals) {

@@ -123,7 +123,7 @@ fn scrape_for(time: Duration, directory: &Path, nodes: &[Node]) -> Result<Vec<(&
     Ok(servers)
 }
 
-/// What is in a set of samples.
+/// The numbers of series, samples and stale markers in a set of samples.
 struct Facts {
     series: usize,
     samples: u64,
@@ -171,7 +171,7 @@ async fn read(node: &Node, selector: &str, start_ms: i64, end_ms: i64) -> Result
     Ok(series.collect())
 }
 
-/// Timestamps and values as PromQL's JSON has them: what a range selector finds.
+/// Runs a range selector, and returns the timestamps and values of each series. Values stay strings, as in the JSON.
 fn matrix(
     http: &Http,
     selector: &str,

@@ -53,7 +53,8 @@ impl ItemRef {
     }
 }
 
-/// Where the frames of an item begin: by key for sorted rows, and by offset for values that are read as one stream.
+/// The index of an item's frames. Sorted rows are looked up by key. Values that are read as one stream are looked up by
+/// offset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Directory {
     keys: Vec<u8>,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::item::{Directory, ItemRef};
 use crate::rows::Frame;
 
-/// Why an item can't be read. No such error means that the reading replica is damaged.
+/// Why an item can't be read. None of these errors indicates damage to the replica that reads it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ArchiveError {
     /// The store doesn't respond, refuses, or isn't configured. The text says what to do.

@@ -143,7 +143,7 @@ impl<'a> Call<'a> {
         request
     }
 
-    /// Scheme, host and path, as the server sees them.
+    /// Returns the scheme, host and path, as the server sees them.
     fn place(&self) -> (&str, String, String) {
         let (scheme, rest) = self.url.split_once("://").unwrap_or_default();
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));

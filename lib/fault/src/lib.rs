@@ -19,7 +19,7 @@ macro_rules! mutant {
     };
 }
 
-/// Ends the process here if this crash point is armed, after `$last` if there is one.
+/// Ends the process here if this crash point is armed. The optional expression `$last` is evaluated first.
 #[cfg(not(feature = "mutants"))]
 #[macro_export]
 macro_rules! crash_point {
@@ -37,7 +37,7 @@ macro_rules! mutant {
     }};
 }
 
-/// Ends the process here if this crash point is armed, after `$last` if there is one.
+/// Ends the process here if this crash point is armed. The optional expression `$last` is evaluated first.
 #[cfg(feature = "mutants")]
 #[macro_export]
 macro_rules! crash_point {

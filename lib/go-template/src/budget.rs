@@ -8,12 +8,12 @@ use std::sync::{Arc, Weak};
 use crate::error::ExecError;
 use crate::value::{List, Value};
 
-/// How deep blocks, parentheses, calls of templates and the values made in them may nest, all together. This many levels
-/// take less than half of a stack of 2 MiB, also in a build that isn't optimised.
+/// The maximum combined nesting depth of blocks, parentheses, template calls and the values that they create. This many
+/// levels use less than half of a 2 MiB stack, even in an unoptimised build.
 pub(crate) const MAX_DEPTH: usize = 250;
 
-/// Work is counted in bytes that are read or written. One step is this many bytes, which take about as long as one node
-/// of a template.
+/// Work is counted in bytes that are read or written. This many bytes count as one step, because they take about as
+/// long as executing one node of a template.
 const STEP: usize = 64;
 /// The work of copying or looking at one item of a list or map.
 const ITEM: usize = 8;
@@ -178,8 +178,8 @@ impl Budget {
         Ok(value)
     }
 
-    /// Charges the new parts of a value, and returns how deeply it nests. The caller's data counts as flat, because it
-    /// has only a few levels whatever users do.
+    /// Charges the new parts of a value, and returns its nesting depth. The caller's data counts as flat, because users
+    /// can't make it more than a few levels deep.
     fn hold_new(&mut self, value: &Value) -> Result<usize, ExecError> {
         match value {
             Value::Text(text) | Value::Html(text) | Value::Url(text) if is_new(text) => {

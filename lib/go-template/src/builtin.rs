@@ -85,7 +85,7 @@ fn escaped(
 }
 
 fn comparison(name: &str, arguments: &[Value], budget: &mut Budget) -> Result<Value, ExecError> {
-    // Comparing two texts reads no more than the first one has.
+    // A comparison of two texts reads at most the length of the shorter one.
     let first_bytes = arguments.first().and_then(Value::as_text).map_or(0, str::len);
     let others = arguments.iter().skip(1).filter_map(Value::as_text);
     budget.work(others.map(|text| text.len().min(first_bytes)).sum())?;

@@ -60,7 +60,7 @@ pub(crate) fn tokens(name: &str, text: &str) -> Result<Vec<Spanned>, TemplateErr
     Ok(lexer.tokens)
 }
 
-/// The words that a field follows without a space, as `now` in `now.Unix` and `if` in `if.Alerts`.
+/// Returns each word that is directly followed by a field, such as `now` in `now.Unix` and `if` in `if.Alerts`.
 pub fn words_before_fields(text: &str) -> Vec<String> {
     let tokens = tokens("", text).unwrap_or_default();
     let pairs = tokens.iter().zip(tokens.iter().skip(1));

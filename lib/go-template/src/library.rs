@@ -1,5 +1,5 @@
-//! The functions of Prometheus and Alertmanager whose cost isn't in proportion to their arguments, so that they need
-//! the budget. A template may call one if its [`Functions`](crate::Functions) know the name.
+//! The functions of Prometheus and Alertmanager that need the budget, because their cost isn't proportional to the size
+//! of their arguments. A template may call such a function if its [`Functions`](crate::Functions) know the name.
 
 use std::collections::BTreeMap;
 

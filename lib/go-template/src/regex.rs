@@ -22,7 +22,8 @@ const COMPILE_STEPS_A_POSITION: usize = 2;
 /// The memory of one position in all automata of an expression. Each group adds `GROUP_BYTES` per position.
 const POSITION_BYTES: usize = 512;
 const GROUP_BYTES: usize = 96;
-/// A class such as `\pL` counts as this many positions, because it compiles to as much as that many letters.
+/// A class such as `\pL` counts as this many positions, because its compiled form is as large as that of this many
+/// letters.
 const UNICODE_CLASS_POSITIONS: usize = 200;
 /// A search mostly reads each byte once, but at worst once for each position. The estimate assumes one pass for this
 /// many positions.
@@ -214,7 +215,7 @@ impl Size {
     }
 }
 
-/// Skips what follows a backslash, and returns its positions.
+/// Skips the escape sequence after a backslash, and returns how many positions it counts as.
 fn escape(rest: &mut &str) -> usize {
     let Some(next) = rest.chars().next() else { return 1 };
     *rest = &rest[next.len_utf8()..];
@@ -236,7 +237,7 @@ fn escape(rest: &mut &str) -> usize {
     }
 }
 
-/// Skips the rest of a class, and returns its positions.
+/// Skips the rest of a character class, and returns how many positions it counts as.
 fn class(rest: &mut &str) -> usize {
     *rest = rest.strip_prefix('^').unwrap_or(rest);
     *rest = rest.strip_prefix(']').unwrap_or(rest);

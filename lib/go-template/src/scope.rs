@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-/// The variables in force, in the order of their declarations.
+/// The variables that are in scope, in the order of their declarations.
 #[derive(Default)]
 pub(crate) struct Scope {
     names: Vec<String>,

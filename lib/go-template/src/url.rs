@@ -8,7 +8,7 @@ use crate::value::Value;
 
 /// Returns the escaped text of a value. `written` is the part of the URL before it.
 pub(crate) fn escaped(value: &Value, written: &str, budget: &mut Budget) -> Result<String, ExecError> {
-    // Spaces at the beginning are read again for each value.
+    // Leading spaces are scanned again for each value, so they are charged each time.
     budget.work(written.len() - written.trim_start().len())?;
     let is_trusted = written.trim_start().is_empty() || matches!(value, Value::Url(_));
     let text = shown(value, budget)?;

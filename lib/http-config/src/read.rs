@@ -33,8 +33,8 @@ impl HttpConfig {
     /// # Errors
     /// Names the line and column of each error, and shows no value.
     pub fn from_yaml(text: &str) -> Result<HttpConfig, ConfigError> {
-        // Only serde keeps the numbers and lists in `claims`, but only `HttpConfig::read` names the wrong key, so
-        // errors come from that.
+        // The value comes from serde, which preserves the numbers and lists in `claims`. Errors come from
+        // `HttpConfig::read`, which names the wrong key.
         let read = quorate_yaml::deserialize(text, "the keys of Prometheus's http_config");
         read.map(Option::unwrap_or_default)
             .map_err(|error| match Diagnostics::gather(text, HttpConfig::read) {
@@ -59,7 +59,8 @@ impl HttpConfig {
         config
     }
 
-    /// Takes the keys from a mapping that has others too, as a scrape job does. `taken` sees each one that is well-formed.
+    /// Takes the HTTP keys from a mapping that also has other keys, such as a scrape job. `taken` is called for each
+    /// well-formed key.
     pub fn take(fields: &mut Fields<'_>, mut taken: impl FnMut(&'static str, &Node)) -> HttpConfig {
         let mut all = Map::new();
         for key in KEYS {

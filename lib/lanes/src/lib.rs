@@ -1,4 +1,4 @@
-//! The two lanes of a node's work, and what the low one means for a thread: less CPU, and paced writes to the disk.
+//! The two priority lanes of a node's work. A thread in the low lane gets less CPU time, and its disk writes are paced.
 //!
 //! `docs/internals/adr/0035-lanes.md` says how the journal and the connections to peers follow the lanes.
 

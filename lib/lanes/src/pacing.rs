@@ -23,7 +23,7 @@ const MAX_PAUSE: Duration = Duration::from_millis(500);
 /// When the next piece may be synced. It is locked during the pause and the sync, and only by threads of the low lane.
 static NEXT_PIECE: Mutex<Option<Instant>> = Mutex::new(None);
 
-/// Paces one file that a library writes. Use [`PacedFile`] for others.
+/// Paces the writes to a file that a library writes. Use [`PacedFile`] for other files.
 #[derive(Debug, Default)]
 pub struct Pacer {
     unsynced_bytes: usize,

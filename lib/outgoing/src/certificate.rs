@@ -15,7 +15,7 @@ const SERVER_PURPOSE: &[u8] = &[6, 8, 43, 6, 1, 5, 5, 7, 3, 1];
 /// `keyCertSign` in the first byte of the key usage.
 const SIGNS_CERTIFICATES: u8 = 0x04;
 
-/// How a certificate says that it doesn't sign others.
+/// The way in which a certificate declares that it may not sign other certificates.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SigningBan {
     #[error("says that it is no authority (CA:FALSE)")]
@@ -46,8 +46,9 @@ impl Certificate {
         read.ok()
     }
 
-    /// Returns how the certificate forbids signing others, if it does. A certificate that says nothing may sign. Go
-    /// refuses such a root of version 3, but configurations rely on it.
+    /// Returns the reason why the certificate may not sign others, or `None` if it may. A certificate without the
+    /// relevant extensions may sign. Go refuses such a root if it has version 3, but existing configurations rely on
+    /// them.
     pub(crate) fn ban_on_signing(&self) -> Option<SigningBan> {
         let is_marked = self.extension(BASIC_CONSTRAINTS, |reader| {
             reader.read_sequence(|reader| {

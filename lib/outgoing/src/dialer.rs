@@ -30,7 +30,7 @@ impl std::fmt::Debug for Dialer {
 }
 
 impl Dialer {
-    /// Relative paths begin in the working directory.
+    /// Creates a connector. Relative paths in `config` are resolved against the working directory.
     ///
     /// # Errors
     /// If keys contradict each other, or certificates can't be read.
@@ -51,7 +51,8 @@ impl Dialer {
     /// If nobody is there, or one side refuses the other's certificate.
     pub async fn knock(&self, address: &str) -> io::Result<()> {
         let mut link = TokioIo::new(self.clone().dial(address.to_owned()).await?);
-        // Only the server's first bytes show whether it has accepted our certificate. One that hangs up may be busy.
+        // Only the server's first bytes show whether it accepted our certificate. A closed connection is no error,
+        // because the server may just be busy.
         match link.read_u8().await {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
             _ => Ok(()),

@@ -36,8 +36,8 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
             as_tls(&error),
             Some(rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity))
         );
-        // TLS 1.2 has one alert for both causes. Cipher and curve are chosen before the server's first record, and
-        // its alert doesn't say which of them is missing.
+        // TLS 1.2 uses the same alert for a missing client certificate and for a missing common cipher or curve. In the
+        // second case the alert is the server's first record. It doesn't say whether cipher or curve is missing.
         let why = match records.place.begun {
             1 if is_refusal => format!("{host} has no cipher in common with us, or no curve for key exchange; {OFFERED}"),
             _ if is_refusal => format!(
@@ -53,8 +53,8 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
     })
 }
 
-/// The connection below TLS. An end of stream inside a record is a distinct error, so that one between two records can
-/// count as the end of a response.
+/// The connection below TLS. It reports a distinct error if the stream ends inside a record. That lets an end between
+/// two records count as the end of a response.
 #[derive(Debug)]
 pub struct Records<S> {
     stream: S,

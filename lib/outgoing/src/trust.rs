@@ -71,7 +71,7 @@ impl Trusted {
         Ok(Trusted { authorities, listed })
     }
 
-    /// The library says only that a signature is wrong or its signer unknown. This finds a more exact cause.
+    /// Looks for a more exact cause when the library only reports a wrong signature or an unknown signer.
     fn flaw_of_signer(
         &self,
         own: &CertificateDer<'_>,
@@ -86,7 +86,8 @@ impl Trusted {
             let whose = "its authority's";
             return Some(Unverifiable::ShortKey { whose, bits });
         }
-        // If one signer of that name may sign, the ban of another isn't the cause.
+        // Several trusted certificates can have the issuer's name. A ban is the cause only if it applies to all of
+        // them.
         let bans: Option<Vec<_>> = listed
             .iter()
             .filter(has_signed)

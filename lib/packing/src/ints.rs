@@ -27,7 +27,7 @@ const LOW_OUTLIERS: usize = 6;
 /// Encodes columns. It keeps its buffers, so that many columns cost no allocation.
 #[derive(Debug, Default)]
 pub struct IntsEncoder {
-    /// Residuals of the orders 0, 1 and 2, as distances from their first in units.
+    /// The residuals of the orders 0, 1 and 2. Each is stored as its distance from the first, divided by the unit.
     residuals: [Vec<i64>; 3],
     /// The plans of the blocks, for each order.
     plans: [Vec<Plan>; 3],
@@ -137,8 +137,8 @@ impl IntsEncoder {
     }
 }
 
-/// Turns residuals into distances from `first` in units of their greatest common divisor, which it
-/// returns; 0 when all are equal.
+/// Replaces each residual with its distance from `first`, divided by the greatest common divisor of all distances.
+/// Returns that divisor, or 0 if all residuals are equal.
 fn scale(residuals: &mut [i64], first: i64) -> u64 {
     let mut unit = 0u64;
     let mut overflow = false;
@@ -262,8 +262,9 @@ fn plan_from(block: &[i64], base: i64) -> Plan {
         width: widest,
         bits: packed(widest),
     };
-    // Tracks the values wider than the width, the bytes that their high bits take at seven to a byte, and, by their
-    // width modulo seven, how many of them need another byte when the width falls.
+    // `patches` counts the values that are wider than `width`. `high_bytes` is the size of their high bits, at seven
+    // bits a byte. `by_rest` counts them by their bit length modulo seven, which shows how many need another byte when
+    // `width` falls by one.
     let mut patches = 0u64;
     let mut high_bytes = 0u64;
     let mut by_rest = [0u64; 7];

@@ -187,7 +187,7 @@ impl ValuesEncoder {
     }
 }
 
-/// The integer that divided by `power` gives these bits.
+/// Returns the integer that gives the float `bits` when it is divided by `power`, if there is one.
 #[inline]
 fn mantissa(bits: u64, power: f64) -> Option<i64> {
     let value = f64::from_bits(bits);
@@ -202,7 +202,7 @@ fn mantissa(bits: u64, power: f64) -> Option<i64> {
         .then_some(mantissa)
 }
 
-/// The decimal next to a float, and how many units in the last place lie between.
+/// Returns the mantissa of the decimal that is nearest to a float, and their distance in units in the last place.
 #[inline]
 fn near_mantissa(bits: u64, power: f64) -> Option<(i64, i64)> {
     let scaled = (f64::from_bits(bits) * power).round_ties_even();

@@ -33,7 +33,7 @@ m => {if: 'rate(m[1m])', action: drop} => `if`:
 m => {action: graphite} => found "graphite"
 "#;
 
-/// `QUORATE_RELABEL_CASES` names a file with more.
+/// `QUORATE_RELABEL_CASES` can name a file with more cases.
 #[test]
 fn rules_give_what_is_expected() {
     let more = std::env::var_os("QUORATE_RELABEL_CASES").map(|file| std::fs::read_to_string(file).unwrap());

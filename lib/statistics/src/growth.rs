@@ -11,9 +11,9 @@ const SLOW_DAY: f64 = 0.6;
 /// holidays.
 const LAST_DAYS: usize = 3;
 
-/// Returns how far a series grows from the start of the coming week until each part of that week, given the parts of
-/// two weeks. Returns `None` unless the series moves in one direction, and much less on some weekdays. `has_slope` says
-/// whether its last days grew alike.
+/// Returns the cumulative growth at each part of the coming week, predicted from the `parts` of two weeks. Returns
+/// `None` unless the series moves in one direction, and much more slowly on some weekdays. `has_slope` says whether the
+/// last days all grew by about the same amount.
 pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     let day = parts.len() / 14;
     // Each day begins at zero, so that a cleanup distorts one day only.
@@ -67,8 +67,8 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     (has_repeated && speed.is_finite()).then(|| (0..7 * day).map(grown).collect())
 }
 
-/// Whether a daily growth is more than chance, since any series may end its days a little higher than they began. The
-/// growth must be a fair part of how far the series moves within a day, or more than the days differ by.
+/// Whether a daily growth is too large to be chance. It must be either a substantial share of the series' range within
+/// a day, or larger than the usual difference between days.
 fn stands_out(growth: f64, within_day: &[f64]) -> bool {
     let furthest = |day: &[f64]| day.iter().fold(f64::NAN, |max, one| max.max(one.abs()));
     let reach = median(&mut present(

@@ -153,7 +153,7 @@ pub(super) fn compare(traces: impl IntoIterator<Item = TraceKey>, lines: Vec<Ret
     all.into_values().collect()
 }
 
-/// Follows the lines of [`COUNTED`], and takes its position from node to node.
+/// Follows the lines of [`COUNTED`]. Each poll goes to the next node, with the position that the last poll returned.
 #[derive(Debug)]
 pub(super) struct Follower {
     nodes: Vec<LogsClient<Channel>>,
@@ -179,7 +179,7 @@ impl Follower {
         Ok(self.nodes[at.context("there is no node")?].clone())
     }
 
-    /// Takes the position from which lines are followed.
+    /// Gets the starting position from a search.
     pub(super) async fn begin(&mut self) -> Result<()> {
         let search = SearchLinesRequest {
             query: ALL.to_owned(),

@@ -49,7 +49,7 @@ pub struct Records {
 #[derive(Debug, Default)]
 struct Shared {
     is_stopped: AtomicBool,
-    /// For each writer, the trace that it has last changed. A stale read most likely shows there.
+    /// The trace that each writer changed last. A stale read is most likely to be visible in that trace.
     newest: Mutex<[Option<TraceKey>; WRITERS.len()]>,
 }
 

@@ -22,8 +22,8 @@ use crate::wait;
 const RECENT_ROUNDS: u32 = 8;
 /// How many rounds one search covers. Their traces are fewer than the limit of a search's results.
 const SEARCHED_ROUNDS: u32 = 200;
-/// The page size of the final reads. Lines with the same stream and time come in even numbers, so pages of this odd
-/// size end among them.
+/// The page size of the final reads. Lines with the same stream and time come in groups of even size, so an odd page
+/// size puts page boundaries inside such groups.
 const SETTLED_PAGE_LINES: usize = 47;
 
 /// Reads the trace or an earlier one, or searches the rounds up to it.
@@ -144,8 +144,10 @@ fn sent_traces(signal: Signal, recorder: &Recorder) -> BTreeSet<TraceKey> {
     traces
 }
 
-/// Records all that each node returns of a signal, and of the counts of spans. The cluster must be healed, and the writers
-/// stopped. Replicas get `limit` to catch up, and so do the counts. An error means that the cluster could not be read.
+/// Reads and records all of a signal's data from each node, and for spans also the span metrics. The cluster must be
+/// healed, and the writers stopped.
+///
+/// Replicas and span metrics may each take `limit` to catch up. An error means that the cluster could not be read.
 pub async fn read_back(signal: Signal, nodes: &[Node], recorder: &Recorder, limit: Duration) -> Result<()> {
     let traces = sent_traces(signal, recorder);
     let reader = |node| Reader::new(signal, node, SETTLED_TIMEOUT, recorder);

@@ -131,7 +131,7 @@ async fn calls(node: &Node) -> Result<Vec<u64>> {
     Ok(calls)
 }
 
-/// Reads how much of the shards the span metrics take.
+/// Counts the series and samples that the span metrics add to the shards.
 pub async fn metrics_size(node: &Node, recorder: &Recorder) -> Result<Action> {
     let client = client_of(node)?.with_timeout(SETTLED_TIMEOUT);
     let client = client.with_tenant(COUNTED)?;

@@ -96,9 +96,9 @@ impl Writer {
             ("content-type", content_type),
             ("x-scope-orgid", tenant_of(request.writer)),
         ];
-        // Some requests are sent with `only_missing`. As with `_bulk` and ids, no fingerprint guards those, so a late
-        // attempt would undo a deletion. Only the first request of a round can use it, because the others have lines
-        // that equal those of the first.
+        // Some requests are sent with `only_missing`. Like `_bulk` requests with ids, they have no fingerprint, so a
+        // late attempt would undo a deletion. Only the first request of a round can use the option, because later
+        // requests repeat some of its lines.
         let is_first = u32::from(request.part) == request.round % u32::from(PARTS);
         let is_compared = self.signal == Signal::Lines && is_first && tenant_of(request.writer) != DELETED;
         let path = format!("{path}{}", if is_compared { "?only_missing=true" } else { "" });

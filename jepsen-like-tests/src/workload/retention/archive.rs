@@ -8,8 +8,8 @@ use super::executor::Executor;
 use super::{Duty, months, steady};
 use crate::retention::{ARCHIVE_PODS, DAY_MS, Order, series_of_pod};
 
-/// The configuration of nodes that this workload needs. A shard has room for the active series and the span metrics, and
-/// for fewer inactive series than it gets.
+/// The node configuration that this workload needs. A shard has room for the active series and the span metrics, but
+/// not for all the inactive series that it receives.
 pub const ARCHIVE_SETTINGS: [(&str, &str); 4] = [
     ("flush.interval", "2s"),
     ("limits.max_series_per_shard", "250"),
@@ -20,7 +20,8 @@ pub const ARCHIVE_SETTINGS: [(&str, &str); 4] = [
 const EXPIRES_IN_MS: i64 = 15_000;
 /// No sample of this age is imported after the start, so only deletions cause that day to be rewritten.
 const QUIET_AGE_MS: i64 = 8 * DAY_MS;
-/// Each local retention with the values that it gets, beginning with the first. With 0, nothing more is archived.
+/// The name of each local retention, and the values that it is set to. The first is the initial value. The value 0
+/// stops archiving.
 const LOCAL_RETENTIONS_MS: [(&str, [i64; 4]); 3] = [
     ("local_retention", [2 * DAY_MS, DAY_MS, 20 * DAY_MS, 0]),
     ("span_local_retention", [2_000, 5_000, 10_000, 0]),

@@ -183,7 +183,7 @@ impl Executor {
         Ok(kept)
     }
 
-    /// A time that the removal time of each node has reached, while their clocks are right.
+    /// Returns a lower bound of the removal times of all nodes. It assumes that their clocks are right.
     pub(super) async fn removal_ms(&self) -> Result<i64> {
         let asked_ms = now_ms();
         let mut delay_s = 0.0_f64;

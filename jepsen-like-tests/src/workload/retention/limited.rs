@@ -14,8 +14,8 @@ const LATER_LIMITS: Range<u64> = 100..800;
 /// Series of a pod.
 pub(super) const POD_SERIES: u32 = 20;
 
-/// Returns a write of a new pod, of a pod with old samples, which takes no quota, or of a current sample for such an
-/// old pod.
+/// Returns one of three writes: current samples for a new pod, old samples for a new pod, or current samples for a pod
+/// that has only old ones. Old samples use no quota.
 pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let inactive = &mut executor.memory.lock().inactive;
     let (pod, age_ms) = match rng.random_range(0..4) {

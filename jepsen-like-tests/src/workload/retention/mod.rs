@@ -146,8 +146,8 @@ impl RetentionWorkload {
         }
     }
 
-    /// Stops, and waits for the outcome of everything that was asked for. After [`RetentionWorkload::start_months`] it then
-    /// undoes every shorter retention and uses the quota that deletions free, which needs a healed cluster.
+    /// Stops, and waits for the outcome of every request. After [`RetentionWorkload::start_months`], it also undoes
+    /// every shortening of a retention, and uses the quota that deletions have freed. That needs a healed cluster.
     pub async fn stop(mut self) -> Result<()> {
         self.stop.send_replace(true);
         while let Some(ended) = self.tasks.join_next().await {

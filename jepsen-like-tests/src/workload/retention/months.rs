@@ -1,5 +1,5 @@
-//! Months of history: short-lived series with old timestamps, which end and come again, while their retention is
-//! raised and lowered and parts of them are deleted.
+//! Months of history: short-lived series with old timestamps, which end and later return. Meanwhile their retention is
+//! raised and lowered, and some of their samples are deleted.
 
 use std::time::Duration;
 
@@ -18,8 +18,8 @@ use crate::retention::{
 use crate::wait;
 use crate::workload::now_ms;
 
-/// The configuration of nodes that this workload needs. A shard has room for all active series of a light load, and
-/// the same number of inactive ones makes them end.
+/// The node configuration that this workload needs. A shard has room for all active series of a light load. Once it has
+/// the same number of inactive series, it ends them.
 pub const MONTHS_SETTINGS: [(&str, &str); 3] = [
     ("flush.interval", "2s"),
     ("limits.max_series_per_shard", "200"),
@@ -60,7 +60,7 @@ pub(super) const DUTIES: [Duty; 6] = [
     }),
 ];
 
-/// Writes history before any fault, so that it is certain what later deletions take away.
+/// Writes old samples before any fault, so that the checker knows for certain what later deletions remove.
 pub(super) async fn prepare(executor: &Executor, expires_in_ms: i64) -> Result<()> {
     until_done(executor, Order::MaxSeries(MAX_SERIES - 1)).await?;
     for pods in [ARCHIVE_PODS, CLEANED_PODS] {
@@ -72,9 +72,9 @@ pub(super) async fn prepare(executor: &Executor, expires_in_ms: i64) -> Result<(
     let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 2));
     let page = backfill_of(executor, series, now_ms() - FIRST_RETENTION_MS + expires_in_ms);
     executor.carry_out(Order::Write(page.clone())).await?;
-    // A restart sets a node's removal time back, and a raised retention reveals again what a shard has only hidden. So
-    // before the faults begin, each shard has to learn of a removal time after the expiry. Any change of its limits
-    // makes it do so.
+    // A restart sets a node's removal time back. Raising a retention then reveals samples that a shard has only hidden.
+    // So before the faults begin, each shard has to learn a removal time that is past the expiry. A shard learns the
+    // removal time with any change of its limits.
     wait::until_async("the removal time", WAIT_LIMIT, async || {
         let early_ms = page.timestamp_ms + FIRST_RETENTION_MS - executor.removal_ms().await?;
         ensure!(early_ms < 0, "it is {early_ms} ms before the expiry");
@@ -146,7 +146,7 @@ pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> 
             let stored = stored_page(executor, rng)?;
             backfill_of(executor, stored.series, stored.timestamp_ms)
         }
-        // A few series with a past are active too.
+        // A few of the series with old samples also get current samples.
         2 => executor.page(series_of_pod(pod - pod % 4, 1), now_ms()),
         _ => {
             let timestamp_ms = minute_at(*AGES_MS.choose(rng)?, rng.random_range(0..MINUTES));
@@ -184,7 +184,7 @@ pub(super) fn next_retention(executor: &Executor, rng: &mut StdRng) -> Option<Or
     if let Some(expiring) = memory.expiring.clone() {
         return Some(Order::Expire(expiring));
     }
-    // Even a short run has a raise and a shortening.
+    // These retentions come first, so that even a short run raises and shortens the retention.
     if let Some(ms) = memory.first_retentions_ms.pop() {
         let tenant = None;
         let ms = Some(ms.unsigned_abs());
@@ -221,7 +221,7 @@ pub(super) async fn conclude(executor: &Executor) -> Result<()> {
     settle(executor).await
 }
 
-/// Undoes every shorter retention, once none can arrive any more.
+/// Waits until no delayed change of a retention can take effect any more, and then undoes every shortening.
 pub(super) async fn settle(executor: &Executor) -> Result<()> {
     let unsettled_until = executor.memory.lock().unsettled_until;
     if let Some(until) = unsettled_until {

@@ -1,6 +1,6 @@
-//! A little of everything that a cluster is used for, to check its availability. Each node is asked whether it is ready,
-//! and gets writes, queries, spans, lines and commands. Meanwhile the cluster evaluates a rule, sends notifications, scrapes discovered
-//! targets and consumes from Kafka.
+//! Uses each service of a cluster lightly, to check its availability. Each node gets readiness checks, writes, queries,
+//! spans, lines and commands. Meanwhile the cluster evaluates a rule, sends notifications, scrapes discovered targets
+//! and consumes from Kafka.
 
 mod kafka;
 mod requests;
@@ -158,7 +158,7 @@ impl Services {
     }
 }
 
-/// Serves the targets and their discovery, and has the cluster scrape them.
+/// Serves the targets and their discovery endpoint, and configures the cluster to scrape them.
 async fn start_scraping(client: &Client, host: &str) -> Result<JoinSet<()>> {
     let targets = TcpListener::bind((host, 0)).await?;
     let mut servers = JoinSet::new();

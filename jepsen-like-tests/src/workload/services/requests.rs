@@ -1,4 +1,5 @@
-//! The requests that probe one node. Each but a command is a single attempt, and none goes to another node, which would hide a failure.
+//! The requests that probe one node. Only commands are retried. No request fails over to another node, because that
+//! would hide a failure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::workload::now_ms;
 
 /// The number of series in a write. With this many, a write reaches each of eight shards.
 const SERIES: u32 = 64;
-/// The timeout of a command. It is so long that a command that hangs outlasts the checker's bound.
+/// The timeout of a command. It is longer than the checker's time bound, so that the checker sees a command that hangs.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const READINESS_INTERVAL: Duration = Duration::from_millis(250);
 /// A node that takes longer counts as not ready, as it does for a load balancer.

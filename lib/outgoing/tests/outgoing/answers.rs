@@ -12,8 +12,8 @@ use crate::server::{Server, answer, client, leads_to, send};
 
 const CONFIG: &str = "{enable_http2: false, bearer_token: a, tls_config: {insecure_skip_verify: true}}";
 
-/// Answers once in TLS, leaves out the last `cut` bytes of that, and closes without `close_notify`. The thread returns
-/// the request.
+/// Serves one response over TLS, omits the last `cut` bytes of its records, and closes without `close_notify`. The
+/// thread returns the request.
 fn serve(answer: String, cut: usize) -> (String, JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}/", listener.local_addr().unwrap());
@@ -31,7 +31,7 @@ fn serve(answer: String, cut: usize) -> (String, JoinHandle<String>) {
             stream.conn.writer().write_all(line.as_bytes()).unwrap();
             stream.conn.write_tls(&mut records).unwrap();
         }
-        // A client that has read enough to refuse hangs up.
+        // The write may fail, because the client hangs up once it has read enough to refuse the response.
         let _written = stream.sock.write_all(&records[..records.len() - cut]);
         String::from_utf8(request).unwrap()
     });

@@ -131,7 +131,7 @@ async fn answers_have_bounds() {
     request.url = format!("http://{}/hush", silent.local_addr().unwrap());
     request.timeout = Duration::from_millis(50);
     let late = client.send(request.clone()).await.unwrap_err();
-    // Nobody listens here, and nobody else can.
+    // The socket is bound but doesn't listen, so connections are refused and no other process can take the port.
     let deaf = tokio::net::TcpSocket::new_v4().unwrap();
     deaf.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     request.url = format!("http://{}/hush", deaf.local_addr().unwrap());

@@ -1,7 +1,7 @@
 //! The range of values that is usual for a series in each quarter hour of a period.
 //!
-//! The *core* of the band spans the series' pattern, both as it is and as the last day has shifted it. A series with a
-//! rhythm has a weekly pattern, and any other series a daily one. A *limit* is added on either side, which depends on
+//! The *core* of the band covers both the series' pattern and that pattern shifted to match the last day. A series with
+//! a rhythm has a weekly pattern, and any other series a daily one. A *limit* is added on either side, which depends on
 //! how far the series has left the core before.
 
 mod shift;
@@ -62,8 +62,8 @@ impl Band {
             let core = shift.widen(span(near.iter().map(|usual| (*usual, *usual))));
             part.iter_mut().for_each(|value| *value = beyond(*value, core));
         }
-        // A square root changes by half the percentage of its square. And a value that repeats exactly must have a
-        // score of 0, although its root was rounded.
+        // A relative change of a value changes its square root by half as much. `rounding` widens the core, so that a
+        // value that repeats exactly gets a score of 0 although its root was rounded.
         let (min_share, rounding) = match scale {
             Scale::Linear => (MIN_SHARE, 0.0),
             Scale::Root => (MIN_SHARE / 2.0, f64::EPSILON),
@@ -72,7 +72,8 @@ impl Band {
         let [below, above] = limits::of(values, &residuals, &deviations, swing).map(|limit| limit.max(least));
         let quarter = |number: usize| {
             let part = LAG / WIDTH + number;
-            // A part before the end of the history would predict itself, and so make an incident usual.
+            // Only parts after the end of the history are used. An earlier part would predict itself, which would make
+            // an incident look usual.
             let near = part.saturating_sub(NEAR)..=part + NEAR;
             let (low, high) = shift.widen(span(near.map(|part| pattern.ahead(part).1)));
             let low = low * (1.0 - rounding);

@@ -33,8 +33,8 @@ impl Scale {
     }
 }
 
-/// How the last day differed from the pattern. A quiet day doesn't show whether a change adds to the load or multiplies it,
-/// so both count.
+/// How the last day differed from the pattern. A quiet day doesn't show whether a change adds to the load or multiplies
+/// it, so both an offset and a factor are kept.
 #[derive(Clone, Copy)]
 pub(super) struct Shift {
     scale: Scale,

@@ -41,8 +41,9 @@ impl Pattern {
         }
     }
 
-    /// Returns what would have been expected in a quarter of the history, moved towards the value of a week earlier as
-    /// far as that brings it nearer to `value`. Otherwise the quietest day of every week would look like a new level.
+    /// Returns the expected value of a quarter of the history. For a weekly pattern, it takes the point nearest to
+    /// `value` between that expectation and the value of a week earlier. Otherwise the quietest day of every week would
+    /// look like a new level.
     pub(super) fn nearest(&self, quarter: usize, value: f64) -> f64 {
         let earlier = quarter
             .checked_sub(WEEK / WIDTH)
