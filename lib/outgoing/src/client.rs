@@ -132,7 +132,8 @@ impl Client {
 
     /// Sends a request and returns the response, whatever its status.
     ///
-    /// # Errors If there is no response, or its body breaks off, is too long or takes too long.
+    /// # Errors
+    /// If there is no response, or its body breaks off, is too long or takes too long.
     pub fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, Error>> {
         Box::pin(async move {
             let deadline = Deadline::after(request.timeout);

@@ -22,11 +22,11 @@ pub const PERIOD: usize = 2 * HOUR;
 /// How many points before its period a history ends. Late samples have arrived by then, and the fit of the next period
 /// can be computed before it is needed.
 pub const LAG: usize = 9;
-/// How far a history may begin before a time that it is used for, milliseconds.
+/// The maximum distance from the start of a history to a time for which it is used, in milliseconds.
 pub const REACH_MS: i64 = (HISTORY + LAG + PERIOD) as i64 * POINT_MS;
 /// The most points for which one value of a sparse series is held: an hour, and some jitter.
 const MAX_HOLD: usize = HOUR + 1;
-/// How many points up to a step are looked at besides the history.
+/// The number of recent points, up to a query step, that are used in addition to the history.
 pub const RECENT: usize = MAX_HOLD + 2;
 /// The fewest values in a history. The oldest must also be a day old.
 pub const MIN_VALUES: usize = 12;
@@ -36,7 +36,8 @@ pub fn point_at(time_ms: i64) -> i64 {
     time_ms.div_euclid(POINT_MS)
 }
 
-/// The point after the last one of the history for a time in Unix milliseconds. It moves once in a [`PERIOD`].
+/// Returns the end (exclusive) of the history that applies at a time in Unix milliseconds. It advances once per
+/// [`PERIOD`].
 pub fn end_at(time_ms: i64) -> i64 {
     let point = point_at(time_ms);
     point - point.rem_euclid(PERIOD as i64) - LAG as i64
@@ -83,8 +84,8 @@ impl History {
     }
 }
 
-/// Returns for how many points a value is held, given the points that have values. Nine of ten values are followed by
-/// another within that many points.
+/// Returns for how many points a value is held: the shortest distance within which nine of ten values are followed by
+/// another. `known` lists the points that have values.
 fn hold(known: &[usize]) -> usize {
     let mut distances = [0usize; MAX_HOLD + 1];
     for pair in known.windows(2) {
@@ -94,7 +95,7 @@ fn hold(known: &[usize]) -> usize {
     (1..MAX_HOLD).find(is_enough).unwrap_or(MAX_HOLD)
 }
 
-/// The median of the last day's worth of values, however old they are.
+/// Returns the median of the newest `DAY` values, not counting gaps.
 pub(crate) fn level(values: &[f64]) -> f64 {
     let known = values.iter().rev().copied().filter(|value| !value.is_nan());
     median(&mut present(known.take(DAY)))

@@ -1,4 +1,4 @@
-//! How far a series must leave the core of its band to be unusual, below it and above it.
+//! The limits: how far a series must be below or above the core of its band to be unusual.
 //!
 //! Each side has its own limit, which follows from the largest deviation of each day. An incident is the largest deviation
 //! of one day only, so it doesn't hide the next one.
@@ -8,8 +8,8 @@ use crate::quantile::{greater, lesser, median, nth, present, quantile};
 
 /// A deviation counts if it lasted this many points, as it must for an alert with `for: 15m`.
 const LASTING: usize = 3;
-/// The number of points at the end of the history that don't count, so that an incident doesn't become usual before it
-/// has become the level.
+/// The number of points at the end of the history that are ignored. Otherwise an ongoing incident would count as usual
+/// before it has become the series' new level.
 const UNSETTLED: usize = 12 * HOUR;
 /// How far a limit is beyond the usual deviations. Without a margin, what happens every week would exceed it every
 /// other week.
@@ -19,8 +19,8 @@ const MIN_DEVIATIONS: f64 = 2.0 * 1.4826;
 /// The smallest limit of a series with a rhythm, as a share of its swing. Two calm weeks don't show how much its days
 /// vary.
 const MIN_SWING_SHARE: f64 = 0.2;
-/// The share of the last week in which the deviations of a series without a rhythm count as usual. Such a series often has
-/// bursts on few days, so this leaves out only 50 minutes.
+/// For a series without a rhythm, the quantile of last week's deviations that counts as usual. Such a series often has
+/// bursts on only a few days, so the quantile excludes only 50 minutes of the week.
 const USUAL_SHARE: f64 = 0.995;
 /// The additional margin for a series without a rhythm whose single samples last long enough for an alert.
 const SPARSE_MARGIN: f64 = 1.15;
@@ -28,13 +28,13 @@ const SPARSE_MARGIN: f64 = 1.15;
 /// within.
 const MAX_BURST: f64 = 4.0;
 
-/// The limits below and above the core. For each point of the history, `residuals` has the distance of its value from the
-/// pattern, and `deviations` that from the core. A series with a rhythm has a `swing`.
+/// Returns the limits below and above the core. For each point of the history, `residuals` has the value's distance
+/// from the pattern, and `deviations` has its distance from the core. `swing` is set if the series has a rhythm.
 pub(crate) fn of(values: &[f64], residuals: &[f64], deviations: &[f64], swing: Option<f64>) -> [f64; 2] {
     let settled = deviations[..deviations.len() - UNSETTLED].windows(LASTING);
     let lasting: Vec<f64> = settled.map(lasting).collect();
     let usual = [-1.0, 1.0].map(|sign| of_most_days(&lasting, sign));
-    // `min` and `max` ignore what is NaN because there were no values for it.
+    // A statistic without any values is NaN, which `min` and `max` ignore.
     let limits = match swing {
         Some(swing) => usual.map(|usual| (MARGIN * usual).max(MIN_SWING_SHARE * swing)),
         None => {

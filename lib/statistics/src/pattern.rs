@@ -45,9 +45,11 @@ pub(crate) fn fill_gaps(parts: &mut [f64], daily: &[f64]) {
         .for_each(|(part, daily)| *part = *daily);
 }
 
-/// The values that predict a time of the coming week: those of its weekday in both weeks, and those of the days before
-/// and after that. A working day has a working day beside it and a day of the weekend has another, so similar days are the
-/// majority in every time zone, and no single incident or holiday decides.
+/// The values that predict a time of the coming week: those of the same weekday in both weeks, and those of the days
+/// before and after it.
+///
+/// Every working day is next to another working day, and every weekend day is next to another weekend day. So similar
+/// days are the majority in every time zone, and a single incident or holiday can't decide the result.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SimilarDays {
     same_weekday: [f64; 2],

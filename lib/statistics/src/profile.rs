@@ -1,6 +1,6 @@
-//! A pattern in little memory, since the fit cache has two for each series of a rule.
+//! A compact form of a pattern. Memory matters, because the fit cache has two patterns for each series of a rule.
 
-/// `N` numbers, each stored as an integer `T` in proportion to the largest.
+/// `N` numbers, each quantized to an integer `T` on a scale that the largest of them sets.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Profile<T, const N: usize> {
     unit: f64,

@@ -1,4 +1,5 @@
-//! Forecasts: a level, a slope, a daily or weekly pattern, and as much of the present departure from them as usually persists.
+//! Forecasts. A forecast is the sum of a level, a slope, a daily or weekly pattern, and a share of the series' present
+//! departure from these three. The share is how much of a departure has usually persisted.
 
 use crate::history::{DAY, HOUR, History, POINT_MS, WEEK, held, level, point_at};
 use crate::pattern::{self, SimilarDays};
@@ -10,8 +11,8 @@ use crate::{growth, rhythm};
 const WIDTH: usize = HOUR / 2;
 const DAY_PARTS: usize = DAY / WIDTH;
 const WEEK_PARTS: usize = WEEK / WIDTH;
-/// The slope is the median change from one day to the next over this many points. A jump, such as the cleanup of a disk,
-/// is in a quarter of these changes, so the median ignores it.
+/// The slope is the median day-to-day change over this many points. A jump, such as the cleanup of a disk, affects only
+/// a quarter of these changes, so the median ignores it.
 const SLOPE_POINTS: usize = 4 * DAY;
 /// A series has a slope only if that change is this many times its median absolute deviation.
 const SLOPE_DEVIATIONS: f64 = 1.5;
@@ -73,7 +74,8 @@ impl Trend {
             // The series was absent for the last week.
             trend.level = level(&history.values);
         } else if repeats_weekly {
-            // An unusual day is as often a holiday as the start of a new level.
+            // An unusual last day may be a holiday or the start of a new level, so the level is set halfway between the
+            // two.
             trend.level = trend
                 .level
                 .midpoint(median(&mut present(residuals.iter().copied())));
@@ -163,7 +165,8 @@ impl Course {
                 repeats_weekly: false,
             };
         }
-        // The days towards a weekend, or after it, look like a slope. But then the series is where it was a week ago.
+        // The days just before or after a weekend can look like a slope. In that case the series is still at its level
+        // of a week ago.
         let since_last_week = level(&Vec::from_iter(
             week.iter().zip(earlier).map(|(now, then)| now - then),
         ));

@@ -78,7 +78,8 @@ fn open_quote(error: &ScanError, text: &str) -> Option<ScanError> {
     let mut strict = Options::default();
     strict.strict_indentation = true;
     let strict_error = Parser::new_from_str_with_options(text, strict).find_map(Result::err)?;
-    // The strict parser may also stop at an earlier text that is closed, and that ours has read past.
+    // The strict parser may also stop at an earlier quoted text that is properly closed. Our parser has read past such
+    // a text, so it isn't the cause.
     let (_, last_read) = Parser::new_from_str(text).map_while(Result::ok).last()?;
     let is_same_text = last_read.end.line() < strict_error.marker().line();
     let runs_on = matches!(strict_error.kind(), ErrorKind::InvalidQuotedScalarIndent);

@@ -160,7 +160,7 @@ impl<'a> Fields<'a> {
             .unwrap_or_default()
     }
 
-    /// A value that `read` understands.
+    /// Takes a single value and parses it with `read`. An error is reported as a diagnostic.
     pub fn read<T, E: fmt::Display>(
         &mut self,
         name: &str,

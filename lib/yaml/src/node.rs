@@ -118,7 +118,7 @@ impl Node {
         Ok(roots)
     }
 
-    /// Finds numbers and booleans as they were written.
+    /// Records the original spelling of each number and boolean in `written`.
     fn find_written(&mut self, text: &str) {
         match &mut self.value {
             Value::Sequence(items) => items.iter_mut().for_each(|item| item.find_written(text)),
@@ -185,12 +185,13 @@ fn as_written(mut options: serde_saphyr::Options) -> serde_saphyr::Options {
     options
 }
 
-/// Returns the line at which earlier releases stop reading. They have the limits below, and make no repairs.
+/// Returns the line at which earlier releases fail to parse the text, if they do. They have the parser limits that are
+/// set here, and make no repairs.
 pub fn line_beyond_defaults(text: &str) -> Option<u64> {
     let options = as_written(serde_saphyr::options! {
         with_snippet: false,
-        // Earlier releases require the later lines of a quoted text to be indented. This option requires that of lines
-        // within brackets too, which they don't, so it is set only where it is needed.
+        // Earlier releases require indentation for the continuation lines of a quoted text, but not for lines within
+        // brackets. This option requires both, so it is set only if the text has a quoted text with several lines.
         strict_indentation: repair::has_multiline_quotes(text),
         budget: serde_saphyr::budget! { max_nodes: 250_000, max_buffered_comment_events: 32 },
     });

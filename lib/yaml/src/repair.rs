@@ -26,7 +26,8 @@ pub(crate) fn repaired(text: &str) -> Option<String> {
     while read_bytes < MAX_READ_BYTES {
         let error = match brackets(&repaired) {
             Ok(brackets) => {
-                // Elsewhere, the spaces before a tab would decide what the line belongs to.
+                // Tabs may be repaired only within brackets. Elsewhere, the indentation decides which node a line
+                // belongs to.
                 let is_within = |tab: &usize| brackets.iter().any(|range| range.contains(tab));
                 return (repaired != text && tabs.iter().all(is_within)).then_some(repaired);
             }

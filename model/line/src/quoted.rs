@@ -26,7 +26,7 @@ pub fn run<const N: usize>(text: &[u8], ends: [u8; N], below: u8) -> usize {
             .count()
 }
 
-/// Splits what follows an opening `quote` into the string's content and what follows the string.
+/// Splits `text`, which begins after an opening `quote`, at the closing quote. Returns the content and the rest.
 #[inline]
 pub fn split(text: &[u8], quote: u8) -> Option<(&[u8], &[u8])> {
     let mut at = 0;

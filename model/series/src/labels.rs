@@ -177,7 +177,7 @@ pub fn check_canonical(bytes: &[u8]) -> Result<(), LabelError> {
     if bytes.len() > MAX_LABELS_BYTES {
         return Err(LabelError::TooLarge(bytes.len()));
     }
-    // Nearly always true, and checked many bytes at a time.
+    // Labels are nearly always ASCII, which is much faster to check than UTF-8.
     let ascii = bytes.is_ascii();
     let mut reader = Reader::new(bytes);
     let mut previous: Option<&[u8]> = None;

@@ -166,7 +166,7 @@ impl<T: Number> Sum<T> {
     }
 }
 
-/// The zero bucket and what may fall into it if it is widened.
+/// The zero bucket, together with the buckets that it may absorb when it is widened.
 pub(super) struct ZeroBucket<'a, T> {
     schema: i32,
     threshold: f64,

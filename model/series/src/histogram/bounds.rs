@@ -2,12 +2,12 @@
 
 use super::CUSTOM_SCHEMA;
 
-/// The inclusive upper bound, or for negative buckets the negated lower one, of the exponential bucket `index`.
-/// Index 0 is the bucket that ends at 1.
+/// Returns the inclusive upper bound of the exponential bucket `index`. Index 0 is the bucket that ends at 1. For a
+/// negative bucket, the result is the negated lower bound.
 pub fn exponential_bound(index: i64, schema: i32) -> f64 {
     if schema < 0 {
         let exponent = index.saturating_mul(1 << -schema.max(-30));
-        // The last bucket of finite numbers ends at the largest of them, so that infinities have one of their own.
+        // The last bucket of finite numbers ends at `f64::MAX`, so that infinities have a bucket of their own.
         return if exponent == 1024 {
             f64::MAX
         } else {
@@ -63,8 +63,9 @@ fn scale(fraction: f64, exponent: i64) -> f64 {
 /// The finest exponential schema.
 const MAX_SCHEMA: i32 = super::MAX_SCHEMA;
 
-/// The bounds of schema 8 within one power of two, to the digit as Prometheus and its clients have them: some are not
-/// the nearest float to the exact bound. Coarser schemas use every second, fourth, ... of them.
+/// The bounds of schema 8 within one power of two. They have exactly the digits that Prometheus and its clients use,
+/// although some are not the nearest float to the exact bound. Coarser schemas use every second bound, every fourth,
+/// and so on.
 const FRACTIONS: [f64; 256] = [
     0.5,
     0.5013556375251013,

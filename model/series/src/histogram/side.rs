@@ -102,8 +102,7 @@ impl<T: Number> Side<T> {
         self.buckets.push(content);
     }
 
-    /// Returns a copy in which each bucket has the index that `place` maps its index to. The new indexes must not
-    /// decrease.
+    /// Returns a copy in which each bucket's index is mapped through `place`. The new indexes must not decrease.
     fn moved(&self, place: impl Fn(i64) -> i64) -> Side<T> {
         let mut moved = Side::with_capacity(self.buckets.len());
         self.iter()

@@ -137,7 +137,7 @@ impl HistogramSum {
     }
 }
 
-/// As long as all that was added is below this, no sum of it can overflow.
+/// No sum can overflow while the total magnitude of all added histograms is below this value.
 const FAR_FROM_OVERFLOW: f64 = 1e307;
 
 /// The mean of histograms. It is computed as the sum divided by their number until a sum would overflow, and as an

@@ -169,7 +169,7 @@ impl Alternatives {
     }
 
     fn open_classes(&self, text: &str, place: Candidates, open: &mut SmallVec<Candidates, 8>) {
-        // Before a class, a whole number of characters was matched.
+        // A class always follows whole characters, so `place.at` is on a character boundary.
         let Some(character) = text[place.at..].chars().next() else {
             return;
         };
@@ -327,7 +327,7 @@ impl Steps {
                 // The two sequences have different classes here.
                 same -= 1;
             }
-            // The steps from `bottom` on.
+            // `steps` is the worst-case number of steps from the depth `bottom` on.
             let mut bottom = sequence.len();
             let mut steps = Self::of_tail(*item);
             while let Some(fork) = forks.pop_if(|fork| fork.depth > same) {

@@ -93,7 +93,7 @@ impl GoRegex {
         }
     }
 
-    /// Prepares to replace texts that match by `template`, in which `$1`, `${name}` and `$$` are Go's.
+    /// Prepares to replace matching texts with `template`. `$1`, `${name}` and `$$` have the same meaning as in Go.
     pub fn replacement(&self, template: &str) -> Result<Replacement, GoRegexError> {
         Replacement::new(self.clone(), template)
     }

@@ -54,7 +54,8 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
     }
 
     fn run(mut self) -> Result<Parsed<B::Piece>, GoRegexError> {
-        // The text of the repetition just parsed, up to here: Go refuses to stack them.
+        // The text of the repetition operator that was just parsed, if any. Go refuses a second operator directly after
+        // it.
         let mut last_repeat: Option<&'p str> = None;
         while let Some(c) = self.rest.chars().next() {
             let before = self.rest;
@@ -156,7 +157,7 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
     }
 
     fn push_literal(&mut self, c: char) {
-        // Of ASCII, only letters have another case.
+        // Letters are the only ASCII characters that have another case.
         if self.flags.fold_case && (c.is_ascii_alphabetic() || !c.is_ascii()) {
             let mut class = ClassUnicode::new([ClassUnicodeRange::new(c, c)]);
             class.case_fold_simple();

@@ -1,4 +1,4 @@
-//! Replaces texts that match by what a template makes of their groups.
+//! Replaces a matching text with a template that can refer to capture groups.
 
 use regex_automata::meta;
 

@@ -1,4 +1,4 @@
-//! Expressions that are looked for within a text, as Go's own functions do: for templates and LogQL.
+//! Unanchored regular expressions, which search within a text as Go's functions do. Templates and LogQL use them.
 
 use regex_automata::meta;
 use regex_syntax::hir::Hir;
@@ -41,7 +41,7 @@ impl Search {
         self.regex.is_match(text)
     }
 
-    /// Replaces every match by what `template` makes of its groups.
+    /// Replaces every match with `template`, whose references to capture groups are expanded.
     pub fn replace_all(&self, text: &str, template: &str) -> String {
         let mut out = String::new();
         let mut copied = 0;

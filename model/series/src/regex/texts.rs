@@ -10,7 +10,7 @@ pub struct Texts {
 }
 
 impl Texts {
-    /// The caller ensures that the texts have less than 4 GiB together.
+    /// Sorts and deduplicates the texts. Their total size must be less than 4 GiB.
     pub(super) fn new(mut texts: Vec<&str>) -> Texts {
         texts.sort_unstable();
         texts.dedup();

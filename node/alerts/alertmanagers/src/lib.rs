@@ -1,9 +1,9 @@
 //! Sends the alerts of rules to users' own Alertmanagers, as Prometheus does.
 //!
-//! Every node finds the Alertmanagers of every tenant, and the node that evaluates rules sends. An evaluation waits in
-//! its tenant's inbox (`tenant.rs`). `rules.rs` says which of its alerts are due. These are relabelled and put into the
-//! queue of each Alertmanager (`queue.rs`), which has a task of its own (`sender.rs`). Nothing here is replicated: a new
-//! leader sends all firing alerts at their next tick.
+//! Every node discovers the Alertmanagers of every tenant, but only the node that evaluates rules sends alerts. An
+//! evaluation waits in its tenant's inbox (`tenant.rs`). `rules.rs` says which of its alerts are due. These are
+//! relabelled and put into the queue of each Alertmanager (`queue.rs`), which has a task of its own (`sender.rs`).
+//! Nothing here is replicated: a new leader sends all firing alerts at their next tick.
 
 mod alert;
 mod inbox;
@@ -62,7 +62,7 @@ impl Alertmanagers {
             discovery,
             discovery_failures: Counter::default(),
             discovery_health,
-            // All alerts may be resolved in the tick in which as many others begin.
+            // In a single tick, all alerts may resolve while the same number of new ones begin.
             max_waiting: max_alerts.saturating_mul(2),
         };
         Alertmanagers {
@@ -72,7 +72,7 @@ impl Alertmanagers {
         }
     }
 
-    /// Replaces the settings of a tenant. Alertmanagers whose entry stays keep their queues.
+    /// Replaces the settings of a tenant. Alertmanagers whose entry in the configuration remains keep their queues.
     pub fn configure(&self, tenant: &str, config: &AlertingConfig) {
         let mut tenants = self.tenants.write();
         if config.is_empty() {

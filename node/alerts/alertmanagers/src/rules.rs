@@ -105,8 +105,8 @@ impl Rule {
             tick_ms, interval_ms, ..
         } = *evaluation;
         let period_ms = interval_ms.max(RESEND_MS);
-        // If the end were counted from a tick that is long past, it would be in the past too, and Alertmanager would
-        // resolve the alert.
+        // For a tick that is long past, the end is counted from a more recent time. Otherwise the end would be in the
+        // past too, and Alertmanager would resolve the alert.
         let from_ms = tick_ms.max(now_ms.saturating_sub(period_ms));
         self.valid_until_ms = from_ms.saturating_add(period_ms.saturating_mul(VALID_INTERVALS));
         let is_late = now_ms.saturating_sub(tick_ms) > interval_ms.saturating_add(LATE_MS);
@@ -133,7 +133,8 @@ impl Rule {
             };
             self.alerts.insert(alert.labels.clone(), tracked);
         }
-        // As in Prometheus, a pending alert replaces the resolved one. An end that was held back is still sent.
+        // As in Prometheus, a pending alert replaces a resolved one with the same labels. A resolved alert that was
+        // held back is kept, because it still has to be sent.
         for alert in evaluation
             .alerts
             .iter()

@@ -22,7 +22,7 @@ use crate::labeling::{Settings, relabel};
 use crate::rules::Rules;
 use crate::sender::Sender;
 
-/// Work on more alerts than this takes milliseconds.
+/// Work on more alerts than this takes milliseconds, so it must not block the runtime's other tasks.
 const MANY_ALERTS: usize = 200;
 
 /// The handle of a tenant's task. Dropping it ends the task.
@@ -192,7 +192,8 @@ impl Task {
                 (sender, AbortOnDropHandle::new(task))
             });
         }
-        // A new Alertmanager doesn't wait for the next repetition: after a start, rules may be faster than discovery.
+        // A newly discovered Alertmanager gets the alerts at once, instead of at their next resend. After a start,
+        // rules may have been evaluated before discovery has found it.
         if !new.is_empty() {
             let alerts = labelled(&self.settings, self.rules.sent(self.shared.clock.now_ms()));
             set.send(&alerts, &new);

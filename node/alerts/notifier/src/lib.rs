@@ -15,10 +15,10 @@ use quorate_outgoing::{Client, HttpConfig};
 
 use crate::transport::{NodeTransport, block_in_place};
 
-/// A notification with more alerts is rendered after the runtime has moved its other tasks to another thread.
+/// A notification with more alerts than this is rendered in `block_in_place`, so that it blocks no other task.
 const MAX_INLINE_ALERTS: usize = 100;
-/// A request gets this much extra time to report its own timeout, which names the server, or the status that it has
-/// already received.
+/// The extra time that a request gets beyond its timeout. It lets the request return its own timeout error, which names
+/// the server, or the status that it has already received.
 const GRACE: Duration = Duration::from_millis(100);
 /// The longest timeout. A longer one is as good as none, and might overflow the clock.
 const MAX_TIMEOUT: Duration = Duration::from_secs(365 * 86_400);

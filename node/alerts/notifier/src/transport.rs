@@ -19,7 +19,8 @@ const MAX_RESPONSE_BYTES: usize = 1 << 20;
 const BODY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the templates of an attempt may run together. Waiting for the network or a disk doesn't count.
 const RENDER_TIME: Duration = Duration::from_secs(10);
-/// Once an attempt has rendered for this long, its further templates run where they block no other task of the runtime.
+/// Once an attempt has rendered for this long, its remaining templates run in `block_in_place`, so that they block no
+/// other task.
 const MAX_INLINE_TIME: Duration = Duration::from_millis(20);
 /// The size limit for a file with a secret.
 const MAX_FILE_BYTES: u64 = 1 << 20;
@@ -66,7 +67,8 @@ impl<'a> NodeTransport<'a> {
         if let Some(client) = self.notifier.clients.lock().get(config) {
             return Ok(client.clone());
         }
-        // Certificates are read from disk, where an operator can repair them.
+        // Creating a client reads certificates from disk. A failure is retried, because an operator can repair the
+        // files.
         let own = config.clone();
         let folder = self.notifier.folder.clone();
         let client =
@@ -95,7 +97,7 @@ impl<'a> NodeTransport<'a> {
         let response = client.send_for_status(request, BODY_TIMEOUT).await;
         let (response, is_whole) = response.map_err(|error| match error {
             Error::Broken { .. } | Error::Timeout { .. } => Verdict::Unknown(error.to_string()),
-            // What can't be reached now may be reached later, and certificates get replaced.
+            // Other errors are retried, because the server may become reachable and certificates may be replaced.
             _ => Verdict::Later(error.to_string()),
         })?;
         let retry_after = response.headers.get(http::header::RETRY_AFTER);

@@ -1,4 +1,4 @@
-//! Reads and keeps the lines that the annotations of firing alerts show.
+//! Reads and caches the log lines that the annotations of firing alerts show.
 //!
 //! The lines of an alert change with each evaluation. They are read only now and then, because each change of an annotation
 //! is replicated.
@@ -85,7 +85,8 @@ pub(crate) struct LineReader<'a> {
 }
 
 impl LineReader<'_> {
-    /// Reads the lines that are due. What is left at the deadline is read in the next evaluation. Returns the last error.
+    /// Reads the lines that are due. Reads that miss the deadline are left for the next evaluation. Returns the last
+    /// error.
     pub(crate) async fn refresh(
         &self,
         query: &MetricQuery,

@@ -214,7 +214,8 @@ impl Ruler {
         let (RulerResponse::Alerts(alerts), RulerResponse::Rules(groups)) = (alerts?, groups?) else {
             return Err(unexpected());
         };
-        // The responses above wait until a new cluster has its rules group, so that isn't reported as an outage.
+        // This check comes after the reads above, which wait until a new cluster has its rules group. Otherwise that
+        // wait would be reported as an outage.
         let stopped = health::of_cluster(self).await;
         let now_ms = self.clock.now_ms();
         Ok(off_worker(!alerts.is_empty(), move || AlertCounts {
@@ -233,8 +234,8 @@ impl Ruler {
         }
     }
 
-    /// Sends changes of rules to the leader. A leader of an earlier release can't delete a single group, so it gets the
-    /// rest of the namespace instead, as it does from the nodes of its own release.
+    /// Sends changes of rules to the leader. A leader of an earlier release can't delete a single group. In that case
+    /// the namespace is replaced with its remaining groups, which is what the nodes of that release do.
     pub(crate) async fn change_rules(
         &self,
         tenant: String,
@@ -296,7 +297,8 @@ impl Ruler {
     /// Reports to the current leader what this node has done while it led.
     pub(crate) async fn report(&self, message: Message) {
         let deadline = Instant::now() + REPORT_WITHIN;
-        // A call that hangs at a failed leader has to time out while the next leader still waits for this node.
+        // A call to a failed leader may hang. It must time out early, while the next leader still waits for this node's
+        // report.
         while let Err(error) = self.call_within(&message, LEASE / 2).await {
             if Instant::now() >= deadline {
                 return tracing::warn!(%error, "no leader was found to take a report; its work may be done again");
@@ -325,8 +327,8 @@ impl Ruler {
         self.client.call(message, deadline, || self.serve(message)).await
     }
 
-    /// Waits, for at most [`LEASE`], until no other node is sending a notification or reporting its delivery. Once this
-    /// node's lead is confirmed, none of them begins an attempt.
+    /// Waits, for at most [`LEASE`], until no other node is sending a notification or reporting a delivery. No other
+    /// node begins an attempt once this node's leadership is confirmed.
     pub(crate) async fn others_are_quiet(&self, lease_end: impl Fn(u64) -> Instant) {
         let nodes = self.client.network().holders().into_iter();
         join_all(nodes.map(|node| self.node_is_quiet(node, lease_end(node)))).await;

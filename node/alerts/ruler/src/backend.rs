@@ -39,7 +39,7 @@ pub(crate) trait Log: Send + Sync {
     /// term, because others may have led in between.
     fn lead_term(&self) -> Option<u64>;
 
-    /// Whether this replica may show its rows when it can't catch up. One that is joining may be empty.
+    /// Whether this replica may serve reads when it can't catch up. A joining replica may not, because it may be empty.
     fn serves_stale_reads(&self) -> bool;
 
     /// The node that leads, as far as this replica knows.

@@ -1,5 +1,5 @@
-//! Counts a tenant's alerts. Every open page asks for the counts every few seconds, so in a storm the pages share one
-//! response.
+//! Counts a tenant's alerts. Every open page of the web UI polls the counts every few seconds. Responses are cached, so
+//! that the pages share one during an alert storm.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -20,7 +20,8 @@ const MAX_SEVERITY: usize = 64;
 /// A response is reused for this many times as long as it took to compute, up to [`MAX_REUSE`].
 const REUSE_FACTOR: u32 = 10;
 const MAX_REUSE: Duration = Duration::from_secs(5);
-/// A group is late once two intervals, its last evaluation's duration and this much have passed.
+/// A group is late once the time since its last tick exceeds the sum of two intervals, the duration of its last
+/// evaluation, and this grace period.
 const GRACE_MS: i64 = 60_000;
 
 /// A response and its expiry time. Whoever computes the response holds the lock.

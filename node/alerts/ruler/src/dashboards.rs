@@ -1,4 +1,4 @@
-//! Carries requests about dashboards to the rows of the rules group. What they mean is in `quorate_dashboards`.
+//! Routes requests about dashboards to the rules group, which stores them. Their logic is in `quorate_dashboards`.
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;

@@ -58,8 +58,8 @@ impl Diagnoses {
         *self.diagnoser.lock() = Some(diagnoser);
     }
 
-    /// Returns the notification with the diagnosis in the annotation of the diagnosed alert, and without `auto` in any
-    /// other. Returns `None` if no alert asks for a diagnosis.
+    /// Returns a copy of the notification in which the diagnosed alert has its diagnosis, and no other alert has the
+    /// annotation value `auto`. Returns `None` if no alert asks for a diagnosis.
     pub(crate) async fn fill_in(
         &self,
         tenant: &Arc<str>,
@@ -117,8 +117,7 @@ impl Diagnoses {
         if recent.len() >= MAX_OF_TENANT || of_name.count() >= MAX_OF_NAME {
             return None;
         }
-        // The diagnosis gets a task of its own, because an attempt is polled only while it holds the permits to
-        // compute.
+        // The diagnosis runs in its own task, because an attempt is polled only while it holds its CPU permits.
         let task = tokio::spawn(diagnose(diagnoser, tenant.clone(), alert.clone(), now + MAX_WAIT));
         let text = task.map(|done| done.ok().flatten()).boxed().shared();
         recent.push(Recent {

@@ -27,7 +27,7 @@ use crate::rule_step::{RuleStep, StepContext};
 
 /// While storage is healthy, a stage waits this long for its `ALERTS`, so that later rules and users see them.
 const ALERTS_WITHIN: Duration = Duration::from_millis(500);
-/// From this many samples on, writing `ALERTS` is deferred, because it would take the CPU that the notifications need.
+/// From this many samples on, writing `ALERTS` is deferred, so that the notifications get the CPU first.
 const DEFERRED_FROM: usize = 10_000;
 /// How long alerts wait for the samples of the recording rules in their group: longer than an election, plus some time
 /// for each sample.
@@ -97,7 +97,8 @@ impl Evaluator {
             for time_ms in step.times_ms() {
                 match step.query {
                     Expression::PromQl(query) => queries.push(version.query(query.clone(), time_ms)),
-                    // The scans of a group that is gone would hold their slot for nothing.
+                    // Don't scan for a group that was changed or deleted, because that would occupy a query slot for
+                    // nothing.
                     Expression::LogQl(_) if version.is_obsolete.load(Ordering::Relaxed) => {
                         return Err(ApiError::new(ErrorCode::Canceled, "the group was changed"));
                     }
@@ -144,8 +145,10 @@ impl Evaluator {
         }
     }
 
-    /// Stores the samples of recording rules. If storage is full or doesn't respond, a group with alerts continues and
-    /// the others wait. A bundle of several groups fails first, so that each of its groups is retried alone.
+    /// Stores the samples of recording rules. If storage is full or doesn't respond, a group with alerting rules
+    /// continues without the samples, and any other group waits.
+    ///
+    /// A bundle of several groups fails instead, so that each of its groups is retried alone.
     async fn record(
         &self,
         scope: &Scope,

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use crate::message::Message;
 use crate::ruler::Ruler;
 
-/// The beginning of each rule's error while a node that evaluates no rules leads.
+/// The prefix of every rule's error while the leader is configured not to evaluate rules.
 pub(crate) const NOT_EVALUATED: &str = "not evaluated: ";
 /// How long the majority may take to respond. This is long enough for an election.
 const MAJORITY_WITHIN: Duration = Duration::from_secs(2);
@@ -53,7 +53,7 @@ async fn reaches_majority(ruler: &Ruler, deadline: Instant) -> bool {
             .await
             .is_ok();
     }
-    // A node without a replica can only see whether those with one respond.
+    // A node without a replica can only check whether the nodes that have a replica respond.
     let probe = Message::IsQuiet;
     let mut calls = Vec::new();
     for node in ruler.client.network().holders() {

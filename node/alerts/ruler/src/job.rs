@@ -16,8 +16,7 @@ use crate::record::{AlertSeries, Problem};
 use crate::tenant::GroupName;
 use crate::transition::AlertChange;
 
-/// The minimum timeout. A query may take as long as the interval of its group, but at least this long, and so may the
-/// templates of a rule.
+/// The minimum timeout of a query, and of a rule's templates. The timeout is the group's interval if that is longer.
 const MIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The series that a rule wrote at a tick.

@@ -1,4 +1,4 @@
-//! What becomes of requests about LogQL rules before the cluster has the format level for them.
+//! Handles requests about LogQL rules while the cluster's format level doesn't support them yet.
 
 use quorate_alerting::rules::Language;
 use quorate_api::ApiError;

@@ -1,4 +1,5 @@
-//! The one notification that a node sends without a majority: that it has none. Nothing is evaluated, recorded or resolved.
+//! Notifies that the rules group has lost its majority. This is the only notification that a node sends without a
+//! majority. Nothing is evaluated, recorded or resolved.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,7 +29,7 @@ struct Notice {
     notification: Notification,
 }
 
-/// Sends `QuorateNoMajority` once whenever this node has reached no majority for `after`.
+/// Sends `QuorateNoMajority` once per outage, when this node has been unable to reach a majority for `after`.
 pub(crate) async fn notify_of_lost_majorities(ruler: &Ruler, (table, log): &LocalReplica, after: Duration) {
     loop {
         sleep(CHECK_INTERVAL).await;

@@ -1,7 +1,7 @@
 //! A rule group that is ready to be evaluated: parsed, and divided into stages.
 //!
 //! A rule sees what the rules before it recorded at the same tick, and nothing of those after it. Each stage is read
-//! and then written as a whole, so a group needs as many writes as its longest chain of rules is long.
+//! and then written as a whole, so the number of writes is the length of the group's longest chain of dependent rules.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(crate) enum Expression {
     LogQl(MetricQuery),
 }
 
-/// A LogQL query returns lines, where samples are needed.
+/// The error for a LogQL query that returns lines instead of samples.
 #[derive(Debug, thiserror::Error)]
 #[error("the query returns lines; put it into a function such as count_over_time")]
 struct NoSamples;
@@ -53,7 +53,7 @@ pub(crate) struct Planned {
 
 /// Plans the rules of a group, and returns them in their order.
 pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
-    // By metric: the first stage that may read it, and the first that may write it.
+    // For each metric, the first stage that may read it and the first stage that may write it.
     let mut readable: HashMap<&str, usize> = HashMap::new();
     let mut writable: HashMap<String, usize> = HashMap::new();
     let mut all_readable = 0;

@@ -20,13 +20,13 @@ use crate::{Ruler, send};
 
 /// How long a receiver may take to answer a test.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// A read of more bytes than this needs a permit. Its response takes about seven times as many in memory, and nothing else
-/// bounds how many reads run at once.
+/// A read of more bytes than this needs a permit. Its response takes about seven times that much memory, and nothing
+/// else limits how many reads run at once.
 const LARGE_BYTES: usize = 64 << 10;
 /// How long a large read waits for its permit.
 const MAX_PERMIT_WAIT: Duration = Duration::from_secs(10);
-/// The memory that a tenant's lists take for each byte that one of them reads: seven bytes for each of about six lists
-/// that are being built or serialised at once.
+/// The memory that a tenant's lists take for each byte that is read. About six lists are built or serialised at once,
+/// and each takes seven times the bytes that it reads.
 const LIST_MEMORY_PER_READ_BYTE: u64 = 42;
 
 /// Tells the node's memory budget about a list that is built from `read_bytes`, so that the budget doesn't refuse
@@ -210,7 +210,7 @@ fn loaded_groups(ruler: &Ruler, tenant: &Tenant) -> Vec<LoadedGroup> {
             LoadedGroup {
                 namespace: name.namespace.clone(),
                 interval_ms: ruler.interval_ms(group),
-                // Before its first evaluation, a group knows only when it was made.
+                // Before a group's first evaluation, `progress.last_tick_ms` isn't the time of a real tick.
                 last_tick_ms: if progress.rules.is_empty() {
                     0
                 } else {

@@ -259,7 +259,8 @@ async fn failures_and_drops_are_shown_and_what_waited_arrives() {
     wait_for(|| has_metric(&all, "sent_alerts_total", &alertmanager.url, 4).then_some(()));
     assert!(has_metric(&all, "dropped_alerts_total", &alertmanager.url, 1));
 
-    // An Alertmanager that is found later gets what fires without another tick. A refusal isn't tried again.
+    // An Alertmanager that is discovered later gets the firing alerts without waiting for a tick. A refused request
+    // isn't retried.
     configure(&all, &file(&[&address], "path_prefix: /wrong"));
     await_problem("the last request failed: server returned HTTP status 404");
     assert!(has_metric(

@@ -110,7 +110,7 @@ impl Delivery<'_> {
                 Err(MailError::PasswordInClear)
             );
             if !(needs_tls && extensions.has("STARTTLS")) {
-                // Alertmanager refuses only PLAIN without TLS, and relays that have only LOGIN rely on that.
+                // Without TLS, Alertmanager refuses PLAIN but allows LOGIN. Relays that offer only LOGIN rely on that.
                 let prefers_login = matches!(self.mechanism(&extensions, true), Ok(Some(Mechanism::Login)));
                 let may_send_password = is_local || (needs_tls && prefers_login);
                 return self.finish(session, &extensions, may_send_password).await;

@@ -86,7 +86,7 @@ async fn start_alertmanager(mocks: &Mocks, config: &str) -> (Process, String) {
         .arg(format!("--web.listen-address={address}"))
         .arg(format!("--web.external-url={EXTERNAL_URL}"))
         .env("AWS_EC2_METADATA_DISABLED", "true")
-        // Alertmanager copies all templates for each text, and would spend most of its time collecting them.
+        // Alertmanager copies all templates for each text, and would spend most of its time on garbage collection.
         .env("GOGC", "400")
         .env_remove("AWS_CA_BUNDLE")
         .current_dir(folder)
@@ -126,7 +126,7 @@ impl Senders {
         assert!(answer.status.is_success(), "{answer:?}");
     }
 
-    /// Lets both senders notify of the groups' beginning or end, and compares their requests.
+    /// Makes both senders notify that the groups fire or resolve, and compares their requests.
     async fn compare(&self, groups: &mut [Group], reason: Reason, tally: &mut Tally) {
         let integrations = |group: &Group| self.config.receivers[group.receiver].len();
         for batch in groups.chunks_mut(GROUPS_AT_ONCE) {

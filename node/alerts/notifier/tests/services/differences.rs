@@ -13,7 +13,7 @@ pub(crate) struct Difference {
     /// The prefixes of each `way` of the mocks that the difference applies to.
     pub(crate) ways: &'static [&'static str],
     pub(crate) what: &'static str,
-    /// Takes this difference, and no other, out of a pair.
+    /// Removes this difference, and no other, from a pair.
     pub(crate) remove: fn(&mut Pair),
 }
 
@@ -130,7 +130,8 @@ pub(crate) const DIFFERENCES: &[Difference] = &[
 ];
 
 impl Pair {
-    /// Accepts our text if theirs has reached the limit, and ours is within the limit and says that it was shortened.
+    /// Treats the two texts at the JSON pointer `place` as equal if Alertmanager's has reached `limit`, and ours is
+    /// within `limit` and marked as shortened.
     fn shortened(&mut self, place: &str, size: fn(&str) -> usize, limit: usize) {
         let Some(ours) = self.ours.pointer(place).and_then(Json::as_str) else {
             return;

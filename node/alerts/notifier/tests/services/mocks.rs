@@ -93,8 +93,8 @@ impl Mocks {
         })
     }
 
-    /// Puts addresses in place of `%HTTP%`, `%RELAY%` and so on. `%PROXY%` is an `http_config` by which the mock
-    /// answers for any host.
+    /// Replaces `%HTTP%`, `%RELAY%` and so on with the mocks' addresses. `%PROXY%` becomes an `http_config` that sends
+    /// the requests for any host to the mock.
     pub(crate) fn fill(&self, text: &str) -> String {
         let proxy = "{proxy_url: 'http://%HTTP%', tls_config: {insecure_skip_verify: true}}";
         let all = self.addresses.iter();

@@ -1,5 +1,5 @@
-//! What a notification configuration would do with alerts. A node answers for the configuration in force, and the
-//! command line for a file.
+//! Previews what a notification configuration would do with alerts. A node uses this for the configuration in force,
+//! and the command line for a file.
 
 use std::sync::Arc;
 

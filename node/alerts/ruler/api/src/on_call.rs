@@ -1,4 +1,4 @@
-//! Who is on call, and the changes of overrides and calendar links, in the same way for HTTP and gRPC.
+//! Lists who is on call, and builds the changes of overrides and calendar links. HTTP and gRPC share this code.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -178,8 +178,8 @@ impl OnCallState {
     }
 }
 
-/// Warns of what a new configuration does to the shifts under way, to overrides and to calendar links. `before` is listed
-/// from `now_ms` on.
+/// Returns warnings about the effects of a new configuration on current shifts, overrides and calendar links. `before`
+/// is the listing of the old configuration from `now_ms` on.
 pub fn side_effects(before: &v1::GetOnCallResponse, new: &OnCall, now_ms: i64) -> Vec<String> {
     let none = Overrides::default();
     let hand_overs = before.schedules.iter().filter_map(|schedule| {

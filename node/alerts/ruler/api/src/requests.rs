@@ -88,14 +88,14 @@ pub enum RulerRequest {
     PutSilenceIf(String, Silence, Precondition),
     /// Stores silences with their ids and times, if all preconditions hold.
     RestoreSilences(Vec<RestoredSilence>),
-    /// From format level 7 on: a change of rules that replaces and deletes only the stored groups in these languages. Any
-    /// other change of rules touches only those in PromQL.
+    /// Wraps a change of rules, which then replaces and deletes only the stored groups in these languages. An unwrapped
+    /// change affects only PromQL groups. This request exists from format level 7 on.
     InLanguages(Vec<Language>, Box<RulerRequest>),
     /// Like `Acknowledge`, but for this many milliseconds. This request and those below exist from format level 7 on.
     AcknowledgeFor(AcknowledgeChange, i64),
     /// Reads the state that decides who is on call.
     OnCall,
-    /// Like `OnCall`, but only if this is the hash of the secret in a calendar's link.
+    /// Like `OnCall`, but for a calendar link. It returns the state only if a link's secret has this hash.
     Calendar(LinkHash),
     /// Changes an override or a calendar's link.
     ChangeOnCall(OnCallChange),
@@ -150,8 +150,8 @@ impl RulerRequest {
         }
     }
 
-    /// Returns `PutConfigIf`, or `PutConfig` if there is no precondition, because leaders of earlier releases know that
-    /// request too.
+    /// Returns `PutConfigIf`. Without a precondition it returns `PutConfig`, which leaders of earlier releases know
+    /// too.
     pub fn put_config(source: NotifySource, precondition: Precondition) -> RulerRequest {
         if precondition.is_empty() {
             return RulerRequest::PutConfig(source);
@@ -219,7 +219,7 @@ impl RuleChange {
         }
     }
 
-    /// Whether a change with these [words](RuleChange::words) has stored a group.
+    /// Whether the change that these [words](RuleChange::words) describe has stored the given group.
     pub fn has_stored(words: &str, namespace: &str, name: &str) -> bool {
         words == RuleChange::words_of_put(namespace, name)
             || words.starts_with(&RuleChange::words_of_replace(namespace))

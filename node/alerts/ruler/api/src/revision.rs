@@ -92,8 +92,8 @@ pub fn silence_revision(silence: &Silence) -> u64 {
     hash(&(&silence.matchers, times_ms, &silence.created_by, &silence.comment))
 }
 
-/// Returns the revision of a notification configuration. A hash of its secrets would let readers guess them, so `nonce`
-/// is hashed instead: a random number that every change replaces.
+/// Returns the revision of a notification configuration. Hashing its secrets would let readers guess them. So `nonce`
+/// is hashed instead, which is a random number that every change replaces.
 pub fn config_revision(text: &str, templates: &[TemplateFile], nonce: Option<u64>) -> u64 {
     hash(&(mask_secrets(text), templates, nonce))
 }

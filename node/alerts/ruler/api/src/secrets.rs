@@ -1,4 +1,4 @@
-//! Keeps the stored secrets when a notification configuration is applied as it was shown, with masks.
+//! Keeps the stored secrets when a user applies a notification configuration in which they are masked.
 
 use quorate_alerting::notify::{is_of_web_ui, restore_secrets};
 use quorate_api::ApiError;
@@ -16,8 +16,8 @@ pub fn keep_secrets(
     let stored = stored.unwrap_or_default().text;
     source.text = restore_secrets(&source.text, &stored, revision.unwrap_or_default())
         .map_err(|diagnostic| ApiError::new(ErrorCode::BadData, diagnostic.to_string()))?;
-    // Requiring the stored revision keeps a secret that somebody replaces meanwhile from coming back. That isn't done
-    // for what the web UI maintains, which the leader must replace only if the client itself has named a revision.
+    // Require the stored revision, so that this change can't restore a secret that somebody replaces meanwhile. A
+    // configuration of the web UI is excepted: the leader may replace it only if the client itself named a revision.
     let revision = revision.filter(|_| precondition.is_empty() && !is_of_web_ui(&stored));
     Ok(revision.map_or(precondition, Precondition::revision))
 }

@@ -31,8 +31,8 @@ impl Worker {
             .set_used(of_rules.max(self.tenant.notifications.bytes()));
     }
 
-    /// Reserves the memory for routing the alerts that were loaded. Those that a receiver knows of get their memory
-    /// whatever the limit.
+    /// Reserves the memory for routing the loaded alerts. Alerts that a receiver already knows of get their memory even
+    /// if that exceeds the limit.
     pub(super) fn reserve_routing(&mut self) {
         let share_bytes = self.accounts.notifications.limit_bytes();
         let routed_bytes = self

@@ -59,13 +59,13 @@ pub(super) struct Sending {
     pub(super) threads: [Arc<Semaphore>; 2],
     pub(super) config: Arc<NotifyConfig>,
     pub(super) notification: Notification,
-    /// Cancelled by an acknowledgement that makes the notification needless, or when no acknowledgement could cancel it
-    /// any more.
+    /// Cancelled when an acknowledgement makes the notification unnecessary. For an escalation, it is also cancelled
+    /// when the worker ends, because no acknowledgement could reach it after that.
     pub(super) needless: CancellationToken,
 }
 
-/// Begins attempts. The leadership is confirmed after their guards were taken, so once a new leader has found this node
-/// idle, no attempt can begin here.
+/// Starts the attempts. Their guards are taken before the leadership is confirmed. So once a new leader has found this
+/// node idle, no attempt can begin here.
 pub(super) fn begin_all(
     leadership: &Arc<Leadership>,
     attempts: Vec<Sending>,
@@ -151,7 +151,8 @@ impl Sending {
         }
     }
 
-    /// Reports the outcome to the worker or, if that has ended, to the current leader. The guard is held until then.
+    /// Reports the outcome to the worker. If the worker has ended, a delivery is reported to the current leader
+    /// instead. The guard is held until then.
     async fn report(self, outcome: Option<Outcome>, results: &mpsc::UnboundedSender<AttemptResult>) {
         let Sending { turn, ticket, .. } = self;
         let is_delivered = outcome

@@ -1,4 +1,4 @@
-//! The alerts of rules on their way to the tenant's notifications, a slice at a time.
+//! The alert changes that rules have produced and that wait to be routed. They are routed a slice at a time.
 //!
 //! The backlog is in memory only. The alerts of the rules are stored, so a new leader compares them with those of the
 //! notifications and routes the difference.
@@ -21,7 +21,7 @@ pub(super) struct Batch {
 pub(super) struct Backlog {
     pub(super) batches: VecDeque<Batch>,
     pub(super) len: usize,
-    /// The alerts that the notifications had when the comparison began. Those that no rule has when it ends are
+    /// The alerts that the notifications had when reconciliation began. When it ends, those that no rule has are
     /// resolved.
     pub(super) unconfirmed: Vec<Labels>,
     pub(super) is_reconciling: bool,

@@ -24,7 +24,7 @@ use crate::tenant::{GroupName, Progress, config_bytes, read_config};
 /// The most bytes that the stored rules of a tenant may take, however large the memory budget is, because they are
 /// committed at once.
 const MAX_RULES_BYTES: usize = 64 << 20;
-/// A change of this few alerts or groups needs no thread of its own.
+/// A change of at most this many alerts is small enough to run on the runtime's worker thread.
 const FEW: usize = 100;
 
 /// The groups that a change stores, and with `None` those that it deletes.
@@ -63,7 +63,8 @@ impl Worker {
             } => self.with_notifications(|notifications, context| {
                 notifications.delivered(&intent, attempts, DeliveryDetails::default(), context);
             }),
-            // An earlier release reports its failures too. The intent is still open here, and is sent.
+            // A node of an earlier release also reports failed attempts. They are ignored, because the intent is still
+            // open here and will be sent.
             Message::Outcome { .. } => {}
             Message::Survived { groups, .. } => groups.iter().for_each(|name| self.survived(name)),
             Message::IsQuiet | Message::Packed { .. } => return Err(not_a_change()),
@@ -101,7 +102,7 @@ impl Worker {
         }
     }
 
-    /// Changes rules. Stored groups in other languages than these stay as they are.
+    /// Changes rules. Stored groups in languages other than the given ones are left unchanged.
     fn change_groups(
         &mut self,
         languages: &[Language],
@@ -409,7 +410,8 @@ impl Worker {
         if source.as_ref() == self.tenant.source.get(&()) {
             return Ok(RulerResponse::Done);
         }
-        // A node of the previous release may still lead, and would notify nobody if it couldn't read this.
+        // A node of the previous release may still become the leader. If it couldn't read this configuration, it would
+        // notify nobody.
         if self.leadership.log.formats() == Formats::Level3
             && let Some(source) = &source
             && let Some(feature) = newer_feature(&source.text, &source.templates)

@@ -43,7 +43,8 @@ pub(super) struct Committer {
 }
 
 impl Committer {
-    /// Returns a committer, and a future that proposes its entries, beginning at the state `number`, until one fails.
+    /// Returns a committer, and a future that proposes its entries until one fails. `number` is the number of the state
+    /// that the first entry applies to.
     pub(super) fn new(
         log: Arc<dyn Log>,
         number: u64,
@@ -117,7 +118,7 @@ impl Committer {
 
     async fn send(&self, rows: Vec<Row>, unpack: Option<u64>) -> Result<(), ApiError> {
         let (committed, done) = oneshot::channel();
-        // If the part can't be sent, its sender is dropped with it.
+        // If the send fails, `committed` is dropped with the batch, which causes the error below.
         let _ = self.parts.send(RowBatch {
             rows,
             unpack,

@@ -1,4 +1,5 @@
-//! Commits changes of dashboards, one at a time (DSH-1). It shares only the log with the workers of tenants (DSH-2).
+//! Commits changes of dashboards, one at a time (DSH-1). This task shares only the log with the tenants' workers
+//! (DSH-2).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -37,7 +38,7 @@ impl<'a> Accounts<'a> {
         Accounts { ruler, by_tenant }
     }
 
-    /// Decides on a change, and counts it as committed.
+    /// Decides on a change, and updates the tenant's account as if the change were already committed.
     fn decide(&mut self, table: &Table, request: &Request) -> Result<Decision, ApiError> {
         let tenant = request.tenant();
         let known = self.by_tenant.remove(tenant);
@@ -75,7 +76,8 @@ pub(super) async fn commit_changes(leadership: Arc<Leadership>, table: Table) ->
     let (inbox, mut calls) = mpsc::channel(MAX_CALLS);
     *leadership.ruler.dashboard_inbox.lock() = Some(inbox);
     while let Some((request, reply)) = calls.recv().await {
-        // A response without rows commits nothing, so only this keeps a deposed leader from answering from old rows.
+        // Confirm the leadership first. A response that changes no rows commits nothing, so a deposed leader could
+        // otherwise answer from stale rows.
         if leadership.log.catch_up(CONFIRM_TIMEOUT).await.is_err() || reply.is_closed() {
             // Dropping the call makes its sender look for the leader again.
             continue;

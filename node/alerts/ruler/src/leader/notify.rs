@@ -1,4 +1,4 @@
-//! A worker's notifications go from their queues to attempts, and their outcomes come back.
+//! Starts attempts for a worker's queued notifications, and handles their outcomes.
 
 use std::time::Duration;
 

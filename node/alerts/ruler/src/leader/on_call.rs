@@ -12,7 +12,8 @@ use super::changes::refuse;
 use super::worker::Worker;
 
 const MAX_OVERRIDES: usize = 1_000;
-/// How long overrides are kept after their end, unless their room is needed. Calendars reach as far back.
+/// How long overrides are kept after their end, unless their room is needed. Calendars show the same period of the
+/// past.
 const KEEP_MS: i64 = 31 * DAY_MS;
 
 fn not_found(what: String) -> ApiError {

@@ -42,7 +42,7 @@ pub(super) struct AttemptResult {
     pub(super) noted: oneshot::Sender<()>,
 }
 
-/// How many attempts may compute at a time. Templates can be costly, and must not take the CPU of other tenants.
+/// A limit on how many attempts may use the CPU at a time. Templates can be costly, and must not starve other tenants.
 struct Threads<const COUNT: usize>(Arc<Semaphore>);
 
 impl<const COUNT: usize> Default for Threads<COUNT> {
@@ -171,8 +171,8 @@ impl Outbox {
         });
     }
 
-    /// Offers each notification whose turn has come to `begin`, which returns whether an attempt begins. `begin` also
-    /// gets the integration's and the tenant's permits to compute.
+    /// Offers each due notification to `begin`, which returns whether it starts an attempt. `begin` also gets the CPU
+    /// permits of the integration and of the tenant.
     pub(super) fn take_due(
         &mut self,
         now_ms: i64,
@@ -220,7 +220,8 @@ impl Outbox {
         queue.paused_until_ms = queue.paused_until_ms.max(pause_until_ms).max(now_ms + pause_ms);
     }
 
-    /// Returns when the next attempt is due unless a running one ends first, in Unix milliseconds.
+    /// Returns when the next attempt is due, in Unix milliseconds. The end of a running attempt can make one due
+    /// earlier.
     pub(super) fn next_ms(&self) -> Option<i64> {
         let queues = self.queues.values().filter(|queue| queue.has_room(self.running));
         let later = self.later.first().map(|(at_ms, _)| *at_ms);

@@ -10,7 +10,7 @@ use super::worker::Worker;
 use crate::transition::Transition;
 
 impl Worker {
-    /// Begins to make the notifications agree with the alerts that the rules have.
+    /// Starts to reconcile the alerts of the notifications with the firing alerts of the rules.
     pub(super) fn reconcile(&mut self) {
         let now_ms = self.now_ms();
         let tenant = &self.tenant;

@@ -28,7 +28,7 @@ const MAX_UNFINISHED: u32 = 3;
 const QUIET_FOR_MS: i64 = 2_000;
 /// The longest error of a rule, in bytes.
 const MAX_ERROR_BYTES: usize = 2_000;
-/// A rule with more alerts makes a large row.
+/// The row of a rule with more alerts than this counts as large.
 const MANY_ALERTS: usize = 500;
 
 /// Groups that are evaluated together.
@@ -116,7 +116,8 @@ impl Worker {
         }
     }
 
-    /// Takes the groups that are due. The start of their evaluation is a change, which is committed first.
+    /// Takes the groups that are due, and counts their evaluations as unfinished. That count has to be committed before
+    /// they start.
     pub(super) fn take_due(&mut self) -> Vec<Bundle> {
         // No tick begins until the alerts of the previous one are routed.
         if self.backlog.len() > 0 {
@@ -158,7 +159,8 @@ impl Worker {
             && self.unfinished(&job.version.name) + 1 < MAX_UNFINISHED
     }
 
-    /// Runs a group alone if it has one attempt left, and suspends it otherwise.
+    /// Handles a group that may not be bundled. It runs alone if it has one attempt left, or is postponed while another
+    /// such group runs. It is suspended if it has no attempt left, or if this node doesn't evaluate rules.
     fn alone(&mut self, job: Job) -> Option<Bundle> {
         let ruler = self.leadership.ruler.clone();
         let name = &job.version.name;
@@ -428,7 +430,7 @@ impl Worker {
     }
 }
 
-/// A node that loses the leadership reports to the next leader that its running evaluations did not crash it.
+/// A node that loses the leadership tells the next leader that its running evaluations did not crash it.
 impl Drop for Worker {
     fn drop(&mut self) {
         let groups: Vec<GroupName> = self.evaluations.schedule.busy().cloned().collect();

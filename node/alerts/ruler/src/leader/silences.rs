@@ -15,7 +15,7 @@ use super::worker::Worker;
 
 /// How long silences are kept after their end, unless their room is needed.
 const KEEP_MS: i64 = 5 * 24 * 3_600_000;
-/// The ended silences of a tenant may take the size of the pool divided by this. So expiring large silences frees their
+/// A tenant's ended silences may take at most the pool's size divided by this. So expiring a large silence frees its
 /// memory at once.
 const POOL_PER_ENDED_BYTE: usize = 64;
 /// How often old silences are looked for.
@@ -32,7 +32,8 @@ struct Ended {
     was_expired: bool,
 }
 
-/// Returns the ids of the silences that are old, or don't fit into `room_bytes` after those before them.
+/// Returns the ids of the silences to remove: those that are old, and those that don't fit once the silences before
+/// them in `ended` have used up `room_bytes`.
 fn to_forget(ended: Vec<Ended>, removal_ms: i64, mut room_bytes: usize) -> Vec<String> {
     let mut ids = Vec::new();
     for silence in ended {
@@ -96,7 +97,7 @@ impl Worker {
         self.uncommitted.is_large = true;
         for (RestoredSilence { id, silence, .. }, regex_bytes) in silences.into_iter().zip(regex_bytes) {
             let stored = self.tenant.notifications.silences.rows().get(&id);
-            // `make_room` may remove an expired silence, so its room doesn't count.
+            // An expired silence with this id doesn't count as stored, because `make_room` may remove it.
             let stored_bytes = stored.filter(|old| old.ends_at_ms > now_ms).map(Silence::bytes);
             let more_bytes = match stored_bytes {
                 Some(stored_bytes) => silence.bytes().saturating_sub(stored_bytes),
@@ -202,8 +203,8 @@ impl Worker {
         }
     }
 
-    /// Reserves room for `count` more silences and `bytes` more memory. At a limit it forgets the oldest ended
-    /// silences, so that only those in force can keep a new one out. If that is not enough, it forgets none.
+    /// Reserves room for `count` more silences and `bytes` more memory. At a limit it removes the oldest ended
+    /// silences, so that only silences in force can block a new one. If that would not be enough, it removes none.
     pub(super) fn make_room(&mut self, count: usize, bytes: usize) -> Result<(), ApiError> {
         let Err(refusal) = self.take_room(count, bytes) else {
             return Ok(());

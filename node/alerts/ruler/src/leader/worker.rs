@@ -49,7 +49,8 @@ pub(super) struct Worker {
     pub(super) backlog: Backlog,
     pub(super) outbox: Outbox,
     pub(super) uncommitted: Uncommitted,
-    /// Responses to acknowledgements of alerts that the previous leader may be about to escalate (ALR-7).
+    /// Responses that are held back until the handover is complete. They answer acknowledgements of alerts that the
+    /// previous leader may be about to escalate (ALR-7).
     after_handover: Vec<(oneshot::Sender<Reply>, Reply)>,
     /// The latest clock reading that the state may contain.
     latest_ms: i64,
@@ -149,8 +150,8 @@ impl Worker {
         Ok(worker)
     }
 
-    /// Whether the stored times may be set back to `now_ms`. A node whose clock alone is behind must leave them as they
-    /// are for the next leader.
+    /// Whether the stored times may be set back to `now_ms`. If only this node's clock is behind, they must stay
+    /// unchanged for the next leader.
     fn may_set_back(&self, now_ms: i64) -> bool {
         let view = self.leadership.ruler.view.get();
         self.leadership.ruler.clock.is_trusted()
@@ -165,7 +166,8 @@ impl Worker {
             return Err(ApiError::new(ErrorCode::ClockSkew, "the clock was set back"));
         }
         if now_ms.saturating_sub(self.latest_ms) > MAX_CLOCK_LAG_MS {
-            // As after a time without a leader, an acknowledged alert has not ended just because it has timed out.
+            // The clock has jumped ahead. Treat that like a time without a leader, so that an acknowledged alert
+            // doesn't end just because it has timed out.
             self.tenant.notifications.take_over(now_ms);
         }
         self.latest_ms = self.latest_ms.max(now_ms);
@@ -274,8 +276,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Resumes escalations once the rules that have alerts have evaluated the ticks that were missed before the
-    /// takeover, or while the cluster was quiet. An alert may have ended in those ticks.
+    /// Resumes escalations once the rules with alerts have caught up. They may have missed ticks before the takeover or
+    /// while the cluster was quiet, and an alert may have ended in those ticks.
     fn follow_catch_up(&mut self, is_quiet: bool) {
         let now_ms = self.now_ms();
         if is_quiet {

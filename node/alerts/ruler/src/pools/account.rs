@@ -128,15 +128,17 @@ impl Reservation {
         self.grow_within(bytes, |pool, others| max_bytes.min(pool.limit_bytes(others)))
     }
 
-    /// Like `grow_to`, but for something small that must not be blocked by the tenant's large things. The configured
-    /// limit doesn't apply. The tenant may exceed its share of the pool, or what it was allowed before, by the amount
-    /// that any tenant is assured of.
+    /// Like `grow_to`, but for a small reservation that the tenant's large ones must not block. The configured limit
+    /// doesn't apply.
+    ///
+    /// The bound is the tenant's assured amount, plus the greater of its share of the pool and what it was allowed
+    /// before.
     pub(crate) fn grow_beyond_limit_to(&mut self, bytes: usize) -> bool {
         self.grow_beyond_share(bytes, usize::MAX)
     }
 
-    /// Like `grow_beyond_limit_to`, but within the configured limit. It is for what the tenant had before others took
-    /// more of the pool.
+    /// Like `grow_beyond_limit_to`, but within the configured limit. It lets a rule's alerts grow slightly, even if
+    /// other tenants have since taken more of the pool.
     pub(crate) fn grow_beyond_share_to(&mut self, bytes: usize) -> bool {
         self.grow_beyond_share(bytes, self.account.max_bytes)
     }

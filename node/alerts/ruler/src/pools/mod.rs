@@ -1,8 +1,9 @@
 //! The memory that the state of all tenants may take in the rules group (FUL-3).
 //!
-//! Each kind of state has a *pool*, which is a fixed part of the memory budget, so that a tenant's dashboards can't keep out its
-//! alerts. A tenant may hold two thirds of what the others leave of the pool's *shared* part. The rest of the pool is kept
-//! for tenants that hold little, so a new one always gets some room. Only growth is refused: what is stored already stays.
+//! Each kind of state has a *pool*, which is a fixed part of the memory budget, so that a tenant's dashboards can't
+//! keep out its alerts. A tenant may hold two thirds of the space that other tenants leave free in the pool's *shared*
+//! part. The rest of the pool is reserved for small tenants, so a new tenant always gets some room. Only growth is
+//! refused: what is stored already stays.
 
 mod account;
 mod metrics;
@@ -22,9 +23,9 @@ pub(crate) use self::account::{Account, Reservation};
 
 /// How many tenants of each pool are named in reports and metrics.
 const MAX_HOLDERS: usize = 20;
-/// A pool's size divided by this is kept for tenants that hold little.
+/// The pool's size divided by this is reserved for small tenants.
 const TOTAL_PER_KEPT_BYTE: usize = 4;
-/// A tenant holds little if it has at most a pool's size divided by this. So 64 such tenants fit beside any others.
+/// Each tenant is assured of the pool's size divided by this. The reserve has room for 64 tenants of that size.
 const TOTAL_PER_ASSURED_BYTE: usize = 256;
 
 /// What tenants store in the rules group.
@@ -137,7 +138,7 @@ struct Pool {
 #[derive(Debug, Default, Clone, Copy)]
 struct Sum {
     bytes: usize,
-    /// The part of `bytes` that is within what each tenant is assured of.
+    /// The part of `bytes` that lies within the tenants' assured amounts.
     assured_bytes: usize,
 }
 
@@ -146,7 +147,7 @@ struct Sum {
 struct Held {
     by_tenant: HashMap<Arc<str>, usize>,
     all: Sum,
-    /// What each tenant is assured of.
+    /// The amount that each tenant is assured of.
     assured_bytes: usize,
 }
 
@@ -186,8 +187,8 @@ impl Pool {
         self.total_bytes - self.total_bytes / TOTAL_PER_KEPT_BYTE
     }
 
-    /// Returns what a tenant may hold however much the large tenants have. They count with at most the shared part,
-    /// because they may have stored more under an earlier release or a larger budget.
+    /// Returns how much a tenant may hold regardless of the large tenants. Their usage is counted only up to the size
+    /// of the shared part, because they may have stored more under an earlier release or a larger budget.
     fn assured_bytes(&self, others: Sum) -> usize {
         let large_bytes = (others.bytes - others.assured_bytes).min(self.shared_bytes());
         let free_bytes = self

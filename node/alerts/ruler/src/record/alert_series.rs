@@ -75,7 +75,7 @@ impl AlertSeries {
         ended
     }
 
-    /// Whether what is queued now is likely to be written at once.
+    /// Whether samples that are queued now are likely to be written at once.
     pub(crate) fn is_prompt(&self) -> bool {
         self.shared.waiting.load(Ordering::Relaxed) <= JOINED
             && !self.shared.is_failing.load(Ordering::Relaxed)
