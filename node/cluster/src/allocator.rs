@@ -20,8 +20,8 @@ pub fn limit_heaps() {
     }
 }
 
-/// Bounds the free memory at the end of each thread's heap, which [`trim`] doesn't return. By itself, glibc raises that bound
-/// with every large buffer that is freed, up to 64 MiB.
+/// Limits the free memory that is kept at the end of each thread's heap, which [`trim`] doesn't release. Without this,
+/// glibc raises the limit whenever a large buffer is freed, up to 64 MiB.
 pub(crate) fn limit_kept_memory(bytes: u64) {
     set(Parameter::TrimThreshold, bytes);
     // Once the trim threshold is set, the mmap threshold would stay at its initial 128 KiB unless it is set too.

@@ -11,9 +11,9 @@ use super::{CurrentView, MetaReplica, Peers};
 
 const TICK: Duration = Duration::from_secs(1);
 
-/// Announces this node's addresses, zone and weight whenever the meta state has others. Runs until cancelled, because
-/// the meta state can become outdated at any time: an announcement of this node's previous process may still have been
-/// in flight when that stopped.
+/// Announces this node's addresses, zone and weight whenever the meta state has different values. It runs until
+/// cancelled, because the meta state can become outdated at any time: the node's previous process may have stopped with
+/// an announcement still in flight.
 pub async fn announce(
     view: Arc<CurrentView>,
     meta: MetaReplica,

@@ -206,8 +206,8 @@ impl Binding {
     /// Records in the identity that the database exists. Must be called before anything in the database is relied on.
     /// `stored` are the replicas for which the database has logs.
     pub fn database_created(&self, stored: &[LogKey]) -> Result<(), IdentityError> {
-        // A node that has just joined gets replica ids from that of its meta replica upwards. This cluster gave it only
-        // lower ids before, so a log with such an id comes from another database.
+        // A node that has just joined only gets replica ids at or above the id of its meta replica. Any ids that this
+        // cluster gave it earlier were lower. So a log with such a high id must come from another database.
         let joined = self
             .identity()
             .filter(|i| !i.database)

@@ -21,7 +21,7 @@ use super::{Peers, Purpose};
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How many times a node is asked, because the first connection may still lead to its previous process.
 const ATTEMPTS: u32 = 2;
-/// How long a node of the first release, which has no pass, is accepted as such without asking again.
+/// How long a caller stays accepted as a node of the first release, which has no pass, before it is checked again.
 const FIRST_RELEASE_FOR: Duration = Duration::from_secs(10);
 
 /// The passes of other nodes that have been verified.

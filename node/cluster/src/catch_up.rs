@@ -19,7 +19,7 @@ const SUBJECT: &str = "replicas";
 const POLL: Duration = Duration::from_millis(50);
 /// A replica counts as caught up if, within this time, it applies everything that its leader has committed.
 const MAX_LAG: Duration = Duration::from_secs(5);
-/// The time within which leaders compare their clocks and set the time of their logs back.
+/// The time that leaders need to compare their clocks and, if their logs' time is ahead, to set it back.
 const SET_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of groups that are named in a reason for being unready.
 const NAMED_GROUPS: usize = 8;
@@ -37,9 +37,9 @@ enum Lack {
 
 /// Makes the node unready at once, and returns a future that makes it ready again.
 ///
-/// The future waits until each of the node's voters has had its vote and the leader's entries. The meta replica needs
-/// those entries in any role. The future also waits for shards whose time is ahead of the clock. From then on,
-/// [`Availability`](crate::groups::Availability) decides.
+/// The future waits until each voter on this node can vote and has received the leader's entries. The meta replica must
+/// receive the entries even if it isn't a voter. The future also waits for shards whose time is ahead of the clock.
+/// After that, readiness is up to [`Availability`](crate::groups::Availability).
 pub fn await_replicas(
     host: GroupHost,
     meta: MetaReplica,
@@ -101,8 +101,8 @@ async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey
     }
 }
 
-/// Waits until no replica hides data because the clocks were ahead (CLK-3). If a log stays ahead, this node's clock is the
-/// wrong one, which is no reason to be unready.
+/// Waits until no replica hides data because the clocks were ahead (CLK-3). If a log is still ahead after the timeout,
+/// then this node's clock is wrong and not the log, so the node becomes ready anyway.
 async fn await_corrected_time(replicas: &Replicas, readiness: &Readiness) {
     let deadline = Instant::now() + SET_BACK_TIMEOUT;
     let is_ahead = || replicas.all().iter().any(|replica| replica.is_ahead_of_clock());

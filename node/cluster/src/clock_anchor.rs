@@ -1,9 +1,9 @@
 //! Decides whether this node's wall clock may stamp entries (CLK-1).
 //!
-//! The time of a log entry moves its shard's retention cut and its bounds of what is too old and too new, on every
-//! replica (STO-6). A single entry from a clock that jumped a year ahead would hide all of the shard's data until the
-//! next entry. Clocks are compared with the other nodes only every second or two, which finds a wrong clock too late.
-//! So between comparisons, the wall clock is checked against the monotonic one.
+//! On every replica, the time of a Raft entry moves the shard's retention watermark, and the bounds beyond which
+//! samples are too old or too new (STO-6). A single entry from a clock that jumped a year ahead would hide all of the
+//! shard's data until the next entry. Clocks are compared with the other nodes only every second or two, which finds a
+//! wrong clock too late. So between comparisons, the wall clock is checked against the monotonic one.
 
 use std::time::{Duration, Instant};
 

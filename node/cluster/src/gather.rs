@@ -79,8 +79,9 @@ impl Stream for Gather {
             };
         }
         if self.ready.len() > before && self.waits < MAX_WAITS && self.bytes < MESSAGE_BYTES {
-            // The groups that were woken together need different numbers of steps to make their frames. The runtime
-            // wakes a task that yields only when the others have nothing left to do.
+            // Yield, so that more frames can arrive: groups that were woken together need different numbers of steps to
+            // make their frames. The runtime resumes a task that has yielded only when the other tasks have nothing
+            // left to do.
             self.waits += 1;
             if std::pin::pin!(tokio::task::yield_now())
                 .poll_unpin(cx)

@@ -21,14 +21,14 @@ use crate::logql;
 use crate::plan::{Expression, Planned};
 use crate::transition::changes;
 
-/// Once a rule's alerts take more than the tenant's limit divided by this, their total size is extrapolated from those
-/// made so far.
+/// A rule's alerts count as large once they take `1 / LARGE_SHARE` of the tenant's memory limit. Their total size is
+/// then extrapolated from the alerts that were built so far.
 const LARGE_SHARE: usize = 32;
 /// A rule whose alerts take at most this many bytes may exceed its tenant's limit, so that a storm of one rule doesn't
 /// suppress the others.
 const SMALL_BYTES: usize = 16 << 10;
-/// The texts of the same alerts change with their values. A rule's alerts may grow by their size divided by this
-/// without failing because another tenant has a storm.
+/// The size of a rule's alerts varies a little, because their texts contain values. So they may grow by
+/// `1 / STEADY_SHARE` of their size even while another tenant has a storm.
 const STEADY_SHARE: usize = 64;
 
 /// The `query` of a template has a result that templates can't use.
@@ -73,7 +73,8 @@ pub(crate) struct StepContext<'a> {
 }
 
 impl StepContext<'_> {
-    /// Makes alerts and samples of a rule's response. A rule that fails keeps its alerts, and writes nothing.
+    /// Builds a rule's alerts and samples from the response to its query. A rule that fails writes nothing. It keeps
+    /// its alerts, unless it has exceeded the `limit` of its group.
     pub(crate) fn finish(
         &self,
         scope: &Scope,
@@ -111,7 +112,8 @@ impl StepContext<'_> {
             if size.made == 0 {
                 return Ok(());
             }
-            // Many rules that each ran up to the limit before they failed would take many times as much memory.
+            // Extrapolate, so that an oversized rule fails early. If many rules each grew to the limit before they
+            // failed, together they would take many times the limit.
             let is_large = size.bytes > *limit_bytes / LARGE_SHARE;
             let bytes = if is_large {
                 size.bytes / size.made * size.alerts
@@ -215,7 +217,7 @@ fn with_stale_markers(samples: Vec<RuleResult>, written: &mut Written, time_ms: 
     all
 }
 
-/// The size of a rule's alerts for `alerting.max_alerts_bytes`. Each is stored with the link to its expression.
+/// The size of a rule's alerts for `alerting.max_alerts_bytes`. Each alert is stored with the link to its expression.
 pub(crate) fn bytes_of(alerts: &[ActiveAlert], link_bytes: usize) -> usize {
     alerts.iter().map(|alert| alert.bytes() + link_bytes).sum()
 }

@@ -26,7 +26,7 @@ use crate::metrics::RulerMetrics;
 use crate::pools::{Kind, Pools};
 use crate::slots::Slots;
 
-/// Critical alerts may exceed a tenant's memory limit for routing by that limit divided by this.
+/// Critical alerts may exceed a tenant's memory limit for routing by `1 / ROUTED_PER_CRITICAL` of the limit.
 const ROUTED_PER_CRITICAL: usize = 8;
 
 /// The most changes that wait for the leader's loop.
@@ -49,15 +49,15 @@ pub struct RulerOptions {
     pub query_offset_ms: i64,
     /// The query offset of LogQL groups that set none, in milliseconds.
     pub logql_query_offset_ms: i64,
-    /// The memory budget of the node, of which the state of all tenants may take a part.
+    /// The memory budget of the node. The state of all tenants may take a part of it.
     pub memory: Arc<MemoryBudget>,
     /// The most rules of a tenant.
     pub max_rules: usize,
-    /// The most alerts of one rule, and the most alerts of a tenant that come from elsewhere.
+    /// The maximum number of alerts of one rule. It also limits the alerts that clients post for one tenant.
     pub max_alerts: usize,
     /// The memory that all alerts of a tenant may take.
     pub max_alerts_bytes: usize,
-    /// The most pairs of an alert and an integration that it is routed to, for one tenant.
+    /// The maximum number of routed (alert, integration) pairs of one tenant.
     pub max_routed: usize,
     /// Whether this node evaluates rules when it leads.
     pub evaluates_rules: bool,
@@ -65,11 +65,11 @@ pub struct RulerOptions {
     pub max_silences: usize,
     /// The most events that are kept for a tenant.
     pub max_events: usize,
-    /// The most PromQL groups that are evaluated at a time, besides one of each tenant.
+    /// The maximum number of PromQL groups that are evaluated at once. Each tenant has one more slot of its own.
     pub max_concurrent: usize,
-    /// The most LogQL groups that are evaluated at a time, besides one of each tenant.
+    /// The maximum number of LogQL groups that are evaluated at once. Each tenant has one more slot of its own.
     pub max_concurrent_logql: usize,
-    /// After how long without a majority this node sends `QuorateNoMajority`.
+    /// How long this node must be without a majority before it sends `QuorateNoMajority`.
     pub no_majority_after: Option<Duration>,
     /// The base of relative paths in configurations.
     pub folder: PathBuf,
@@ -137,8 +137,8 @@ impl Ruler {
         }
     }
 
-    /// Sets what fills in the annotation `diagnosis` of notifications. The reference is weak, because the diagnoser holds
-    /// the ruler to look up alerts.
+    /// Sets the diagnoser that fills in the annotation `diagnosis` of notifications. The reference is weak, because the
+    /// diagnoser holds the ruler to look up alerts.
     pub fn diagnose_with(&self, diagnoser: Weak<dyn AlertDiagnoser>) {
         self.diagnoses.set_diagnoser(diagnoser);
     }
@@ -179,7 +179,8 @@ impl Ruler {
         Limits {
             max_routed: Load {
                 pairs: self.options.max_routed,
-                // What is routed stays routed, also when other tenants have lowered the limit.
+                // Alerts that are already routed stay routed, even if other tenants' usage has lowered this tenant's
+                // limit.
                 bytes: share.limit_bytes.max(share.held_bytes),
             },
             // A storm of warnings must not hold up a page.
@@ -193,7 +194,7 @@ impl Ruler {
         if tenant == DEFAULT_TENANT {
             return self.options.external_url.clone();
         }
-        // The other characters of a tenant's name would end a link in Markdown.
+        // Escape the other characters that a tenant's name may contain, because they would end a link in Markdown.
         const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
         let tenant = utf8_percent_encode(tenant, ESCAPED);
         format!("{}/tenants/{tenant}", self.options.external_url).into()

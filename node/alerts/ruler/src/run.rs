@@ -1,4 +1,5 @@
-//! The ruler's task: it follows this node's replica of the rules group, and leads whenever that is elected.
+//! The ruler's task. It follows this node's replica of the rules group, and acts as the leader whenever that replica is
+//! elected.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +54,7 @@ impl Ruler {
         Some((table, log))
     }
 
-    /// Works with each of `replicas` until it is closed.
+    /// Runs the ruler on each of `replicas` in turn. It moves on to the next replica when the current one is closed.
     pub(crate) async fn run_over(
         self: Arc<Self>,
         mut replicas: BoxStream<'static, LocalReplica>,

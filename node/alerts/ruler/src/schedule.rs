@@ -25,8 +25,8 @@ const MAX_GAP_MS: i64 = 24 * 3_600_000;
 const MAX_LOST_INTERVALS: i64 = 3;
 /// Shortest time between two tries of a tick that the cluster couldn't evaluate.
 const RETRY_MS: i64 = 250;
-/// Groups are evaluated together while their last ticks took no longer than this in sum. A slower one is evaluated
-/// alone, and holds up no other.
+/// Groups are evaluated in one bundle as long as the durations of their last ticks add up to at most this. A slower
+/// group is evaluated alone, so it delays no other group.
 const BUNDLE_US: u64 = 250_000;
 /// A group whose last tick took longer than this counts as slow for its slot.
 const SLOW_US: u64 = 1_000_000;
@@ -41,7 +41,7 @@ struct Scheduled {
     is_busy: bool,
     /// When the group's last evaluation began.
     began_ms: i64,
-    /// By how much evaluations have lately taken longer than the interval, with their reads and writes.
+    /// The accumulated time by which recent evaluations, including their reads and writes, have exceeded the interval.
     lost_ms: i64,
     /// When the tick is retried, if the cluster couldn't respond.
     retry_at_ms: Option<i64>,
@@ -111,7 +111,7 @@ impl Drop for Scheduled {
     }
 }
 
-/// What a version of a group takes over from the one before.
+/// The state that a new version of a rule group takes over from the previous version.
 #[derive(Default)]
 pub(crate) struct Carried {
     /// What each rule wrote last, where that is known.
@@ -152,7 +152,8 @@ impl Schedule {
         let mut written = carried.written;
         written.resize(group.rules.len(), None);
         let due_ms = next_tick(last_ms.unwrap_or(ruler.clock.now_ms()), interval_ms, phase_ms);
-        // At the time of a begun tick, the shards would refuse samples and stale markers as duplicates.
+        // Don't reuse the timestamp of a tick that has already begun: the shards would refuse the new samples and stale
+        // markers as duplicates.
         let earliest_ms = carried.begun_tick_ms.map_or(due_ms, |tick_ms| tick_ms + 1);
         let scheduled = Scheduled {
             version: Arc::new(version),
@@ -222,8 +223,9 @@ impl Schedule {
                 .into_iter()
                 .flat_map(|progress| &progress.rules);
             let took_us: u64 = last.map(|(_, took_us)| took_us).sum();
-            // A new group may be slow, and one that failed may need a shard that the others don't. A scan of lines is
-            // slow whenever many of them arrive, and a read of the archive whenever the store hangs.
+            // These groups are evaluated alone. A new group may be slow, and a group that failed may need a shard that
+            // the others don't. A scan of lines is slow whenever many lines arrive, and a read of the archive is slow
+            // whenever the store hangs.
             if job.last_tick_ms.is_none()
                 || group.retry_at_ms.is_some()
                 || took_us > BUNDLE_US

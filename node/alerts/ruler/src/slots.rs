@@ -8,12 +8,13 @@ use quorate_runtime::{Bound, FairQueue, Permit, QueueError, QueueOptions, Reserv
 
 use crate::job::Job;
 
-/// The evaluation slots. Each tenant has one slot of each kind, and all share the others. No limit on waiting
-/// evaluations is needed, because a rule group has at most one.
+/// The evaluation slots. Each tenant has one slot of each kind to itself, and the remaining slots are shared. The
+/// number of waiting evaluations needs no limit, because each rule group has at most one.
 pub(crate) struct Slots {
     promql: FairQueue,
     logql: FairQueue,
-    /// A slow or new LogQL group needs one of these too, so that such groups leave half of the slots to the quick ones.
+    /// A slow or new LogQL group needs a slot here in addition to its `logql` slot. So such groups leave half of the
+    /// `logql` slots to quick groups.
     slow_logql: FairQueue,
     /// The slots for PromQL groups that read the archive, which keep their slots for as long as the store hangs.
     archive: FairQueue,

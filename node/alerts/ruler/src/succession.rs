@@ -7,11 +7,12 @@ use tokio::time::Instant;
 use crate::backend::Election;
 use crate::group::LEASE;
 
-/// The elections that one replica has seen. A term has at most one leader, and no leader is confirmed after the election of
-/// a later one. So a lease ends at most [`LEASE`] after the next election, however many follow.
+/// The elections that one replica has seen. A term has at most one leader, and a leader can't be confirmed once a later
+/// leader is elected. So a lease ends at most [`LEASE`] after the next election, however many elections follow.
 pub(crate) struct Succession {
     last: Option<Election>,
-    /// Until this time any node may have led, in a term whose leader this replica doesn't know.
+    /// The end of the last term whose leader this replica doesn't know. Until this time, any node may have been the
+    /// leader.
     unknown_until: Instant,
     /// When each known leader was last replaced.
     replaced: HashMap<u64, Instant>,

@@ -9,7 +9,7 @@ use quorate_ruler_api::on_call::LinkHash;
 use quorate_ruler_api::{NotifySource, config_revision};
 use serde::{Deserialize, Serialize};
 
-/// The configuration that all tenants without one of their own share.
+/// The empty configuration, shared by all tenants that have no configuration of their own.
 static NOBODY: LazyLock<Arc<NotifyConfig>> = LazyLock::new(|| {
     let config = NotifyConfig::read_with_fragments(None, &[], &[]);
     Arc::new(config.expect("the text is constant, and right"))
@@ -82,7 +82,8 @@ impl Tenant {
         config_bytes(&self.config, self.source.get(&()), &self.fragments)
     }
 
-    /// Sets each time of an evaluation that is later than `latest_ms` to `now_ms`, after the clock was set back.
+    /// Corrects the state of rules after the clock was set back: every stored time that is later than `latest_ms`
+    /// becomes `now_ms`.
     pub(crate) fn set_rules_back(&mut self, now_ms: i64, latest_ms: i64) {
         let set_back = |time_ms: &mut i64| {
             if *time_ms > latest_ms {
@@ -105,7 +106,8 @@ impl Tenant {
                     set_back(&mut alert.active_at_ms);
                     set_back(&mut alert.fired_at_ms);
                     set_back(&mut alert.keep_firing_since_ms);
-                    // An alert that seemed to have waited for less than its `for` would be pending again.
+                    // Keep the time that a firing alert has waited. If that fell below its `for`, the alert would be
+                    // pending again.
                     if alert.state == AlertState::Firing {
                         alert.active_at_ms = alert.fired_at_ms - waited_ms;
                     }

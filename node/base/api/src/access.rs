@@ -140,9 +140,11 @@ impl Grant {
         }
     }
 
-    /// Refuses a configuration whose `key` names a file, unless the sender has `admin@*`. A node would otherwise send any
-    /// of its files anywhere, including its private keys.
-    /// A configuration that couldn't be searched is refused with its syntax error.
+    /// Refuses a configuration that names a file, unless the sender has `admin@*`. Otherwise a client could make a node
+    /// send any of its files anywhere, including its private keys.
+    ///
+    /// `key` is the configuration key that names a file, if there is one, or the syntax error that prevented the search
+    /// for such a key. A syntax error is refused too.
     pub fn check_file_key(&self, key: Result<Option<String>, impl ToString>) -> Result<(), ApiError> {
         if self.is_admin {
             return Ok(());

@@ -29,7 +29,7 @@ pub trait BackupApi: Send + Sync {
     /// error, the change must not be made.
     fn before(&self, change: String) -> BoxFuture<'_, Result<(), ApiError>>;
 
-    /// Stops reporting the end of backups. Returns whether it was being reported.
+    /// Turns off the report that the cluster's backups have stopped. Returns whether that was being reported.
     fn disable(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>>;
 
     /// Ends the quiet state of a restored cluster. Returns whether it was quiet.

@@ -32,7 +32,7 @@ pub struct ClusterStatus {
     pub groups: Vec<GroupStatus>,
     /// The format level at which nodes write.
     pub format_level: u32,
-    /// The highest format level that this node knows. It is higher until an upgrade is finalized.
+    /// The highest format level that this node knows. It is higher than `format_level` until an upgrade is finalized.
     pub highest_format_level: u32,
 }
 
@@ -58,7 +58,7 @@ pub struct NodeStatus {
 /// A Raft group. The fields about the local replica are 0 if this node has no replica of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupStatus {
-    /// 0 is the meta group, the others are shards.
+    /// The group's id. 0 is the meta group, and shards count from 1.
     pub group: u32,
     /// The replicas that the placement names.
     pub replicas: Vec<ReplicaStatus>,
@@ -141,7 +141,8 @@ pub trait ClusterApi: Send + Sync {
     fn node(&self) -> u64;
     /// The status of the cluster.
     fn status(&self) -> Result<ClusterStatus, ApiError>;
-    /// The status with a recent report of every node. Nodes that don't answer in time are named.
+    /// Returns the status with a recent report of every node. A node that doesn't answer in time is listed with an
+    /// error.
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>>;
     /// What is wrong with the cluster. It needs no quorum.
     fn health(&self) -> BoxFuture<'_, Result<ClusterHealth, ApiError>>;

@@ -4,7 +4,7 @@ use quorate_proto::ErrorCode;
 use quorate_runtime::{QueueError, UnpackError};
 use tonic::Status;
 
-/// A refusal or failure, in the terms of the one error table.
+/// A refusal or failure, with a code from the error table that all protocols share.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {message}", code.name())]
 pub struct ApiError {

@@ -111,8 +111,8 @@ impl Charge {
         }
     }
 
-    /// Adds memory that the request holds already. The charge stops at three quarters of the budget: a request that
-    /// needs more would otherwise be asked to retry forever.
+    /// Charges for memory that the request has already allocated. The charge is capped at three quarters of the budget,
+    /// because a request that needs more would otherwise be asked to retry forever.
     pub fn grow_by_held(&mut self, bytes: usize) -> Result<(), ApiError> {
         let max = self.budget.limit - self.budget.limit / 4;
         self.grow(max.saturating_sub(self.bytes).min(bytes as u64))

@@ -146,7 +146,7 @@ pub struct RawSeries {
     pub samples: SampleColumns,
 }
 
-/// Samples after which a part of a streamed answer is closed.
+/// A part of a streamed answer is closed once it has this many samples.
 pub const SAMPLES_PER_PART: usize = 64 * 1024;
 
 /// A part of a streamed answer.
@@ -269,7 +269,8 @@ pub trait QueryApi: Send + Sync {
         caller: Caller,
         params: RangeParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Value>, ApiError>>;
-    /// The series that have samples, sorted by labels, each once, with these samples.
+    /// Returns the matching series that have samples, together with those samples. The series are unique and sorted by
+    /// labels.
     fn raw(
         &self,
         caller: Caller,

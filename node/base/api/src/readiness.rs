@@ -1,4 +1,4 @@
-//! What the node waits for, for `/-/ready`, logs and error texts.
+//! Tracks what the node is still waiting for. The reasons appear at `/-/ready`, in logs and in error messages.
 
 use std::collections::BTreeMap;
 

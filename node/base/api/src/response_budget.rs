@@ -1,5 +1,5 @@
-//! The memory that spans, lines and lists of rules and alerts hold while they are sent. A client that reads nothing keeps it
-//! until its timeout.
+//! Limits the memory that responses hold while they are being sent. This covers spans, lines, and lists of rules and
+//! alerts. A client that doesn't read its response holds that memory until it times out.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 
 use crate::{ApiError, BytesInFlight, Charge};
 
-/// The responses of one tenant may take the memory budget divided by this number, up to [`MAX_TENANT_BYTES`].
+/// The responses of one tenant may take `1 / BUDGET_PER_TENANT_BYTE` of the node's memory budget, up to
+/// [`MAX_TENANT_BYTES`].
 const BUDGET_PER_TENANT_BYTE: u64 = 16;
 const MAX_TENANT_BYTES: u64 = 256 << 20;
 /// The responses of all tenants together may take this many times as much as those of one.
@@ -68,7 +69,7 @@ impl ResponseBudget {
         })
     }
 
-    /// Begins a response of a tenant with `bytes`.
+    /// Creates the charge for one response to `tenant`, starting at `bytes`.
     pub fn charge(&self, tenant: &str, bytes: u64) -> Result<ResponseCharge, ApiError> {
         let share = self.share(tenant);
         let mut charge = ResponseCharge {

@@ -49,7 +49,8 @@ pub struct RuleQueryResult {
     pub took: Duration,
 }
 
-/// Evaluates the queries of rules. They don't wait for those of users; the caller bounds how many run.
+/// Evaluates the queries of rules. They don't wait behind users' queries, so the caller must limit how many run at
+/// once.
 pub trait RuleQueries: Send + Sync {
     /// The experimental parts of PromQL that are on.
     fn features(&self) -> Features;

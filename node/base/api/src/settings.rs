@@ -7,9 +7,9 @@
 
 use quorate_proto::v1::{MembershipSettings, SetSettingsRequest};
 
-/// A signal has this many ids for its groups.
+/// The number of group ids that are reserved for each signal.
 pub const MAX_GROUPS_OF_SIGNAL: u32 = 64;
-/// Newly added groups take the records whose times are at least this many minutes after the change.
+/// Newly added record groups only get records whose timestamps are at least this many minutes after the change.
 pub const GROUP_SWITCH_MINUTES: u64 = 15;
 
 /// The type of a setting and its bounds.
@@ -111,7 +111,8 @@ macro_rules! settings {
 }
 
 settings! {
-    /// The number of voters that a group gets, as far as there are nodes. A new cluster takes it from the configuration.
+    /// The number of voters that a group gets, if there are enough nodes. A new cluster takes the value from the
+    /// configuration.
     REPLICATION_FACTOR(replication_factor) {
         id: 0, name: "replication_factor", help: "1 to 7",
         kind: SettingKind::Count(7), default: 3, level: 6,
@@ -124,15 +125,15 @@ settings! {
         kind: SettingKind::Duration(1_000), default: 10 * 60 * 1_000, level: 6,
     }
 
-    /// Whether replicas and leaders move without a request, to even out the nodes. Setting it also requests the balancing of
-    /// a cluster whose nodes have never changed.
+    /// Whether replicas and leaders are moved automatically to even out the nodes. A cluster whose nodes have never
+    /// changed is only rebalanced if this is set explicitly.
     REBALANCE(rebalance) {
         id: 2, name: "rebalance", help: "true or false",
         kind: SettingKind::Switch, default: 1, level: 6,
     }
 
-    /// The rate at which each node sends and receives the snapshots of shards, and scrubs, all together. A rate below the
-    /// minimum is most likely a size whose unit was forgotten.
+    /// The combined rate limit, for each node, of sending snapshots of shards, receiving them, and scrubbing. A rate
+    /// below the minimum most likely means that the unit was forgotten.
     TRANSFER_RATE(transfer_bytes_per_second) {
         id: 3, name: "transfer_bytes_per_second", help: "a size, for each node; 0 for no limit",
         kind: SettingKind::Rate(10_000), default: 50_000_000, level: 6,

@@ -47,7 +47,8 @@ impl WriteReport {
         self.rejections.iter().map(|refused| refused.samples).sum()
     }
 
-    /// What was refused, if anything, for the sender's log: totals first, then each reason with its first case.
+    /// Describes the refused samples for the sender's log: first the totals, then each reason with its first
+    /// occurrence. Returns `None` if nothing was refused.
     pub fn refusals(&self) -> Option<String> {
         self.rejections.first()?;
         let refused = self.refused_samples();
@@ -122,7 +123,7 @@ impl WriteOutcome {
     }
 }
 
-/// The limit, by its name in `quorate cluster limits`, that a reason of refusal comes from.
+/// Returns the limit that causes refusals with this `reason`. The name is the one that `quorate cluster limits` shows.
 pub fn limit_behind(reason: &str) -> Option<&'static str> {
     match reason {
         "tenant_series_limit" => Some("max_series"),
@@ -137,14 +138,14 @@ pub fn limit_behind(reason: &str) -> Option<&'static str> {
 /// Accepts samples from any protocol.
 ///
 /// A frontend decodes a request into a [`WriteApi::batch`], within the [`WriteApi::decode_limits`] of its tenant, and
-/// then has the batch stored.
+/// then calls `store`.
 pub trait WriteApi: Send + Sync {
     /// Returns an empty batch. Fails with [`ErrorCode::Overloaded`] while this node has no memory for writes, so call
     /// it before using any memory.
     fn batch(&self) -> Result<LentBatch, ApiError>;
     /// The limits that a tenant's requests are decoded under.
     fn decode_limits(&self, tenant: &str) -> DecodeLimits;
-    /// Places and stores what is in `batch`, and counts it under the name of the protocol that it came by.
+    /// Routes the contents of `batch` to their shards and stores them. Metrics count the write under `protocol`.
     fn store<'a>(
         &'a self,
         protocol: &'static str,
@@ -153,7 +154,8 @@ pub trait WriteApi: Send + Sync {
     ) -> BoxFuture<'a, WriteOutcome>;
 }
 
-/// Repeats an `attempt` while its error is retryable, but begins none after `until`. For senders that never resend.
+/// Repeats `attempt` while its error is retryable, but starts no attempt after `until`. Use it for senders that never
+/// resend.
 pub async fn hold<T, F>(until: Instant, attempt: impl Fn() -> F) -> Result<T, ApiError>
 where
     F: Future<Output = Result<T, ApiError>>,
@@ -171,7 +173,7 @@ where
     }
 }
 
-/// What a client sees of a request that can't be read.
+/// Converts the error of decoding a request to the error that the client sees.
 impl From<DecodeError> for ApiError {
     fn from(error: DecodeError) -> ApiError {
         let code = match error {

@@ -7,7 +7,7 @@ use quorate_records_api::Deletion;
 
 /// The most traces that one deletion may name.
 const MAX_DELETED_TRACES: usize = 1_000;
-/// The most ids, and the most characters of a query, in an audit record.
+/// An audit record lists at most this many ids, and at most `MAX_RECORDED_CHARS` characters of a query.
 const MAX_RECORDED_IDS: usize = 10;
 const MAX_RECORDED_CHARS: usize = 1_000;
 

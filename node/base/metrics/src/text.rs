@@ -1,7 +1,7 @@
 //! Converts OpenMetrics to Prometheus's text format.
 
-/// Converts a text in OpenMetrics. There, a counter's samples have the suffix `_total`, but its `TYPE` and `HELP` lines
-/// don't. In Prometheus's format all must have the same name, or readers would take the type for that of another
+/// Converts `text` from OpenMetrics. In OpenMetrics, a counter's samples have the suffix `_total`, but its `TYPE` and
+/// `HELP` lines don't. In Prometheus's format these names must be equal, or parsers would apply the type to a different
 /// metric.
 pub(super) fn from_open_metrics(text: &str) -> String {
     let mut out = String::with_capacity(text.len());

@@ -5,11 +5,12 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// Seconds' worth of tokens that a tenant which was quiet may send at once.
+/// The size of a bucket, in seconds of the tenant's rate. A tenant that was quiet may send this much at once.
 const BURST_SECONDS: f64 = 10.0;
 /// Beyond this number of tenants, the buckets of idle ones are dropped.
 const MAX_TENANTS: usize = 10_000;
-/// A large request at a low rate may take hours to repay. Its sender asks again sooner, because the limit may be raised.
+/// The longest wait that a sender is advised. A large request at a low rate may take hours to pay off, but the sender
+/// should retry sooner, because the limit may be raised.
 const MAX_WAIT_MS: f64 = 10_000.0;
 
 /// A token bucket for each tenant that has a limit.

@@ -5,8 +5,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::{Instant, Sleep};
 
-/// Waits for the next multiple of `period` on a grid that the whole process shares, at most `period`. Periodic tasks
-/// then wake together, which matters because a wake-up costs an idle node more than their work.
+/// Waits until the next multiple of `period` on a time grid that the whole process shares. The wait is at most
+/// `period`. Periodic tasks then wake together, which matters because on an idle node the wake-up costs more than their
+/// work.
 pub fn next_tick(period: Duration) -> Sleep {
     let now = Instant::now();
     tokio::time::sleep_until(now + until_multiple(tick_time(now), period))

@@ -76,13 +76,14 @@ impl Failures {
         }
     }
 
-    /// Returns until when all replicas are retried, or `None` for no retry. The read began at `began` and first failed
-    /// at `failed`.
+    /// Returns the deadline for retrying all replicas, or `None` if the read isn't retried. The read began at `began`,
+    /// and first failed at `failed`.
     fn retry_until(&self, kind: ReadKind, began: Instant, failed: Instant) -> Option<Instant> {
         if self.moved {
             return Some(failed + MOVE_SETTLES_WITHIN);
         }
-        // The read index of a shard is known before its replicas are asked.
+        // Only reads of records need the leader here. For a shard, the read index is known before its replicas are
+        // asked.
         let needs_leader = matches!(kind, ReadKind::Trace | ReadKind::Search);
         (needs_leader && !self.overloaded).then_some(began + ELECTION_ENDS_WITHIN)
     }

@@ -9,8 +9,8 @@ use super::hold_down::HoldDown;
 use super::rating::{Drawback, Rating, Voters};
 use super::table::Connectivity;
 
-/// How long a node's recovered source doesn't count as an advantage. Nodes retry a failed source within 30 s, so one of
-/// them is always the first to recover when the outage ends.
+/// For this long after a node's source has recovered, the recovery doesn't make that node a better leader. Nodes retry
+/// a failed source within 30 s, so when an outage ends, one node always recovers before the others.
 const SOURCE_RECOVERY: Duration = Duration::from_secs(35);
 
 /// Returns how long a drawback has to last before it counts. A link that is down may be about to get a relay, a leader
@@ -60,7 +60,7 @@ struct Rival {
     outdoes_by: Option<Drawback>,
 }
 
-/// Compares this node with the other voters of a group, tick by tick. Groups with the same voters share one.
+/// Compares this node with the other voters of a group, tick by tick. Groups with the same voters share one instance.
 #[derive(Debug, Default)]
 pub struct LeaderChoice {
     own: Rating,
@@ -78,8 +78,8 @@ impl LeaderChoice {
     ) {
         self.own = links.rating(links.own, voters, now);
         let gets_only_heartbeats = |node: u64| may_lead(node) && !links.is_usable(node);
-        // Voters that receive nothing at all are counted too, because a wrong MTU has that effect on a link that needs
-        // a new connection.
+        // The count includes voters that don't even receive heartbeats. A wrong MTU has that effect on a link that
+        // needs a new connection.
         let without_entries = voters.nodes.iter().filter(|node| !links.is_usable(**node));
         let cannot_commit = without_entries.count() * 2 > voters.nodes.len()
             && voters.nodes.iter().copied().any(gets_only_heartbeats)

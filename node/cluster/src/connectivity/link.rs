@@ -13,13 +13,15 @@ use super::hold_down::HoldDown;
 pub const PING_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The round trip is the lowest of this many probes, because lost packets delay single ones.
 const SAMPLES: usize = 3;
-/// A link is reported as slow after this many slow probes in a row. A lossy link has three now and then.
+/// A link is reported as slow after this many slow probes in a row. Fewer wouldn't do, because a lossy link
+/// occasionally has three in a row.
 const SLOW_SAMPLES: usize = 5;
-/// A link's usual round trip is the lowest that it had between nodes that weren't busy, in this period or in the one before.
+/// A link's usual round trip is the lowest one in the current or the previous period of this length. Probes between
+/// busy nodes don't count.
 const USUAL_PERIOD: Duration = Duration::from_secs(3_600);
 /// A link flaps if two of its probes were overdue within this time.
 const FLAP_PERIOD: Duration = Duration::from_secs(60);
-/// Round trips that differ by less than this, beyond a factor of two, count as equal.
+/// A round trip counts as much longer than another only if it exceeds twice the other by more than this.
 const NOISE: Duration = Duration::from_millis(30);
 
 /// Whether `round_trip` exceeds `other` by enough to slow writes down.

@@ -7,8 +7,8 @@ use quorate_fault::mutant;
 use super::link::{LinkState, Observation, is_much_longer};
 use super::table::Connectivity;
 
-/// A probe of a node must succeed at least this long after another probe of it began to fail. Otherwise it may just
-/// have been answered before the crash that made the other one fail.
+/// A successful probe proves that a node is alive only if it was sent at least this long after another link of that
+/// node began to fail. An earlier probe may have been answered just before the crash that broke the other link.
 const SAME_MOMENT: Duration = Duration::from_millis(500);
 
 /// The voters of a group.
@@ -20,7 +20,7 @@ pub struct Voters {
     pub max_round_trip: Duration,
 }
 
-/// The number of links to and from a node that are down through its own fault and have no relay. Links with voters
+/// The number of links to and from a node that are down, have no relay, and are that node's fault. Links with voters
 /// weigh most, because a replica that can't reach its leader falls behind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CutLinks {

@@ -9,8 +9,8 @@ use quorate_proto::internal::ConnectivityReport;
 use super::link::{Link, LinkState, Observation, Reach, is_much_longer};
 use super::report::{Report, encode_link, micros};
 
-/// How long a peer's report is valid. It allows for a node that waits for one peer, and so probes the others only every
-/// three seconds.
+/// How long a peer's report is valid. While one node doesn't answer, the peer probes the others only every three
+/// seconds, so this must be longer.
 const REPORT_VALID_FOR: Duration = Duration::from_secs(6);
 
 /// How long a measurement of this node's own CPU delay is valid.
@@ -259,8 +259,8 @@ impl Connectivity {
         self.links.get(&node)?.seen.relay
     }
 
-    /// Returns the round trip to `node`, through its relay if it has one. Timeouts depend on it, so this node's own leg
-    /// is known from the first probe on, earlier than in a [`LinkStatus`].
+    /// Returns the round trip to `node`, through its relay if it has one. Timeouts depend on this value, so it uses
+    /// this node's very first probe, whereas a [`LinkStatus`] waits for several probes.
     pub fn round_trip(&self, node: u64, now: Duration) -> Option<Duration> {
         let direct = |node| self.links.get(&node)?.request_time();
         match self.relay(node) {

@@ -405,7 +405,7 @@ fn a_node_that_would_have_no_quorum_gets_no_group() {
         let mut cluster = Cluster::with_voters(5, voters);
         cluster.set_all(1, Some(ms(100)));
         cluster.set_all(4, None);
-        // Only node 1 reaches node 3, which the others need as the third of four voters.
+        // With four voters, only node 1 reaches node 3. The others need node 3 for a majority of three.
         cluster.links.extend(
             [((2, 3), None), ((3, 2), None)]
                 .into_iter()

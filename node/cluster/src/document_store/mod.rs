@@ -164,8 +164,8 @@ impl DocumentStore {
     }
 }
 
-/// Access to the state of tenants that predates documents. That state has commands and fields of its own in the meta
-/// group, and no revisions.
+/// Access to the parts of a tenant's state that are older than documents. These parts have their own commands and
+/// fields in the meta group, and no revisions.
 impl DocumentStore {
     /// Reads the scrape configurations of all tenants locally. While the `Arc` is the same, none of them has changed.
     pub fn scrape_configs(&self) -> Result<Arc<ScrapeTexts>, ApiError> {

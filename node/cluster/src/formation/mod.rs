@@ -6,9 +6,9 @@
 //! never votes under its old replica ids: it asks the meta group for new ones. A directory with a database but no
 //! identity may join like this, and is never part of a bootstrap.
 //!
-//! The bootstrapping node listens for a moment before it bootstraps. If a member of a cluster looks for it, it has
-//! belonged to that cluster and has lost its disk. If it has certificates, it then joins like any other empty node.
-//! Otherwise it waits.
+//! The bootstrapping node listens for a moment before it bootstraps. If a member of a cluster looks for the node, then
+//! the node used to belong to that cluster and has lost its disk. In that case a node with certificates joins like any
+//! other empty node, and a node without them waits.
 
 mod bootstrap;
 mod decision;

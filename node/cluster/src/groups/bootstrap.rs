@@ -1,5 +1,6 @@
-//! The leader of the meta group adds the groups that kinds want to the placement, with as many replicas as a shard has. From
-//! then on, the [planner](crate::planner) decides where they are.
+//! Adds missing groups to the placement. This runs on the leader of the meta group, and each kind of group says which
+//! groups it wants. A new group gets as many replicas as a shard has. From then on, the [planner](crate::planner)
+//! decides where its replicas are.
 
 use std::sync::Arc;
 use std::time::Duration;

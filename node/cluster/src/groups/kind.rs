@@ -30,7 +30,8 @@ pub struct KindSpec {
     /// The word that messages use for the content of a [record group](crate::meta::is_record_group), such as `spans`.
     /// Empty for other kinds.
     pub records: &'static str,
-    /// Whether followers that the majority doesn't need may get entries late. That saves work in groups with many entries.
+    /// Whether entries may be sent late to followers that aren't needed for a majority. That saves work in groups with
+    /// many entries.
     pub has_spares: bool,
     /// Whether the kind decides when its replicas are flushed, in place of [`run_flushes`](super::run_flushes).
     pub schedules_flushes: bool,
@@ -40,8 +41,8 @@ pub struct KindSpec {
     /// Whether the cluster's status lists the kind's groups. Released clients assume that every listed group but 0 is a
     /// shard.
     pub is_in_status: bool,
-    /// Whether a node is ready even if its replica of this kind is damaged or lost, or such replicas have cost the
-    /// group its quorum. Set this if the node's other groups don't need the kind.
+    /// Whether a node counts as ready even if its replica of this kind is damaged or lost, or if the group has lost its
+    /// quorum through such replicas. Set this if the node's other groups don't depend on the kind.
     pub is_dispensable: bool,
     /// How long a former leader may continue with work that its successor has to wait for. A replica that has lost its
     /// vote stays in the placement for that long, so that the successor can ask it.
@@ -153,7 +154,8 @@ pub trait ReplicaState: Any + Send + Sync {
         0
     }
 
-    /// Takes the replica out of service because it has left its group. It isn't erased while the result says that it is used.
+    /// Takes the replica out of service because it has left its group. The replica isn't erased as long as the returned
+    /// `InUse` reports that its data is in use.
     fn close(&self) -> InUse;
 
     /// Proposes what the kind needs in the log apart from requests, such as limits, and returns whether anything was

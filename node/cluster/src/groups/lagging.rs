@@ -51,8 +51,8 @@ impl LaggingReplicas {
     }
 
     /// Returns how long to wait for a replica. A replica that `is_cut_off` from its group gets no entries, so the wait
-    /// is short. After a recent timeout, the wait includes a `round_trip`: that is what a read of another replica
-    /// costs, and how far a replica is behind a distant leader.
+    /// is short. After a recent timeout, the wait is short plus one `round_trip`. Reading from another replica would
+    /// cost a round trip too, and a replica normally lags that far behind a distant leader.
     fn timeout(&self, is_cut_off: bool, round_trip: impl FnOnce() -> Duration) -> Duration {
         let has_failed = self.0.lock().is_some_and(|at| at.elapsed() < SHORT_FOR);
         if is_cut_off {

@@ -19,12 +19,12 @@ use crate::meta::NodeState;
 use crate::peers::{Peers, give_up_when};
 use crate::view::CurrentView;
 
-/// The number of attempts that wait for the local replica to learn of a leader before other nodes are asked. They last
-/// about one election. A replica that is cut off from its group never learns of one, although this node may reach the
-/// rest of the group.
+/// The number of attempts that wait for the local replica to learn of a leader, before other nodes are asked. Together
+/// they last about one election. The limit is needed because a replica that is cut off from its group never learns of a
+/// leader, although this node may reach the rest of the group.
 const LOCAL_TRIES: u32 = 10;
 
-/// How long a node that was guessed may take for a request, when the local replica has lost its quorum.
+/// The timeout of a request to a guessed leader, when the local replica has lost its quorum.
 const GUESS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a leader may still claim to lead after it has lost its quorum: the default quorum timeout plus one tick.
@@ -82,8 +82,8 @@ impl Leaders {
         lost_tries: u32,
         try_at: impl Fn(Leader) -> F,
     ) -> Result<T, ApiError> {
-        // Only a stall that a shortage explains fails at once. Another one may be due to a slow disk, and be over
-        // already.
+        // Fail at once only if a shortage of memory or disk space explains the stall. Any other stall may be due to a
+        // slow disk, and may be over already.
         let is_stalled = self.stalled_leader(group).is_some();
         if is_stalled && let Some(error) = self.gate.room().stall(group) {
             return Err(error);
@@ -220,7 +220,7 @@ impl Leaders {
         works.then_some(leader)
     }
 
-    /// The node that leads a group and has said that it commits nothing, unless another one is known to lead by now.
+    /// Returns the leader that has reported the group as stalled, unless another node is known to lead by now.
     fn stalled_leader(&self, group: GroupId) -> Option<u64> {
         let stalled = self.peers.stalled_leader(group)?;
         let still_leads = self.node(group).is_none_or(|leader| leader == stalled);
@@ -241,15 +241,16 @@ impl Leaders {
         Some(self.gate.room().stall(group).unwrap_or_else(unexplained))
     }
 
-    /// Whether a write would fail although the group gives read indexes. A firewall may refuse the connection for writes
-    /// while that for reads lives on, and this node's request confirms a leader that can't send entries to anybody.
+    /// Whether a write would fail even though the group returns read indexes. That can happen in two ways. A firewall
+    /// may refuse the connection for writes while the connection for reads stays open. Or this node's read request may
+    /// confirm a leader that can't send entries to anybody.
     pub(super) fn fails_writes(&self, group: GroupId) -> bool {
         let is_unusable = self.node(group).is_some_and(|node| !self.peers.is_usable(node));
         is_unusable || self.lost(group).is_some() || self.stalled_leader(group).is_some()
     }
 
-    /// Returns how long the local replica has had no contact with a majority of its group. Returns `None` unless that
-    /// counts as a lost quorum and no other node is known to have one.
+    /// Returns how long the local replica has had no contact with a majority of its group. Returns `None` if that
+    /// doesn't count as a lost quorum yet, or if another node is known to lead the group with a quorum.
     pub fn lost(&self, group: GroupId) -> Option<Duration> {
         let lost = self.replicas.get(group)?.group().quorum_lost()?;
         (!self.works_without_this_node(group)).then_some(lost)
@@ -333,9 +334,9 @@ impl Leaders {
         (!self.gate.log_stalled() && replica.group().quorum_lost().is_none()).then_some(replica)
     }
 
-    /// Returns the leader that a peer has named, unless that node is unresponsive or is this node, which knows better.
-    /// A hint expires when its node gives up its replica, because two former holders could otherwise name each other
-    /// forever.
+    /// Returns the leader that a peer has named, unless it is unresponsive or is this node, which would know if it led.
+    /// A hint expires when the named node gives up its replica. Otherwise two nodes that no longer hold replicas could
+    /// name each other forever.
     fn hinted(&self, group: GroupId) -> Option<u64> {
         let node = self.hints.read().get(&group).copied()?;
         self.view.get()?.groups.get(&group)?.held_by(node)?;

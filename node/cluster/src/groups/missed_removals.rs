@@ -17,8 +17,8 @@ use crate::peers::Peers;
 
 /// How often a full node asks, and how long it waits for a response.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// Replicas with the same data differ in size, because they compact at different times, but by less than one byte in
-/// this many.
+/// Replicas with the same data differ in size, because they compact at different times. That difference is less than
+/// `1 / BYTES_PER_DIFFERING_BYTE` of their size.
 const BYTES_PER_DIFFERING_BYTE: u64 = 4;
 /// The smallest difference in size that justifies using a part of the disk reserve.
 const MIN_REMOVED_BYTES: u64 = 1 << 20;

@@ -32,7 +32,8 @@ const HURRY_FOR: Duration = Duration::from_millis(20);
 /// The number of attempts for a group that has lost its quorum as far as this node knows. Other nodes may still reach
 /// it.
 const LOST_ATTEMPTS: u32 = 3;
-/// How long to look for the leader of a group that has no local replica, which could tell that the quorum is lost.
+/// How long to look for the leader of a group that has no replica on this node. Without a local replica, the node can't
+/// tell that the quorum is lost, so it gives up after this time.
 const LEADER_WITHIN: Duration = Duration::from_secs(3);
 /// The timeout of a single call to a leader. The call is then retried, because leadership may have moved.
 const CALL_TIMEOUT: Duration = Duration::from_millis(1_000);
@@ -78,8 +79,8 @@ impl ReadIndexes {
         }
     }
 
-    /// Fails while another cluster looks for this node. An empty result could be mistaken for the answer of the cluster
-    /// that has the data.
+    /// Fails while another cluster looks for this node. That cluster may be the one with the data, and clients could
+    /// mistake this cluster's empty result for its answer.
     pub fn check_only_cluster(&self) -> Result<(), ApiError> {
         let why = self.leaders.gate.second_cluster();
         why.map_or(Ok(()), |why| Err(ApiError::new(ErrorCode::Starting, why)))
@@ -219,7 +220,7 @@ impl ReadIndexes {
             // `None` removes a hint that turned out to be wrong.
             self.leaders.hint(group.group, group.leader_node);
             let code = match ErrorCode::from_name(&group.code).unwrap_or(ErrorCode::Internal) {
-                // The others may have replaced that leader without its knowledge.
+                // The other voters may have replaced that leader without its knowledge.
                 ErrorCode::NoQuorum => ErrorCode::NoLeader,
                 code => code,
             };
@@ -257,7 +258,7 @@ impl ReadIndexes {
             if let Some(reply) = self.request_on_stream(node, &request).await {
                 return Ok(reply);
             }
-            // Older versions have no stream, and only a call reports why a node refuses.
+            // Fall back to a single call. Older versions have no stream, and only a call reports why a node refuses.
             let call = |mut peer: PeerClient<Channel>, request| async move { peer.read_index(request).await };
             self.peers.call(node, Purpose::Read, request, timeout, call).await
         };
@@ -265,7 +266,7 @@ impl ReadIndexes {
             let what = format!("read index from node {node}: {}", status.message());
             (groups, ApiError::new(ErrorCode::NoLeader, what))
         })?;
-        // A follower responds too, after it has asked its leader. Releases before 0.7 don't say which node that is.
+        // A follower responds too, after it has asked its leader. Releases before 0.7 don't name the leader's node.
         for found in response.groups.iter().filter(|found| found.code.is_empty()) {
             if found.leader_node.is_some() && found.leader_node != self.leaders.node(found.group) {
                 self.leaders.hint(found.group, found.leader_node);

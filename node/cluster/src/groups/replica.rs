@@ -84,8 +84,8 @@ impl Replica {
         state.downcast_ref()
     }
 
-    /// The replica that leads, as far as this one knows. Every part of every write asks for it, so it reads the
-    /// published status, which is a few milliseconds old, instead of making a new one.
+    /// Returns the leader, as far as this replica knows. This is called for every part of every write, so it reads the
+    /// published status, which is a few milliseconds old, instead of building a new one.
     pub fn leader(&self) -> Option<ReplicaId> {
         self.status.borrow().leader
     }
@@ -95,8 +95,9 @@ impl Replica {
         self.leader() == Some(self.replica())
     }
 
-    /// Whether requests go to this replica (MOV-3). A joining replica or a learner gets none, except in the meta group,
-    /// where it stands for its node. A leader serves even before this node's view says that it was promoted.
+    /// Whether requests go to this replica (MOV-3). A joining replica or a learner gets no requests, except in the meta
+    /// group, where the replica represents its node. A leader serves even before this node's view says that it was
+    /// promoted.
     pub fn serves(&self) -> bool {
         self.is_placed.load(Ordering::Relaxed)
             || self.id() == META_GROUP

@@ -90,7 +90,7 @@ impl Replicas {
         self.is_dispensable(key.group) && self.unopened.read().contains_key(&key)
     }
 
-    /// Whether the node is ready although damage keeps a group out of service.
+    /// Whether the node can be ready even while damage keeps this group out of service.
     pub(crate) fn is_dispensable(&self, group: GroupId) -> bool {
         self.kind(group).is_some_and(|kind| kind.spec().is_dispensable)
     }

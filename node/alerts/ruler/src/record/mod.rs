@@ -16,7 +16,7 @@ use crate::backend::{Recorder, Refusal, Sample};
 /// How many rules write concurrently when each has to write alone.
 const AT_A_TIME: usize = 32;
 
-/// Whether storage refuses for lack of memory or disk, or because of a limit. Waiting a moment doesn't help then.
+/// Whether a write failed for lack of memory or disk, or because of a rate limit. Waiting a moment doesn't help then.
 pub(crate) fn is_out_of_capacity(error: &ApiError) -> bool {
     matches!(
         error.code,

@@ -98,8 +98,9 @@ pub(crate) enum Kind {
     Fragment = 14,
 }
 
-/// An intent in the format of level 3. An earlier release would send its texts, which this release doesn't store. So an
-/// open intent is written as [`IntentState::Unknown`], which that release decides anew at the next flush.
+/// An intent in the format of level 3. An earlier release would send an open intent's `texts`, but this release doesn't
+/// store texts. So an open intent is written as [`IntentState::Unknown`], and the earlier release decides again at its
+/// next flush whether to notify.
 #[derive(Debug, Serialize, Deserialize)]
 struct FirstIntent {
     group: GroupId,
@@ -170,7 +171,8 @@ fn prefix(tenant: &str) -> Vec<u8> {
     postcard::to_vec(tenant).unwrap_or_default()
 }
 
-/// The rows of each tenant without its dashboards, and the keys of parts that a leader has staged without completing them.
+/// Groups the rows by tenant, leaving out dashboards. Also returns the keys of the parts that a leader has staged but
+/// not completed.
 pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Bytes>) {
     let mut tenants = BTreeMap::<String, Vec<_>>::new();
     let mut staged = Vec::new();
@@ -372,7 +374,7 @@ pub(crate) fn take_changes(tenant: &mut Tenant, name: &str, formats: Formats) ->
         |labels| RowKey::Alert(blob(labels)),
         first,
     );
-    // Below level 6 there are none, because acknowledgements and routes with escalations are refused.
+    // Below level 6 there are no episodes, because acknowledgements and routes with escalations are refused.
     out.add(
         notifications.episodes.take_changes(),
         |labels| RowKey::Episode(blob(labels)),

@@ -28,7 +28,7 @@ receivers:
 const STEPS: [(&str, i64); 2] = [("second", 10_000), ("third", 25_000)];
 /// Kills can delay the first notification and the step by two seconds each.
 const MAX_DELAY_MS: i64 = 4_000;
-/// The outages of an instance are so far apart that a request within this time of one can't be about another.
+/// A request within this time of an outage belongs to that outage, because the outages of an instance are far apart.
 const MARGIN_MS: i64 = 60_000;
 
 /// A request that may have acknowledged an alert.
@@ -190,7 +190,8 @@ fn alerts_are_escalated_until_they_are_acknowledged_whatever_leaders_do() {
                 } else {
                     tick_ms + DOWN_MS
                 };
-                // Later notifications of a shared group list the alerts that the receiver knows of again.
+                // Only the first notification counts for a shared group, because later ones repeat the alerts that the
+                // receiver already knows.
                 let first = firing.iter().min_by_key(|sent| sent.began_ms);
                 let firing = if variant.is_grouped {
                     first.copied().into_iter().collect()

@@ -1,5 +1,5 @@
-//! A tenant at its limits, a storage without room and a rule that crashes nodes, each beside a tenant that must keep
-//! working.
+//! Tests with a tenant at its limits, with full storage, and with a rule that crashes nodes. In each case, another
+//! tenant must keep working.
 
 use std::time::Duration;
 

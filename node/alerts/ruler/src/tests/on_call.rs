@@ -16,7 +16,8 @@ use super::{LONGEST_ATTEMPT_MS, rounds};
 
 const PEOPLE: [&str; 3] = ["ann", "bob", "cy"];
 const HAND_OVERS: i64 = 9;
-/// A leader is killed at each of this many steps after a hand-over or an override, in turn.
+/// The tests kill the leader 1 step after a hand-over or an override, then 2 steps after it, and so on up to this
+/// number.
 const STEPS: u32 = 8;
 
 /// Returns the time of a hand-over. Each is in the middle of the outages of a period.
@@ -59,7 +60,7 @@ fn add_override(id: impl ToString, period_ms: Range<i64>) -> RulerRequest {
     RulerRequest::ChangeOnCall(OnCallChange::AddOverride(id.to_string(), taken))
 }
 
-/// An override for Cy. It may be in force in its whole period, and surely is from `confirmed_ms` on.
+/// An override for Cy. It may be in force at any time in its period, and is certainly in force from `confirmed_ms` on.
 #[derive(Debug)]
 struct Taken {
     period_ms: Range<i64>,
@@ -117,7 +118,8 @@ fn is_on_call(person: &str, time_ms: i64, taken: &[Taken]) -> (bool, bool) {
 fn whoever_is_on_call_is_notified_whatever_leaders_do() {
     let mut notified = [0; 3];
     for seed in 1..=rounds().max(u64::from(STEPS)) {
-        // How long after a hand-over an attempt may still begin, and how long somebody on call may wait.
+        // `late_ms` is how long after a hand-over an attempt may still begin. `wait_ms` is how long the person on call
+        // may have to wait.
         let (trouble, late_ms, wait_ms) = match seed % 4 {
             0 => (Trouble::Any, LONGEST_ATTEMPT_MS, DOWN_MS),
             _ => (Trouble::Kills, 1_000, 5_000),

@@ -1,4 +1,4 @@
-//! Changes that the leader decides: of single rule groups, and at a revision.
+//! Changes that the leader decides on: changes of single rule groups, and changes that require a given revision.
 
 use quorate_alerting::rules::RuleGroup;
 use quorate_api::ApiError;

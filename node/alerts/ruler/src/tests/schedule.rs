@@ -118,7 +118,7 @@ async fn slow_and_failing_groups_hold_up_no_others() {
             Carried::default(),
         );
     }
-    // Each group with the second of its tick.
+    // Formats each job as its group's name, followed by the time of its tick in seconds.
     let shown = |bundles: &[Vec<Job>]| -> Vec<String> {
         let job = |job: &Job| format!("{}{}", job.version.name.group, (job.tick_ms - begin_ms) / 1_000);
         bundles

@@ -35,7 +35,7 @@ impl fmt::Display for Bound {
     }
 }
 
-/// What a queue keeps for tenants that run nothing, so that they needn't wait at all.
+/// The permits that a queue reserves for tenants with no running request, so that those tenants needn't wait at all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reserve {
     /// A number of the `max_running` permits. It must be less than `max_running`.
@@ -49,7 +49,7 @@ pub enum Reserve {
 pub struct QueueOptions {
     /// The value of the label `queue` in metrics.
     pub name: &'static str,
-    /// What errors call the queue's requests, in the plural.
+    /// The plural noun that error messages use for the queue's requests.
     pub requests: &'static str,
     /// The running requests of all tenants.
     pub max_running: Bound,
@@ -75,7 +75,7 @@ impl QueueOptions {
     }
 }
 
-/// Why a request got no permit. Each variant has what the requests are called, and the limit that was reached.
+/// Why a request got no permit. Each variant holds the noun for the queue's requests, and the limit that was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum QueueError {
     /// The tenant's queue is full.

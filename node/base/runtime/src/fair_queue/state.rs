@@ -33,8 +33,8 @@ struct Tenant {
     max_running: Bound,
     /// The waiting requests by their ids, which increase with each request.
     waiting: BTreeMap<u64, oneshot::Sender<()>>,
-    /// The tick at which the tenant arrived, or last got or freed a permit. Freeing counts, because otherwise a tenant
-    /// would win its own permit back from one that arrived while the request ran.
+    /// The tick at which the tenant arrived, or last got or freed a permit. Freeing counts too. Otherwise a tenant
+    /// would get its permit straight back, ahead of a tenant that arrived while the request ran.
     served_at: u64,
 }
 

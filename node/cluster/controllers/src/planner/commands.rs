@@ -102,7 +102,8 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
         .take_while(|planned| planned.reason == Reason::Repair);
     let restores_copies = moving.reason == MoveReason::Repair && !info.is_repairing();
     let delays_repair = !restores_copies && repairs.any(|planned| planned.group == group);
-    // The voters that would stay have lost their majority, while the present ones may still have one.
+    // The move is stranded if the voters that would stay have lost their majority. The current voters may still have
+    // one.
     let mut blocked = assessment.plan.blocked.iter();
     let is_stranded =
         joining.is_empty() && blocked.any(|b| b.group == group && b.obstacle == Obstacle::NoQuorum);

@@ -1,8 +1,8 @@
 //! Decides which replicas and leaders move, and begins those moves (`docs/internals/planner.md`).
 //!
-//! The nodes' reports form a survey. An assessment of the meta state with a survey says which nodes are lost, and has the
-//! plan of [`quorate_ring::planner`]. Any node can show it as a [`Status`], and the leader of the meta group turns it into
-//! commands. Only the [`Planner`] itself reads a clock or the network.
+//! The nodes' reports form a survey. An assessment combines the meta state with a survey: it says which nodes are lost,
+//! and holds the plan from [`quorate_ring::planner`]. Any node can show an assessment as a [`Status`], and the leader
+//! of the meta group turns it into commands. Only the [`Planner`] itself reads a clock or the network.
 
 mod assessment;
 mod commands;

@@ -52,8 +52,8 @@ impl Survey {
         self.0.values().flat_map(|report| &report.stalls)
     }
 
-    /// Returns one duration for each voter of the meta group that can't reach `node`: how long that has lasted. The
-    /// longest is first.
+    /// Returns how long each voter of the meta group has been unable to reach `node`, longest first. Voters that reach
+    /// it are left out.
     pub(super) fn absences_ms(&self, meta: &GroupInfo, node: u64) -> Vec<u64> {
         let reports = meta.replicas.iter().filter_map(|voter| self.0.get(&voter.node));
         let absences = reports.filter_map(|report| report.absent_ms.get(&node).copied());

@@ -264,7 +264,7 @@ impl Planner {
     /// changes.
     async fn plan(&self, view: &View) -> Duration {
         let mut survey = self.survey(view).await;
-        // The view may still lack the moves of the last tick.
+        // Read the meta state itself, because the view may still lack the moves of the last tick.
         let Some(cluster) = self.context.meta.machine.state().cluster else {
             return Duration::ZERO;
         };

@@ -125,9 +125,9 @@ impl Handovers {
         self.ask(replica, info, |choice| choice.choose(&candidates))
     }
 
-    /// Transfers the leadership to `to`. If that fails because `to` lags and the drawback concerns links, steps down
-    /// without waiting: a leader behind a narrow link may accept entries faster than it can send them, so no follower
-    /// would ever catch up.
+    /// Transfers the leadership to `to`. If that fails because `to` lags, and the drawback concerns links, this leader
+    /// steps down without waiting. A leader behind a narrow link may accept entries faster than it can send them, so no
+    /// follower would ever catch up.
     async fn give_way(&self, replica: &Replica, to: ReplicaId, drawback: Drawback) {
         let is_lagging = matches!(transfer(replica, to).await, Err(TransferError::Lagging { .. }));
         if is_lagging

@@ -20,7 +20,7 @@ use super::step::{Followers, Step, change_of_learners, next_step};
 
 /// The longest wait for one membership change. After a timeout, the next step continues the change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The timeout of each half of a linearizable read.
+/// The timeout for each of the two steps of a linearizable read: getting the read index, and applying entries up to it.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// The largest lag at which a replica counts as caught up. A busy shard commits that many entries in a few seconds.
 const MAX_LAG: MaxLag = MaxLag {
@@ -99,7 +99,7 @@ pub struct MembershipReconciler<C> {
     probed_move: Option<u64>,
     /// For each lagging replica, the time since which no probe has found it caught up.
     behind_since: BTreeMap<ReplicaId, Duration>,
-    /// The move that only lacks its `Finish`, and since when.
+    /// The id of the move that only needs its `Finish` command, and the time when it reached that state.
     switched: Option<(u64, Duration)>,
 }
 
@@ -217,7 +217,8 @@ impl<C: StepContext> MembershipReconciler<C> {
         Ok(StepOutcome::Advanced)
     }
 
-    /// Ends the move `id`, whose voters are those of `noted`.
+    /// Finishes the move `id`, once a former leader's lease has ended and `noted` is confirmed as the newest
+    /// membership.
     async fn finish(&mut self, noted: &GroupMembership, id: u64) -> Result<StepOutcome, StepError> {
         let now = self.context.now();
         self.switched.take_if(|(switched, _)| *switched != id);

@@ -27,8 +27,8 @@ use self::trigger::ReconcileTrigger;
 const TICK: Duration = Duration::from_secs(1);
 /// The shorter tick that is used while a new group waits to be initialized.
 const FIRST_TICK: Duration = Duration::from_millis(50);
-/// A warning is logged each time that steps have kept failing for this long. A single failure gets none, because steps
-/// fail in every election.
+/// A warning is logged whenever steps have kept failing for this long. A single failure causes no warning, because
+/// steps fail in every election.
 const WARN_AFTER: Duration = Duration::from_secs(15);
 
 /// Keeps the groups that this node leads in their desired state.
@@ -165,7 +165,7 @@ impl Reconciler {
     }
 }
 
-/// Lets the kind of a group propose what it needs, whenever `replica` leads. It never returns.
+/// While `replica` leads, lets it propose the entries that its kind of group needs, such as limits. Never returns.
 async fn keep_entries(replica: &Replica, mut trigger: ReconcileTrigger) {
     loop {
         trigger.needed(replica.leads()).await;

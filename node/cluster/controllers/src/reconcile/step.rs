@@ -120,8 +120,8 @@ pub(super) fn next_step(
     }
 }
 
-/// Whether a promoted move goes back to the voters that Raft has, instead of taking the step `forward`: the new voters need a
-/// replica that is lost, and the present ones work.
+/// Whether a promoted move must be reverted to Raft's current voters, instead of taking the step `forward`. That is the
+/// case if the new voters depend on a lost replica, while a majority of the current voters has caught up.
 fn must_revert(
     membership: &GroupMembership,
     wanted: &GroupInfo,
@@ -169,7 +169,8 @@ fn change_of_voters(
         if !successors.is_empty() {
             return Some(Step::HandOver(successors));
         }
-        // No voter that stays can lead, so the new ones get their votes first.
+        // None of the voters that stay can take over as leader. So this replica stays a voter while the new voters are
+        // added, and hands over afterwards.
         voters.insert(own);
     }
     Some(Step::Change(MembershipChange::SetVoters(voters)))

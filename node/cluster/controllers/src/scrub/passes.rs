@@ -17,8 +17,8 @@ use super::schedule::{Now, due};
 use super::scrubber::{Own, Scrubber};
 
 const TICK: Duration = Duration::from_secs(1);
-/// How often the schedule is checked while nothing is due, unless scrubs are frequent. Only the passage of time can
-/// make a replica due without a notification.
+/// How often the schedule is checked while nothing is due, unless scrubs are frequent. This only has to notice that
+/// time has passed, because any other reason for a scrub comes with a notification.
 const QUIET_TICK: Duration = Duration::from_secs(10);
 /// Scrubs are frequent if their interval is shorter than this.
 const FREQUENT_MS: u64 = 10 * 60_000;

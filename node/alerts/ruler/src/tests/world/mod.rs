@@ -147,7 +147,7 @@ struct State {
     steps_left: u32,
     /// No leader fails any more.
     is_calm: bool,
-    /// The node that is paused when a call has reached it.
+    /// The node that will be paused as soon as a call reaches it.
     paused_by_call: Option<usize>,
     next_long_election_ms: i64,
     ended_at_ms: i64,
@@ -263,7 +263,7 @@ impl World {
         sleep(Duration::from_secs(120)).await;
     }
 
-    /// Makes the leader fail within the given number of steps, unless the last one has yet to recover.
+    /// Makes the leader fail within the given number of steps, unless the previously failed leader has yet to recover.
     pub(super) fn fail_within(&self, steps: u32) {
         let mut state = self.state.lock();
         if state.steps_left < MAX_STEPS {
@@ -428,7 +428,8 @@ impl World {
         self.elect();
     }
 
-    /// The tick of the default tenant at which the last outage of an instance was first seen, if it has had one.
+    /// Returns the time of the default tenant's first tick in the latest outage of `instance`, or `None` if there was
+    /// no outage yet.
     pub(super) fn last_outage_ms(&self, instance: i64) -> Option<i64> {
         let phase_ms = quorate_alerting::rules::offset_ms("default/rules/hosts", INTERVAL_MS);
         let begins = (1..).map(|period| BEGIN_MS + instance * 7_000 + period * PERIOD_MS - DOWN_MS);
@@ -445,7 +446,7 @@ impl World {
         self.state.lock().searches.clone()
     }
 
-    /// The ruler of one of the nodes that run, whatever its health.
+    /// Returns the ruler of a running node, selected by `choice`. The node may be paused or cut off.
     pub(super) fn any_ruler(&self, choice: usize) -> Arc<Ruler> {
         let state = self.state.lock();
         let running = state.nodes.iter().filter_map(|node| node.running.as_ref());
