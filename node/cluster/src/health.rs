@@ -24,7 +24,8 @@ use super::peers::Peers;
 use crate::room::Room;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// A peer that has responded within this time, between two probes, is being kept in touch by Raft's heartbeats.
+/// If a peer has responded this recently, although no probe was under way, Raft's heartbeats are keeping in touch with
+/// it. An idle node can then skip a probe.
 const IN_TOUCH: Duration = Duration::from_millis(500);
 /// The shortest time between two probes.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
@@ -185,8 +186,8 @@ impl Clock for Gate {
     }
 }
 
-/// Compares clocks and incarnations with all peers. The same calls show the peer table which peers respond. Changes are
-/// logged. It ends only if this node must not take part in the cluster.
+/// Probes all peers in a loop, to compare clocks and incarnations. The same calls show the peer table which peers
+/// respond, and changes of that are logged. The loop ends only if this node must not take part in the cluster.
 pub fn probe_peers(
     gate: Arc<Gate>,
     peers: Arc<Peers>,

@@ -124,7 +124,8 @@ pub fn note_greeting(peers: &Peers, request: &HelloRequest, metadata: &MetadataM
     }
 }
 
-/// Serves a peer's `Hello`, with the member list if the peer's is older, and the addresses of the nodes that it misses.
+/// Serves a peer's `Hello`. The response includes this node's member list if the peer's list is older, and the
+/// addresses of the nodes that the peer can't find.
 pub fn serve_hello(binding: &Binding, peers: &Peers, request: &HelloRequest, now_ms: i64) -> HelloResponse {
     let newer = peers
         .member_list()

@@ -123,8 +123,8 @@ pub struct Identity {
     /// The cluster id that the certificates name, or a random one.
     pub cluster_id: String,
     /// A random value that the bootstrapping node makes once. It tells apart clusters that were bootstrapped with the
-    /// same certificates. It is empty if an older version took part in the bootstrap, and is otherwise stored after the
-    /// other fields.
+    /// same certificates. It is empty if an older version took part in the bootstrap. If it isn't empty, it is stored
+    /// after the other fields.
     #[serde(skip)]
     pub origin: String,
     /// The id of the node, which comes from the configuration or was assigned when the node joined. It never changes.
@@ -192,7 +192,7 @@ impl Identity {
 /// The progress of the bootstrap, on the node that runs it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BootstrapProgress {
-    /// Nodes whose binding was confirmed; a confirmed node that comes back empty is not bootstrapped again.
+    /// The nodes whose binding was confirmed. If one of them comes back empty, the bootstrap doesn't bind it again.
     pub bound: Vec<u64>,
 }
 

@@ -8,7 +8,8 @@ use std::fmt;
 use quorate_fault::mutant;
 use quorate_proto::internal::HelloResponse;
 
-/// For this long after its bootstrap, a cluster may be an accident. Later, an old disk must not be able to stop it.
+/// For this long after its bootstrap, a cluster may have been created by accident, and so may have to yield. After
+/// that, a node with an old disk must not be able to stop the cluster.
 const YOUNG_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A cluster since its bootstrap, its restore or its last recovery.
@@ -48,8 +49,8 @@ impl ClusterInstance {
         is_recovered_from(&own, &other) || is_recovered_from(&other, &own)
     }
 
-    /// Whether this cluster has to stop serving while a member of `other` looks for its nodes: it has begun empty and later
-    /// than `other`, and is less than a day old or has yielded before.
+    /// Whether this cluster has to stop serving while a member of `other` looks for its nodes. That is the case if this
+    /// cluster began empty, began later than `other`, and either is less than a day old or has yielded before.
     pub fn yields_to(&self, other: &ClusterInstance, has_yielded: bool, now_ms: i64) -> bool {
         let Some(began_ms) = self
             .began_empty_ms()

@@ -11,10 +11,10 @@ use quorate_backoff::Backoff;
 use quorate_proto::ErrorCode;
 use tokio::time::Instant;
 
-/// The pauses between two attempts. They have no jitter, because a leader isn't overwhelmed by the requests that it
-/// would get anyway, and simulations stay repeatable.
+/// The pauses between two attempts. They have no jitter, which keeps simulations repeatable. Jitter isn't needed,
+/// because the retries are only requests that the leader would have received anyway.
 const PAUSES: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(100));
-/// How long a node that may not take writes is given to hand its leadership over.
+/// How long to wait for a leader that may not take writes to hand its leadership over.
 const HANDED_OVER_WITHIN: Duration = Duration::from_secs(3);
 /// The maximum number of redirects that one attempt follows, because they may lead in a circle during an election.
 const MAX_REDIRECTS: u32 = 4;

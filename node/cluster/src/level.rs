@@ -94,9 +94,11 @@ pub const FRAGMENTS: u32 = 7;
 pub const SESSIONS: u32 = 7;
 /// From here on, nodes answer the pings that check their links.
 pub const PINGS: u32 = 7;
-/// From here on, a shard that gives up archived days forgets the newest samples that were in them.
+/// From here on, when a shard discards archived days, it also forgets each series' newest sample if that was in those
+/// days.
 pub const FORGETTING_DISCARDS: u32 = 8;
-/// From here on, span metrics wait for a span's final state, and know the current attributes for a peer.
+/// From here on, span metrics wait for a span's final state, and the service graph recognizes a peer by more attributes
+/// than `peer.service`.
 pub const FINAL_SPAN_STATES: u32 = 8;
 
 /// Fails if this version can't take part in a cluster at `level`.

@@ -1,5 +1,6 @@
-//! The memory budget of a node: above it the node has no [room](crate::room) for writes, before the machine swaps or the
-//! kernel ends the process. The memory of queries has limits of its own and is not held against writes.
+//! The memory budget of a node. Above the budget, the node has no [room](crate::room) for writes, so it refuses them
+//! before the machine swaps or the kernel kills the process. The memory of queries has its own limits, and doesn't
+//! count against writes.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,8 +21,8 @@ const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const AMPLE_BYTES: u64 = 2 << 30;
 /// Writes are taken again below this share of the budget, so that a node does not flap.
 const RESUME_PERCENT: u64 = 90;
-/// Above this share, a node doesn't even store the writes that other nodes have room for. With the memory of queries, that
-/// is still less than twice the budget, which is the machine's memory by default.
+/// Above this share of the budget, a node even stops storing the writes that other nodes have room for. This share plus
+/// the memory of queries is still less than twice the budget, and by default the machine has twice the budget.
 const EXHAUSTED_PERCENT: u64 = 125;
 /// From this share of the budget on, shards are flushed early.
 const RELIEVE_PERCENT: u64 = 80;
@@ -36,20 +37,21 @@ const TRIM_INTERVAL_FACTOR: u32 = 1_000;
 /// Above the budget, `TRIM_PAUSE` is skipped once queries have freed this share of the budget. Each thread has a heap
 /// of its own, so the next query doesn't reuse that memory.
 const URGENT_TRIM_PERCENT: u64 = 5;
-/// Smaller amounts that a query frees don't count toward a trim, because they are soon reused.
+/// If a query frees less than this, the memory doesn't count toward a trim, because it is soon reused.
 const LARGE_QUERY_BYTES: u64 = 4 << 20;
 /// Memory is also trimmed when queries have freed this much, or when the process has grown by this much plus an eighth
 /// of its size.
 const WORTH_A_TRIM_BYTES: u64 = 32 << 20;
-/// Queries take up to this many times what they account for, with hash tables and spare capacity.
+/// Queries really use up to this many times the memory that they account for, because of hash tables and spare
+/// capacity.
 const QUERY_OVERHEAD: u64 = 2;
-/// The budget divided by this is the most that lists of rules and alerts count as query memory. It is also what queries
-/// may add to the budget.
+/// Lists of rules and alerts count as query memory only up to `1 / BUDGET_PER_LIST_BYTE` of the budget. That is as much
+/// as queries may use on top of the budget.
 const BUDGET_PER_LIST_BYTE: u64 = 2;
 /// How long a list counts as query memory. By then it is serialised, and its memory is returned to the kernel.
 const LIST_LIFETIME: Duration = Duration::from_secs(2 * TRIM_PAUSE.as_secs());
-/// The budget divided by this is the free memory that may stay at the end of a thread's heap, clamped to
-/// [`KEPT_BYTES`].
+/// Up to `1 / BUDGET_PER_KEPT_BYTE` of the budget may stay as free memory at the end of a thread's heap. The amount is
+/// clamped to [`KEPT_BYTES`].
 const BUDGET_PER_KEPT_BYTE: u64 = 256;
 /// The lower and upper bound of the free memory that stays at the end of a thread's heap. With less, the buffers of
 /// ordinary writes and queries would be mapped again each time.
@@ -140,7 +142,8 @@ impl MemoryBudget {
         self.query_cache.store(bytes, Ordering::Relaxed);
     }
 
-    /// Records that lists of rules or alerts take up to `bytes` for a moment. Like queries, they aren't held against writes.
+    /// Records that lists of rules or alerts take up to `bytes` for a moment. Like queries, they don't count against
+    /// writes.
     pub fn note_lists(&self, bytes: u64) {
         let bytes = bytes.min(self.budget / BUDGET_PER_LIST_BYTE);
         let now = Instant::now();
@@ -154,7 +157,7 @@ impl MemoryBudget {
         }
     }
 
-    /// Resident memory without what queries may have taken of it.
+    /// Returns the resident memory, minus the memory that queries may be using.
     fn resident_without_queries(&self) -> u64 {
         let queries = self
             .queries_peak
@@ -198,7 +201,8 @@ impl MemoryBudget {
         self.tight.load(Ordering::Relaxed)
     }
 
-    /// Whether the node has been so far above its budget that it stops following its leaders, and is still above it.
+    /// Whether the node has exceeded `EXHAUSTED_PERCENT` of its budget and hasn't dropped back to the budget since. Its
+    /// replicas then stop following their leaders.
     pub(crate) fn is_exhausted(&self) -> bool {
         self.exhausted.load(Ordering::Relaxed)
     }
@@ -237,8 +241,8 @@ pub async fn monitor_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) 
         // What a flush or a query has freed stays resident until the allocator is made to return it.
         let is_wanted =
             resident_bytes().is_some_and(|resident| memory.wants_trim(resident, trimmed.elapsed(), left));
-        // One more trim follows a wanted one, because the work that made the process grow may still have held its
-        // memory then.
+        // A wanted trim is followed by one more, because the work that made the process grow may not have freed its
+        // memory yet at the first trim.
         if is_wanted || (was_wanted && trimmed.elapsed() >= TRIM_PAUSE) || Instant::now() >= due {
             was_wanted = is_wanted;
             let trimming = memory.clone();

@@ -21,8 +21,8 @@ use crate::instance::ClusterInstance;
 use crate::peers::{Peers, Purpose, response_within};
 
 const TICK: Duration = Duration::from_millis(500);
-/// How often the member with the lowest id is looked for. It is a fraction of the time for which that node listens
-/// before it bootstraps a cluster.
+/// How often this node looks for the member with the lowest id. That member listens for only a moment before it
+/// bootstraps a cluster, so this interval must be a fraction of that time.
 const BOOTSTRAP_TICK: Duration = Duration::from_millis(100);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -120,8 +120,9 @@ impl PeerDiscovery {
                     .is_ok_and(|response| response.get_ref().is_wanted)
             }
         };
-        // Any server may listen at an outdated address, so the first call carries no start ids. Naming the caller makes
-        // a claim on that server, so the first call does that only if the member is missing.
+        // Any server may listen at an outdated address, so the first call doesn't reveal this node's start ids. A call
+        // that names the caller also claims that server as a member, so the first call names it only if the member is
+        // missing.
         let is_missing = self.peers.missing().contains(&node);
         ask(is_missing, Vec::new()).await && ask(true, self.binding.incarnations().last_ids()).await
     }

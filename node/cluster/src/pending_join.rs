@@ -24,7 +24,7 @@ impl PendingJoin {
     /// Returns the join that an unbound directory has begun, or else begins a new one.
     pub fn open(dir: &DataDir) -> Result<PendingJoin, IdentityError> {
         dir.check_empty()?;
-        // A damaged file costs a new token at most.
+        // A damaged file is ignored. At worst, the operator then needs a new token.
         if let Some(Ok(begun)) = dir
             .read(FILE)?
             .map(|bytes| framed::decode(MAGIC, VERSION, &bytes))

@@ -48,7 +48,7 @@ pub struct ShardKind {
     pub store: Arc<Store>,
     /// The store's block cache. It is cleared before a scrub, because it would hide damage on the disk.
     pub block_cache: BlockCache,
-    /// The log, with whose next batch a flush is committed.
+    /// The log. A flush is committed together with the log's next batch.
     pub log: RaftLog,
     /// Where queries and compactions find the open replicas.
     pub shards: Arc<Shards>,
@@ -176,8 +176,9 @@ impl ReplicaState for OpenShard {
 }
 
 impl OpenShard {
-    /// Writes the cluster's limits into the shard's log when they differ, and the time when it is behind, because
-    /// applying an entry may depend only on the log. Returns false if the limits were there already.
+    /// Proposes the cluster's limits if the shard's differ, and the current time if the shard's time is behind. Both
+    /// must be in the log, because applying an entry may depend only on the log. Returns false if the limits were there
+    /// already.
     async fn propose_limits_and_time(&self) -> bool {
         let replica = &self.replica;
         let gate = &self.kind.gate;
@@ -217,7 +218,8 @@ fn missing_time(shard: &Shard, view: &View, now_ms: i64) -> Option<Bytes> {
     is_behind(shard, now_ms).then(|| encode_write_entry(now_ms, &[]))
 }
 
-/// Returns an entry with the time and the removal time. Until the cluster has a removal time, the shard's stands still.
+/// Returns an entry with the time and the removal time. Until the cluster has a removal time, the shard's removal time
+/// doesn't advance.
 fn time_entry(view: &View, now_ms: i64) -> Bytes {
     let stored = view.stored_clock.as_ref();
     encode_time_entry(
@@ -253,9 +255,9 @@ pub fn missing_limits<E>(
     }
     if shard.limits() != Some(wanted) {
         // Applying an entry advances the time before it sets the limits, and below `level::ACTIVE_SERIES` the retention
-        // cut never goes back. So the first limits are backdated, or the default retention would rule out older samples
-        // forever. At later levels they aren't: the removal time would begin at that date, and the shard would take
-        // samples that are too old.
+        // watermark never goes back. So the first limits entry is backdated. Otherwise the default retention would rule
+        // out older samples forever. At later levels the entry isn't backdated, because the removal time would begin at
+        // that earlier date, and the shard would accept samples that are too old.
         let back_ms = if shard.limits().is_none() && !wanted.active_series {
             wanted.retention_ms.saturating_sub(Limits::default().retention_ms)
         } else {
@@ -271,7 +273,7 @@ pub fn missing_limits<E>(
     }
     if view.level >= crate::level::REMOVAL_TIME && (!entries.is_empty() || shard.removal_ms().is_none()) {
         // The time entry goes first, so that a retention changes at the current removal time. But only a shard that
-        // counts active series accepts a time entry, so in any other it follows the limits.
+        // counts active series accepts a time entry, so in other shards the time entry comes after the limits entry.
         let is_ready = shard.limits().is_some_and(|limits| limits.active_series);
         entries.insert(usize::from(!is_ready), time_entry(view, stamp()?));
     }

@@ -91,8 +91,8 @@ impl View {
         limit > 0 && self.tenants.leased(tenant) >= limit
     }
 
-    /// Whether the cluster was restored from a backup and hasn't been resumed. Then it does nothing on its own that others
-    /// would notice, because the original may still run.
+    /// Whether the cluster was restored from a backup and hasn't been resumed. A quiet cluster starts nothing that is
+    /// visible outside, because the original cluster may still be running.
     pub fn is_quiet(&self) -> bool {
         self.documents
             .get(DocumentKind::Backups, "", QUIET_DOCUMENT)
@@ -106,8 +106,8 @@ impl View {
         stored.map_or_else(|| RemovalClock::new(wall_ms), |stored| stored.at(wall_ms))
     }
 
-    /// Whether the time that the cluster has last stored is far ahead of `wall_ms`. If the clock was set back on most
-    /// nodes, that holds only for a moment.
+    /// Whether the cluster's last stored time is far ahead of `wall_ms`. If the clock was set back on most nodes, this
+    /// is true only for a moment, until the corrected time is stored.
     pub fn is_ahead_of(&self, wall_ms: i64) -> bool {
         self.stored_clock
             .as_ref()

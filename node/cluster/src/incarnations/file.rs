@@ -87,7 +87,7 @@ impl Known {
         self.trim();
     }
 
-    /// Moves the histories of removed nodes to the replaced ones, of which only the newest are kept.
+    /// Moves the histories of removed nodes from `current` to `replaced`, which keeps only the newest histories.
     pub(super) fn retire(&mut self, is_removed: impl Fn(u64) -> bool) {
         let removed: Vec<u64> = self
             .current

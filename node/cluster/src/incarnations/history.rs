@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 /// The number of incarnations that are remembered while all peers know the last one.
 const KEPT_INCARNATIONS: usize = 16;
-/// The maximum number of incarnations that are remembered while a peer is away. That peer has to find the last one that
-/// it knows among them.
+/// The maximum number of incarnations that are remembered while a peer is away. When the peer returns, the list must
+/// still contain the last incarnation that it knows.
 const MAX_INCARNATIONS: usize = 4_096;
 
 /// One run of a node in which it worked with other nodes.

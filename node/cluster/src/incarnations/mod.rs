@@ -54,7 +54,8 @@ pub struct Incarnations {
     writing: Mutex<()>,
     /// Notified when something should be stored.
     changed: Notify,
-    /// Set by the first probe in which a peer agrees or none is refused.
+    /// Becomes `true` after the first round of probes in which some peer agrees with this directory, or no peer
+    /// responds.
     unopposed: watch::Sender<bool>,
     has_yielded: AtomicBool,
 }
@@ -174,9 +175,11 @@ impl Incarnations {
         has_yielded.then(|| self.dir.path().join(yielded::FILE))
     }
 
-    /// If this node's cluster yields to that of a responding peer, records a claim for that peer, and stores that the
-    /// node has yielded. The peer's own claim doesn't count at a node that requires credentials and has no
-    /// certificates, but its response does, because this node has dialled it.
+    /// Yields to an earlier cluster if a responding peer belongs to one: records a claim on that peer's behalf, and
+    /// stores that this node has yielded.
+    ///
+    /// A node that requires credentials and has no certificates ignores the claims that peers send. It can trust a
+    /// response, though, because it has dialled the peer itself.
     async fn yield_to_earlier(
         &self,
         own: &ClusterInstance,
@@ -287,8 +290,8 @@ impl Incarnations {
         Ok(())
     }
 
-    /// Waits for the first probe of all peers, and for as long as every peer that responds is refused. Until then the
-    /// directory may be the wrong one, and not even a `local` read should see it.
+    /// Waits until a round of probes ends in which some peer agrees with this directory, or no peer responds. Until
+    /// then the directory may be the wrong one, and not even a `local` read should see it.
     pub async fn unopposed(&self) {
         // The sender lives as long as `self`.
         let _ = self.unopposed.subscribe().wait_for(|is| *is).await;
@@ -509,7 +512,8 @@ fn refusal_of(own: &ClusterInstance, response: &HelloResponse, now_ms: i64) -> O
     }
 }
 
-/// The nodes of another cluster instance that doesn't yield to `own`, if they are more than half of all `nodes`.
+/// Returns the nodes of another cluster instance, if they are more than half of all `nodes` and their instance doesn't
+/// yield to `own`.
 fn other_majority(
     own: &ClusterInstance,
     responses: &BTreeMap<u64, HelloResponse>,
@@ -527,8 +531,9 @@ fn other_majority(
     instances.into_values().find(|members| members.len() * 2 > nodes)
 }
 
-/// Whether the cluster has given this node new replicas since this directory. The member list shows it even if the node was
-/// stopped before it could use them. A node that reaches no member stays as it is, so that its samples can be exported.
+/// Whether the cluster has given this node new replicas since it last ran with this directory. The member list shows
+/// that even if the node was stopped before it could use them. A node that reaches no member stays as it is, so that
+/// its samples can be exported.
 fn is_replaced(identity: &Identity, peers: &Peers, outcomes: &[(u64, Outcome)]) -> bool {
     let listed = peers.member_list();
     let listed = listed.and_then(|member_list| member_list.meta_replicas.get(&identity.node_id).copied());

@@ -59,7 +59,7 @@ pub enum AdmissionError {
     /// The invitation has expired.
     #[error("the token has expired; `quorate cluster invite` makes a new one")]
     Expired,
-    /// The invitation was used: by another data directory, or before it expired.
+    /// The invitation was already used: either by another data directory, or by this one and it has expired since.
     #[error(
         "node {0} has used the token already; `quorate cluster invite` makes one for another node, and \
          `quorate cluster invite --node {0}` one for node {0} if it has lost its data or hasn't finished joining"
@@ -129,8 +129,8 @@ impl Admit {
         let invitation = invitation.ok_or(AdmissionError::UnknownToken)?;
         let wanted = self.node.id;
         let invited = match invitation.used_by {
-            // A repeated request gets a new certificate, so it has to stop working when the invitation expires, like
-            // the first.
+            // A repeated request gets a new certificate, so it must be refused after the invitation expires, just like
+            // a first request.
             Some((id, _)) if self.now_ms >= invitation.expires_ms => return Err(AdmissionError::Used(id)),
             // The request can't be repeated after a later join, because its response would name replicas that are gone.
             Some((id, nonce)) if nonce == self.nonce && cluster.joins.get(&id) == Some(&nonce) => Some(id),

@@ -73,8 +73,8 @@ pub fn decode_reply(bytes: &[u8]) -> Result<Reply, String> {
     framed::decode(REPLY_MAGIC, VERSION, bytes)
 }
 
-/// Whether the stored meta state of a node that doesn't run has taken a replica out of its group. A crash may have interrupted
-/// the erasure of such a replica. `false` if no state can be read.
+/// Whether a replica has been removed from its group, according to the meta state that a stopped node has stored. Such
+/// a replica may be incomplete, because a crash can interrupt its erasure. Returns `false` if no state can be read.
 pub fn has_left(db: &Db, LogKey { group, replica }: LogKey) -> bool {
     let newest = || {
         let own = stored_replicas(db).ok()?.into_iter().max()?;

@@ -258,8 +258,8 @@ fn promote(info: &mut GroupInfo, id: u64, caught_up: &[ReplicaId]) -> Result<(),
     Ok(())
 }
 
-/// Makes `voters` the wanted voters. The result is a promoted move like any other, so it also finishes correctly if
-/// Raft has changed to the other voters meanwhile.
+/// Makes `voters` the wanted voters. The result is a promoted move like any other, so it finishes correctly even if
+/// Raft has meanwhile changed to the voters of the original move.
 fn revert(info: &mut GroupInfo, voters: &[ReplicaId], new_id: u64) -> Result<(), MoveError> {
     let (staying, leaving): (Vec<ReplicaInfo>, _) = info.serving().partition(|r| voters.contains(&r.replica));
     let first = staying.first().filter(|_| are_same(&staying, voters));

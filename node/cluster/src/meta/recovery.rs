@@ -17,8 +17,8 @@ pub struct Recovery {
     pub survivors: BTreeSet<u64>,
     /// The groups that have lost their majority.
     pub groups: BTreeMap<GroupId, Revival>,
-    /// An id above every replica id that the lost nodes may know. A state whose `next_replica` has reached it has
-    /// applied this command.
+    /// An id above every replica id that the lost nodes may know. If a state's `next_replica` has reached this id, the
+    /// state has already applied this command.
     pub next_replica: ReplicaId,
     /// Says where the groups that are bootstrapped again get their state from.
     pub seeds: DocumentChange,

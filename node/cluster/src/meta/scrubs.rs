@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::placement::{GroupInfo, ReplicaInfo};
 
-/// The prefix of the text of a [`Damage`] that keeps its replica from being opened, and so from voting.
+/// The text of a [`Damage`] begins with this prefix if the damage keeps the replica from being opened, and so from
+/// voting.
 pub(crate) const UNOPENED: &str = "it can't be opened: ";
 /// The message about a group that [lacks its quorum](Scrubs::lacks_quorum).
 pub(crate) const NO_QUORUM: &str = "has no quorum, because too many of its replicas can't be opened; \
@@ -28,15 +29,15 @@ pub struct ScrubPass {
 /// Damage that a replica's node has reported.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Damage {
-    /// The [`Scrubs::epoch`] that the report began.
+    /// The new [`Scrubs::epoch`] that began when this damage was reported.
     pub epoch: u64,
     /// The error of the storage.
     pub what: String,
 }
 
 impl Damage {
-    /// Whether a later report `what` should replace this one: the replica couldn't be opened and now can, or the
-    /// reverse.
+    /// Whether a later report `what` should replace this one. That is the case if the replica couldn't be opened and
+    /// now can, or the reverse.
     pub fn is_outdated_by(&self, what: &str) -> bool {
         self.what.starts_with(UNOPENED) != what.starts_with(UNOPENED)
     }
@@ -57,7 +58,7 @@ pub struct Scrubs {
     /// A counter that grows with each request for a scrub and with each new damage. It orders those events and the
     /// passes without a clock.
     pub epoch: u64,
-    /// The epoch that an operator's last request began.
+    /// The epoch that began with an operator's last request for a scrub.
     pub requested: u64,
     /// The records by group and replica. Replicas that have left their group may still have one.
     pub replicas: BTreeMap<(GroupId, ReplicaId), ScrubRecord>,
@@ -132,8 +133,8 @@ impl Scrubs {
         scrubbed(info).filter(move |held| self.is_damaged(group, held.replica))
     }
 
-    /// Whether damage has left too few voters that can be opened to form a majority. `voteless` is a new voter, which
-    /// doesn't count before a leader has admitted it.
+    /// Whether damage has cost the group its quorum: the voters that can still be opened are no majority. `voteless` is
+    /// a new voter, which doesn't count until a leader has admitted it.
     pub fn lacks_quorum(&self, group: GroupId, info: &GroupInfo, voteless: Option<ReplicaId>) -> bool {
         let is_unopened = |voter: &ReplicaInfo| {
             let damage = self.damage(group, voter.replica);
@@ -168,8 +169,8 @@ impl Scrubs {
             && damages.any(|damage| began < damage.epoch)
     }
 
-    /// Whether a replica may be the source of a repair: a voter that a scrub has found intact, and that scrub began after
-    /// every damage in its group was known (SCB-1).
+    /// Whether a replica may be the source of a repair. It must be a voter that a scrub has found intact, and that
+    /// scrub must have begun after all known damage in the group was reported (SCB-1).
     pub fn is_source(&self, group: GroupId, info: &GroupInfo, replica: ReplicaId) -> bool {
         let is_intact = !self.is_damaged(group, replica) || mutant!("repair_from_rotten_copy");
         is_voter(info, replica) && is_intact && !self.is_awaited(group, info, replica)

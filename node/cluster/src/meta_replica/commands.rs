@@ -21,7 +21,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
 /// No further node is asked after this time. It is longer than `COMMAND_TIMEOUT`, to allow for one frozen node.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Finds the meta group's leader by the peer table, because the placement is part of what that group holds.
+/// Finds the meta group's leader through the peer table. It can't use the placement, because the meta group itself
+/// holds that.
 struct MetaDirectory<'a> {
     peers: &'a Peers,
     /// This node's replica, if it has one yet.
@@ -29,8 +30,8 @@ struct MetaDirectory<'a> {
 }
 
 impl Directory for MetaDirectory<'_> {
-    /// Returns only this node if it leads. Otherwise returns the other nodes, with those that respond first, and among
-    /// them the last leader and then the voters.
+    /// Returns only this node if it leads. Otherwise returns the other nodes: reachable ones first, and within each
+    /// class the last known leader, then the voters, then the rest.
     fn candidates(&self, _: u32) -> Result<Vec<u64>, ApiError> {
         let peers = self.peers;
         if self

@@ -16,17 +16,18 @@ use crate::meta::{META_CF, META_GROUP, MetaMachine, MetaState, row_key, stored_r
 
 static SPEC: KindSpec = KindSpec {
     is_in_status: true,
-    // Its commands shorten the retention and add nodes, which are the ways out of a full disk.
+    // Meta commands must get through when disks are full, because they are the way out: they shorten the retention and
+    // add nodes.
     ignores_shortages: true,
     ..KindSpec::new("the meta group", META_GROUP..=META_GROUP)
 };
 
-/// The kind of the meta group. That group holds the placement of all groups, so a node finds its replica of it in its
-/// identity and not in the placement.
+/// The kind of the meta group. The meta group itself holds the placement of all groups, so a node looks up its meta
+/// replica in its identity and not in the placement.
 pub struct MetaKind {
     /// The database, which holds one row for each replica.
     pub db: Arc<Db>,
-    /// The log, with whose next batch the row of an erased replica is deleted.
+    /// The log. The row of an erased replica is deleted together with the log's next batch.
     pub log: RaftLog,
     /// The channel that receives every applied state.
     pub states: watch::Sender<Arc<MetaState>>,

@@ -23,8 +23,8 @@ pub(super) struct Addresses {
     pub(super) configured: Option<String>,
     /// The address from the meta state.
     pub(super) listed: Option<String>,
-    /// The HTTP address from the meta state. When it changes, the address in use follows, unless the key `peers` gave a
-    /// different one.
+    /// The HTTP address from the meta state. When it changes, the HTTP address in use changes too, unless the
+    /// configuration key `peers` gave a different one.
     pub(super) listed_http: String,
     /// The address that the node itself has advertised, directly or through another member.
     advertised: Option<NodeAddress>,
@@ -108,9 +108,9 @@ impl Peers {
         }
     }
 
-    /// Records whether it was `node` that responded at its address. A connection to anything else would stay open
-    /// forever, so all connections are closed each time until the name resolves correctly. They are then closed once
-    /// more, to drop those that were made meanwhile.
+    /// Records whether it was really `node` that responded at its address. A connection to any other server would stay
+    /// open forever, so all connections are closed after each wrong response. After the first right response they are
+    /// closed once more, to drop those that were made in between.
     pub(crate) fn note_responder(&self, node: u64, is_right: bool) {
         if let Some(peer) = self.table.write().get_mut(&node) {
             if !is_right || peer.was_mistaken {

@@ -28,8 +28,8 @@ pub const MAX_MESSAGE_BYTES: usize = 80 << 20;
 /// The timeout for a connection and its handshakes. It allows for four of the longest round trips through a relay, or
 /// for two and a lost packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The interval of HTTP/2 pings and the time for their response, on connections that are never idle while they are used.
-/// They end the calls to a frozen process, or through a proxy that has lost its other side.
+/// The interval and the timeout of HTTP/2 pings on connections that are never idle while they are in use. The pings end
+/// calls to a frozen process, and calls through a proxy that has lost its other side.
 const QUICK_PINGS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(2));
 /// The interval and the timeout of HTTP/2 pings on connections that are often idle. They are longer, because each ping
 /// wakes both nodes, and TCP's keep-alive notices a dead host or link without that.
@@ -265,8 +265,9 @@ impl Peers {
     }
 }
 
-/// Waits until a request that is sent now should be given up, which is once `is_in_vain` holds after [`MIN_WAIT`]. The
-/// connection can't be relied on to fail, because the kernel keeps the connections of a frozen process alive.
+/// Waits until a request that is sent now should be given up: first for [`MIN_WAIT`], and then until `is_in_vain`
+/// returns `true`. The connection can't be relied on to fail, because the kernel keeps the connections of a frozen
+/// process alive.
 pub(crate) async fn give_up_when(is_in_vain: impl Fn() -> bool) {
     tokio::time::sleep(MIN_WAIT).await;
     while !is_in_vain() {

@@ -85,7 +85,8 @@ impl Peers {
         let _ = self.planned_cluster_id.set(id.to_owned());
     }
 
-    /// Whether this node has certificates. Only certificates fix a cluster's id in advance, so the planned id shows it.
+    /// Whether this node has certificates. It has them exactly if a cluster id is planned, because only certificates
+    /// fix the id in advance.
     pub(crate) fn has_certificates(&self) -> bool {
         self.planned_cluster_id.get().is_some()
     }

@@ -7,8 +7,8 @@ use quorate_raft_log::GroupId;
 
 use super::Peers;
 
-/// How long a report is valid. It allows for a node that waits for one peer, and so asks the others only every three
-/// seconds.
+/// How long a report is valid. While one peer doesn't answer, the others are polled only every three seconds, so this
+/// must be longer.
 const VALID_FOR: Duration = Duration::from_millis(3_500);
 
 impl Peers {
@@ -55,7 +55,7 @@ impl Peers {
         (at.elapsed() < VALID_FOR).then_some(leader)
     }
 
-    /// The reachable peer that has last said that it leads `group`, and how long ago it said so.
+    /// Returns the reachable peer that most recently claimed to lead `group`, and the age of that claim.
     pub(crate) fn claimed_leader(&self, group: GroupId) -> Option<(u64, Duration)> {
         let table = self.table.read();
         let claims = table.iter().filter_map(|(node, peer)| {

@@ -20,9 +20,11 @@ const PADDING: &[u8] = &[0; 4_000];
 /// In a cluster with more nodes than this, the padding shrinks so that its total stays the same.
 const FULLY_PADDED_PEERS: usize = 16;
 
-/// A broken link has its relay within this time: a probe is due, it is overdue, a new connection fails, and Raft reconnects.
+/// A broken link gets a relay within this time. It covers the wait for the next probe, that probe's timeout, a failed
+/// new connection, and Raft's reconnect.
 const RELAYED_WITHIN: Duration = Duration::from_secs(6);
-/// A peer may still have responded for this long after a replica last had contact with a majority.
+/// A peer's last response may come up to this long after a replica's last contact with a majority. Only later responses
+/// show that the peer is still reachable.
 const LAST_RESPONSE: Duration = Duration::from_millis(500);
 
 /// Returns the current time on the clock that [`Connectivity`] uses.
@@ -88,8 +90,9 @@ impl Peers {
         choice.update(&self.connectivity(), voters, |node| able.contains(&node), now());
     }
 
-    /// Notes the `weight` of the sources of a `kind` that this node can't read, such as discovery providers. A node with a
-    /// greater sum than another voter gives up its leadership, and with it the work that depends on them.
+    /// Records the total `weight` of the sources of one `kind` that this node can't read, such as discovery providers.
+    /// If a node's sum over all kinds is greater than another voter's, it gives up its leadership, and with it the work
+    /// that needs those sources.
     pub fn note_failing_sources(&self, kind: &'static str, weight: u32) {
         self.connectivity.write().set_failing_sources(kind, weight);
     }

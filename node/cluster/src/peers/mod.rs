@@ -63,8 +63,8 @@ struct Peer {
     channels: HashMap<Purpose, Channel>,
     /// Closes the `channels` when the peer gets another route.
     route_closed: CancellationToken,
-    /// Whether something else may have responded at the peer's address since the peer last did, as when its name was
-    /// stale.
+    /// Whether another server may have responded at the peer's address since the peer's last response, for example
+    /// because its DNS name was stale.
     was_mistaken: bool,
     answered: Option<Instant>,
     release: Option<Release>,
@@ -186,7 +186,7 @@ pub struct Peers {
     inbound: inbound::Inbound,
     /// The newest member list. It is replaced only while `table` is locked.
     member_list: watch::Sender<Option<Arc<MemberList>>>,
-    /// The index of the meta log up to which the member list is known to hold.
+    /// The index of the meta log up to which the member list is known to be current.
     member_list_index: AtomicU64,
     /// Whether a peer has said that this node was removed.
     is_reported_removed: AtomicBool,
@@ -343,7 +343,8 @@ impl Peers {
         levels.fold(level::HIGHEST, u32::min)
     }
 
-    /// The level at which a new cluster begins, if it is known. Only the bootstrapping node is sure to have reached all others.
+    /// Returns the format level at which a new cluster begins, if it is known. Only the bootstrapping node is sure to
+    /// have reached all other nodes, so the others fall back on the level that it has found.
     pub fn first_level(&self) -> Option<u32> {
         if let Ok(common) = self.common_level() {
             return Some(common);

@@ -100,9 +100,10 @@ impl RemovalClock {
         self.delay_ms() > MAX_NORMAL_DELAY_MS
     }
 
-    /// Returns the current time for the expiry of a short-lived item that was stamped at `stamp_ms`, and that can't
-    /// tolerate the normal delay of the removal time. While removal is held back, an item from before the jump ages by
-    /// elapsed time. All other items age by the wall clock.
+    /// Returns the current time for deciding whether a short-lived item, stamped at `stamp_ms`, has expired. Such items
+    /// can't tolerate the normal delay of the removal time, so they age by the wall clock.
+    ///
+    /// The exception is an item from before a jump of the clock: while removal is held back, it ages by elapsed time.
     pub fn now_for(&self, stamp_ms: i64) -> i64 {
         let is_older = stamp_ms.saturating_sub(self.removal_ms) <= MAX_NORMAL_DELAY_MS;
         if self.is_holding() && is_older {

@@ -12,9 +12,11 @@ use crate::meta::{DocumentBody, DocumentChange, DocumentKind, Documents};
 const MAGIC: &[u8; 4] = b"QCLK";
 const VERSION: u8 = 1;
 const NAME: &str = "removal";
-/// How often the clock is stored. A restart loses the time since, which delays removal by as much for a day.
+/// How often the clock is stored. A restart loses the time that has elapsed since the last save. For a day, removal is
+/// then delayed by that amount.
 const SAVE_INTERVAL: Duration = Duration::from_secs(600);
-/// How often the clock is stored while removal is held back. The interval is short, so that short runs add up.
+/// How often the clock is stored while removal is held back. The interval is short, so that elapsed time adds up even
+/// if the cluster only runs briefly between restarts.
 const HOLDING_SAVE_INTERVAL: Duration = Duration::from_secs(10);
 /// The most elapsed time that counts between two saves, because the monotonic clock of a virtual machine can jump too.
 const MAX_ELAPSED: Duration = SAVE_INTERVAL.saturating_mul(2);
@@ -65,7 +67,8 @@ impl StoredClock {
         self.clock.wall_ms().saturating_sub(wall_ms) > MAX_CLOCK_LAG_MS
     }
 
-    /// Whether `current` has to be stored. A correction is stored at once, or a later jump would count as the same one.
+    /// Whether `current` has to be stored. A correction of the wall clock is stored at once. Otherwise a later jump
+    /// would count as a continuation of the corrected one.
     pub(crate) fn is_outdated_by(&self, current: &RemovalClock) -> bool {
         let interval = if current.is_holding() {
             HOLDING_SAVE_INTERVAL

@@ -29,10 +29,10 @@ const AMPLE_BYTES: u64 = 2 << 30;
 /// The floor is the reserve divided by this, and at most [`MAX_FLOOR_BYTES`].
 const RESERVE_PER_FLOOR_BYTE: u64 = 4;
 const MAX_FLOOR_BYTES: u64 = 256 << 20;
-/// Neither a flush nor a compaction takes these last bytes from the journal.
+/// The last free bytes of the disk are kept for the journal. Neither a flush nor a compaction may use them.
 const JOURNAL_BYTES: u64 = 4 << 20;
-/// The log of one group may take the space above the reserve divided by this, and always at least [`MIN_LOG_BYTES`]. So
-/// the logs don't fill a small disk, and the reserve has space to flush them.
+/// The log of one group may take `1 / HEADROOM_PER_LOG_BYTE` of the free space above the reserve, and always at least
+/// [`MIN_LOG_BYTES`]. So the logs don't fill a small disk, and the reserve is large enough to flush them.
 const HEADROOM_PER_LOG_BYTE: u64 = 16;
 const MIN_LOG_BYTES: u64 = 4 << 20;
 /// The time between two warnings that a flush waits for space.

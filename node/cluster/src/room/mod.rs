@@ -1,9 +1,10 @@
 //! Whether there is room for more data, on disk and in memory. Refusals, readiness and health all ask here (FUL-4).
 //!
 //! A group takes data while a majority of its voters has room. A node without any room stops storing the entries of the
-//! groups that work without it, as if it were down. If a group needs that node for a majority, its leader takes no data, so
-//! the node stores what is left: deletions, limits and the time by which data expires (FUL-1, FUL-2). It also catches up with
-//! a group that has shrunk without it.
+//! groups that work without it, as if it were down. If a group needs that node for a majority, the group's leader
+//! accepts no new data. The node then stores the entries that still come: deletions, limits and the time by which data
+//! expires (FUL-1, FUL-2). The node also catches up with a group whose other replicas have shrunk, because that frees
+//! its space too.
 
 mod disk;
 mod shortage;
@@ -84,8 +85,8 @@ impl Room {
         memory.is_tight().then_some(Shortage::MemoryForRecords)
     }
 
-    /// Whether this node can't even store what other nodes have room for. It then leads only groups that no other node can
-    /// lead.
+    /// Whether this node is so short of disk or memory that it can't even follow groups whose other nodes have room. It
+    /// then leads only groups that no other node can lead.
     pub fn is_exhausted(&self) -> bool {
         self.disk.is_below_reserve() || self.memory().is_some_and(MemoryBudget::is_exhausted)
     }
@@ -170,8 +171,8 @@ impl Room {
         *self.shrunk_groups.lock() = groups;
     }
 
-    /// Whether this node may catch up with `group` to free disk space. The entries before the removal may be too many,
-    /// so half of the reserve is left for a snapshot.
+    /// Whether this node may catch up with `group` to free disk space. The entries that precede the removal may not fit
+    /// on the disk, so it stops while half of the reserve is still free for a snapshot.
     fn may_fetch_removal(&self, group: GroupId) -> bool {
         let has_memory = !self.memory().is_some_and(MemoryBudget::is_exhausted);
         has_memory && self.disk.has_half_of_reserve() && self.shrunk_groups.lock().contains(&group)
@@ -250,7 +251,8 @@ impl Room {
         self.own_shortage().is_some() || context.peers.has_shortages()
     }
 
-    /// The voters that keep `group` from having a majority with room. `None` if it has one, or if none of them is short.
+    /// Returns the voters that keep `group` from having a majority with room. Returns `None` if the group has such a
+    /// majority, or if no voter has a shortage.
     fn shortfall(&self, group: GroupId) -> Option<Shortfall> {
         let context = self.context.get()?;
         if !self.is_any_node_short(context) || self.ignores_shortages(group) {

@@ -46,8 +46,8 @@ struct KeptReplicas<'a> {
     view: &'a View,
     /// Replica ids from this one on were allotted after this meta state.
     next_replica: ReplicaId,
-    /// This node's replica of the meta group. It is the first one that a node gets, so those with lower ids are from a
-    /// time before this node came back empty.
+    /// This node's replica of the meta group. It is the first replica that a node gets, so any replica with a lower id
+    /// dates from before this node came back empty.
     meta_replica: ReplicaId,
 }
 

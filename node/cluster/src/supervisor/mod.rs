@@ -24,7 +24,8 @@ use crate::view::View;
 const RETRY: Duration = Duration::from_secs(5);
 /// How often the leader is asked whether a replica has left, and its erasure is continued.
 const DEPARTURE_TICK: Duration = Duration::from_secs(1);
-/// How long the preferred leader of a new group has for starting its first election, before the others do.
+/// The head start of a new group's preferred leader. The other initial voters wait this long before they start an
+/// election.
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The dependencies of the supervisor.

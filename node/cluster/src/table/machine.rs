@@ -76,8 +76,8 @@ impl Table {
         self.0.changes.subscribe()
     }
 
-    /// Returns a check of whether the rows are in use. They are while a clone of the table exists, or a snapshot is
-    /// being installed.
+    /// Returns a check of whether the rows are in use. They are in use while a clone of the table exists, or a snapshot
+    /// is being installed.
     pub(super) fn in_use(&self) -> InUse {
         InUse::while_shared(&self.0)
     }

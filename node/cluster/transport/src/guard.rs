@@ -105,7 +105,7 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let path = request.uri().path();
-        // `Vouch` is open only without certificates, because with them no pass has to be checked.
+        // `Vouch` is unguarded only on a node without certificates. With certificates, passes never have to be checked.
         let is_free = path == VOUCH && self.guard.tls.is_node(None, None).is_none();
         if !is_guarded(path) || is_free {
             return Box::pin(self.inner.call(request));

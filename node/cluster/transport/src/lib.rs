@@ -1,5 +1,5 @@
 //! The gRPC port of a node: its connections, who may call what, and Raft's messages. Every sample passes here several
-//! times, so this is a crate that is optimised separately from the services that a node adds.
+//! times. So this code is in its own crate, which is optimised separately from the services that a node adds.
 
 mod connections;
 mod dial;
@@ -32,8 +32,8 @@ const DRAIN: Duration = Duration::from_millis(200);
 /// A client that is idle for this long gets a ping, which wakes both sides.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 /// The number of calls that a client may cancel before this node has accepted them. Beyond that, h2 closes the
-/// connection. Its default of 20 is reached by timeouts at a node that was paused, which would end the Raft streams
-/// too.
+/// connection. Timeouts at a paused node would reach h2's default of 20, and closing the connection would end the Raft
+/// streams too.
 const MAX_CANCELLED_CALLS: usize = 1_024;
 
 /// The access control in front of all services. It is boxed, because a type parameter would compile the server in the

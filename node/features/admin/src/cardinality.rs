@@ -8,15 +8,15 @@ use quorate_api::{
 };
 use quorate_storage::{self as storage, Shard, Sizes, StorageError};
 
-/// Churn counts a series as ended this long after its newest sample, by its shard's log time.
+/// For churn, a series counts as ended once its newest sample is this old, measured by the time of its shard's log.
 const ENDED_MS: i64 = 60 * 60 * 1000;
 /// How far back churn is looked for.
 const CHURN_MS: i64 = 24 * 60 * 60 * 1000;
-/// At most this many bytes of chunks are read over all shards, but always the newest block of each.
+/// The maximum bytes of chunks that are read from all shards together. The newest block of each shard is always read.
 const CHUNK_BYTES_MAX: u64 = 256 << 20;
 
-/// Counts the active series of a tenant. Blocks for as long as looking at every series and label takes; each
-/// shard's writes wait while one of its labels is counted.
+/// Counts the active series of a tenant. This blocks while it visits every series and label. A shard's writes wait
+/// while one of its labels is being counted.
 pub(super) fn head_stats(shards: &[Arc<Shard>], tenant: &str, limit: usize) -> HeadStats {
     head(&counted(shards, tenant), limit)
 }

@@ -284,7 +284,7 @@ impl Invitations {
         Ok(())
     }
 
-    /// The command for a request that has a secret, or comes with a node certificate.
+    /// Builds the admission command. The request must have an invitation's secret, or come with a node certificate.
     fn read_request(&self, request: &AdmitRequest, remote: &Remote) -> Result<Admit, ApiError> {
         let invitation = match &remote.subject {
             Some(Subject::Node { cluster, node })

@@ -52,7 +52,7 @@ pub(super) fn check_local_retentions(wanted: &LimitChanges, backups: &dyn Backup
     Ok(())
 }
 
-/// Changes limits, and has every shard apply them.
+/// Changes limits, and waits until every shard has applied them.
 pub(super) async fn set(
     view: &CurrentView,
     audit: &Audit,

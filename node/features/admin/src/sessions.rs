@@ -38,8 +38,8 @@ struct StoredSession {
 }
 
 impl StoredPerson {
-    /// Decodes a document. One that a later version wrote yields no sessions, because this version couldn't accept
-    /// them.
+    /// Decodes a document. A document that a later version wrote yields no sessions, because this version couldn't
+    /// accept them.
     fn decode(body: &DocumentBody) -> StoredPerson {
         let decoded = body
             .0
@@ -96,7 +96,7 @@ fn change_of(subject: &str, body: Option<DocumentBody>, expected: u64) -> Docume
     }
 }
 
-/// Edits the sessions of a person, and returns by how many their number fell.
+/// Applies `edit` to the sessions of a person, and returns by how much the number of sessions has dropped.
 async fn change(
     store: &DocumentStore,
     subject: &str,

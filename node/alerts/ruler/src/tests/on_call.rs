@@ -16,8 +16,7 @@ use super::{LONGEST_ATTEMPT_MS, rounds};
 
 const PEOPLE: [&str; 3] = ["ann", "bob", "cy"];
 const HAND_OVERS: i64 = 9;
-/// The tests kill the leader 1 step after a hand-over or an override, then 2 steps after it, and so on up to this
-/// number.
+/// The leader is killed a few steps after each hand-over or override. The number of steps cycles from 1 to this value.
 const STEPS: u32 = 8;
 
 /// Returns the time of a hand-over. Each is in the middle of the outages of a period.

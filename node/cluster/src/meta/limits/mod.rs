@@ -7,8 +7,8 @@
 //! nothing is granted before every shard has reported how many series it has already.
 //!
 //! From [`level::ACTIVE_SERIES`] on, shards return what they don't use. Grants and returns are totals that only grow.
-//! The meta group learns of a grant before the shard does, and of a return after it, so it never counts less than a
-//! shard holds.
+//! The meta group learns of a grant before the shard does, and of a return after the shard does, so it never counts
+//! less than a shard holds.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::level;
 
-/// Of a tenant's limit, all shards together may hold 1/40 unused: 2.5 %.
+/// All shards together may hold `1 / UNUSED_SHARE` of a tenant's limit as unused quota, which is 2.5 %.
 const UNUSED_SHARE: u64 = 40;
 /// The maximum number of tenants that may have limits or quotas.
 const MAX_TENANTS: usize = 100_000;
@@ -45,9 +45,9 @@ pub struct ClusterLimits {
     pub max_ahead_ms: u64,
     /// The maximum number of series in a shard. Further ones are rejected.
     pub max_series_per_shard: u64,
-    /// How many exemplars of a tenant a shard keeps. It keeps the last ones.
+    /// The maximum number of exemplars that a shard keeps for each tenant. It keeps the last ones.
     pub max_exemplars_per_shard: u64,
-    /// For how many metric families of a tenant a shard keeps metadata. It keeps the first ones.
+    /// The maximum number of metric families whose metadata a shard keeps for each tenant. It keeps the first ones.
     pub max_metadata_per_shard: u64,
     /// Labels of one series, `__name__` included.
     pub max_labels: u32,
@@ -57,7 +57,7 @@ pub struct ClusterLimits {
     pub max_label_value_bytes: u32,
     /// Series of one tenant in the whole cluster; 0 is no limit.
     pub max_series: u64,
-    /// Samples a second that one node takes of one tenant; 0 is no limit.
+    /// The maximum samples per second that one node accepts from one tenant; 0 is no limit.
     pub max_samples_per_second: u64,
 }
 
@@ -125,9 +125,10 @@ fn total(totals: &Totals, tenant: &str, shard: GroupId) -> u64 {
     of_shard.copied().unwrap_or(0)
 }
 
-/// Returns the value of a limit for [`USAGE_TENANT`], given its value for the cluster. Nobody can raise a limit of that
-/// tenant, and the nodes themselves bound what they write to it. The tenant doesn't exist before [`level::USAGE`], so
-/// replicas of earlier releases never grant it a different quota.
+/// Returns the value of a limit for [`USAGE_TENANT`], given the cluster's value. Some limits are lifted, because nobody
+/// can raise a limit for that tenant, and the nodes themselves bound what they write to it.
+///
+/// The tenant doesn't exist before [`level::USAGE`], so replicas of earlier releases never grant it a different quota.
 fn of_usage(limit: &Limit, of_cluster: u64) -> u64 {
     let is_any = |limits: &[Limit]| limits.iter().any(|one| one.name == limit.name);
     if is_any(&[

@@ -84,7 +84,7 @@ fn every_limit_keeps_its_own_value() {
         assert_eq!(value(&cluster), founded(limit), "{}", limit.name);
         set(&mut cluster, None, limit.name, Some(limit.max)).unwrap();
         assert_eq!(value(&cluster), limit.max, "{}", limit.name);
-        // A limit without a field is newer than the last release, at level 5, whose nodes would refuse it.
+        // A limit without a field must need a level above 5, because nodes of the release at level 5 would refuse it.
         assert!(
             cluster.limits.value(limit).is_some() || limit.level > 5,
             "{}",

@@ -10,8 +10,8 @@ use quorate_cluster::{LinkState, LinkStatus};
 use quorate_fault::mutant;
 use quorate_proto::v1::{BackupStatus, MembershipStatus};
 
-/// The age from which a failure is certain to be that of a link, and not of a node. The links that a peer has reported
-/// stay valid for 6 s, even if the peer has died since.
+/// Once a link has been down for this long, it is certain that the link has failed and not the node. Before that the
+/// node may be dead, because a peer's report of its links stays valid for 6 s even if the peer has died.
 const STALE_LINKS: Duration = Duration::from_secs(7);
 
 /// What one node knows at one moment.
@@ -39,8 +39,8 @@ pub(crate) struct Facts<'a> {
 }
 
 impl Facts<'_> {
-    /// The nodes that are running. A node that this one can't connect to is up if another can, or if it still connects to
-    /// others itself.
+    /// Returns the nodes that are running. A node that this node can't connect to still counts as up if another node
+    /// can connect to it, or if it can connect to other nodes.
     pub(super) fn up_nodes(&self) -> BTreeSet<u64> {
         let working = self.links.iter().filter(|link| link.state != LinkState::Down);
         let connected: BTreeSet<u64> = working.flat_map(|link| [link.from, link.to]).collect();

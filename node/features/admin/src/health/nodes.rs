@@ -124,8 +124,8 @@ fn committed_indexes(facts: &Facts<'_>) -> BTreeMap<u32, u64> {
 fn reported(node: u64, report: &NodeReport, committed: &BTreeMap<u32, u64>) -> Vec<Problem> {
     let warning = |kind, predicate: &str, advice| of_node(node, kind, Severity::Warning, predicate, advice);
     let mut found = Vec::new();
-    // A lack of disk space or memory is reported only for the nodes that have it, however many other nodes it makes
-    // unready.
+    // A lack of disk space or memory can make many other nodes unready. It is reported only for the nodes that have the
+    // shortage.
     let mut waits_for = report.waits_for.clone();
     waits_for.retain(|reason| !reason.starts_with(WRITES_ARE_REFUSED));
     if !waits_for.is_empty() {

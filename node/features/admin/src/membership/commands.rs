@@ -72,8 +72,8 @@ pub(super) fn applied(cluster: Cluster, commands: &[MemberCommand]) -> Result<Cl
     supported(state.cluster)
 }
 
-/// The nodes that `command` begins to drain or remove. A repeated command begins nothing, so it isn't refused while the
-/// moves are blocked.
+/// Returns the nodes that `command` newly drains or removes. For a repeated command there are none, so it isn't refused
+/// while the moves are blocked.
 pub(super) fn drained_by(command: &MemberCommand, state_of: impl Fn(u64) -> NodeState) -> Vec<u64> {
     let MemberCommand::SetState { nodes, state } = command else {
         return Vec::new();

@@ -12,7 +12,7 @@ use quorate_proto::v1::{
     self, BlockedMove, GroupPlacement, LeaderMove, Member, MembershipStatus, ReplicaMove, healing, member,
 };
 
-/// The status without the responding node and its index.
+/// Builds the membership status, except for the id of the responding node and its index in the meta log.
 pub(super) fn describe(
     cluster: &Cluster,
     plan: &Status,

@@ -1,4 +1,4 @@
-//! Decides from the placement and the nodes' reports which groups can't do without some nodes.
+//! Decides, from the placement and the nodes' reports, which groups would be at risk if some nodes were stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -134,7 +134,7 @@ impl Facts {
         })
     }
 
-    /// Whether one of the `remaining` nodes could lead a majority of that many `voters`.
+    /// Whether one of the `remaining` nodes could lead a majority of a group with `voters` voters.
     fn has_quorum(&self, remaining: &[u64], voters: usize) -> bool {
         remaining.iter().any(|&leader| {
             let followers = remaining.iter().filter(|&&node| self.connects(leader, node));

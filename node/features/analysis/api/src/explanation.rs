@@ -20,7 +20,8 @@ const FUNCTIONS: [&str; 4] = [
     "anomaly_upper",
 ];
 
-/// The query for an instant vector, or for an expression that calls anomaly functions on one.
+/// Builds the query that fetches values, scores and bounds. `text` is an instant vector, or calls anomaly functions on
+/// one.
 pub fn query(text: &str) -> Result<String, ApiError> {
     let bad = |message: String| ApiError::new(ErrorCode::BadData, message);
     let expr = parse_with(text, Features::ALL).map_err(|error| bad(error.to_string()))?;
@@ -108,7 +109,8 @@ pub fn explanations(
             sentence: sentence(found),
         }
     };
-    // The functions of the band repeat the notes of the score.
+    // `anomaly_expected`, `anomaly_lower` and `anomaly_upper` repeat the notes of `anomaly_score`, so theirs are
+    // dropped.
     let notes = notes.filter(|note| !FUNCTIONS[1..].iter().any(|name| note.contains(name)));
     Explanations {
         series: all

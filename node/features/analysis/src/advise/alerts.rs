@@ -16,8 +16,8 @@ use super::run::{AdviceRun, COMPLETE, DAY_MS, NAME, show_second};
 
 /// The usual names of alerts that are meant to fire always.
 const HEARTBEATS: [&str; 3] = ["Watchdog", "DeadMansSwitch", "InfoInhibitor"];
-/// At how many steps of the history a rule's expression is evaluated, which is hourly for a week. The evaluation is
-/// needed because the rule may be newer than the history.
+/// The number of points in the history at which a rule's expression is evaluated. For a week, that is one per hour. The
+/// evaluation is needed because the rule may be newer than the history.
 const STEPS: i64 = 168;
 /// How many rules that never fired are examined for each requested line of advice.
 const RULES_PER_LINE: usize = 3;

@@ -155,7 +155,8 @@ impl<'a> Job<'a> {
         self.targets.iter().map(samples).sum::<u64>() * (DAY_MS / self.interval_ms / 2) as u64
     }
 
-    /// How many series of a few targets are smooth, and how many were compared. `None` if most are too new.
+    /// Compares the series of a few targets. Returns how many series are smooth and how many were compared, or `None`
+    /// if most series are too new.
     async fn compare(&self, run: &AdviceRun<'_>) -> Result<Option<(usize, usize)>, ApiError> {
         let working: Vec<&ScrapeTarget> = self.targets.iter().filter(|target| samples(target) > 0).collect();
         let mut smooth = 0;

@@ -1,4 +1,4 @@
-//! What must be known in full before anything is proposed that loses samples.
+//! The facts that must be completely known before any advice is given that would lose samples.
 
 use std::collections::BTreeSet;
 

@@ -45,7 +45,7 @@ const QUEUE: QueueOptions = QueueOptions {
     max_waiting_per_tenant: Bound::fixed(1),
     ..QueueOptions::new("advice", "requests for advice")
 };
-/// How long a report waits for this node to store its latest reads. Most advice does without them.
+/// How long a report waits for this node to store its latest reads. Most advice doesn't need those reads.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Gives advice, and stores what this node's queries read.

@@ -1,8 +1,8 @@
 //! Stores what this node's queries have read, as series of a hidden tenant.
 //!
-//! After the reads, the observer stores the time since which it has missed none. That time is reset whenever reads may
-//! have been lost: after a crash, and when a node leaves. An orderly stop loses nothing, because the next start resumes
-//! from a file.
+//! After it has stored the reads, the observer also stores the time since which it has missed no read. That time is
+//! reset whenever reads may have been lost: after a crash, and when a node leaves. An orderly stop loses nothing,
+//! because the next start resumes from a file.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +20,8 @@ use super::run::NAME;
 
 /// The metric whose value is the time of a read, with the labels `node`, `tenant`, `kind` and `text`.
 pub(super) const LAST_READ: &str = "usage_last_read";
-/// The metric whose value is the time since which the `node` has stored every read, up to the sample's timestamp.
+/// A metric with the label `node`. A sample says that the node has stored every read between the time in the sample's
+/// value and the sample's timestamp.
 pub(super) const OBSERVED_SINCE: &str = "usage_observed_since";
 /// How often reads are stored.
 pub(super) const INTERVAL: Duration = Duration::from_secs(10 * 60);
@@ -91,7 +92,8 @@ pub(super) struct Observer {
     usage: Arc<Usage>,
     binding: Arc<Binding>,
     coverage: Mutex<Coverage>,
-    /// The timestamp of the last write. A write holds the lock, so that its samples follow those of the one before.
+    /// The timestamp of the last write. Each write holds the lock, so that its samples come after those of the previous
+    /// write.
     written_ms: tokio::sync::Mutex<i64>,
 }
 

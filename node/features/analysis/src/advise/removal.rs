@@ -84,8 +84,8 @@ impl SeriesSet {
         self.labels.get(label).map_or(0, |label| label.values)
     }
 
-    /// Returns the removal of the accepted label that saves the most series. If no single label saves enough, several
-    /// may be removed together.
+    /// Finds the label whose removal saves the most series, among the labels for which `accepts` is true. If no single
+    /// label saves enough, the result may remove several together.
     pub(super) fn removal(&self, accepts: impl Fn(&str) -> bool) -> Option<Removal> {
         let labels = self.labels.iter().map(|(name, label)| (name.as_str(), *label));
         let mut labels: Vec<_> = labels

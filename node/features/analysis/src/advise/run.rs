@@ -137,7 +137,8 @@ impl<'a> AdviceRun<'a> {
         self.values(NAME, few, self.now_ms - HOUR_MS).await.map(drop)
     }
 
-    /// When a part that looks at many metrics must end, so that the later parts have time too.
+    /// Returns the time halfway to the deadline. A part of the report that looks at many metrics must end by then, so
+    /// that the later parts have time too.
     pub(super) fn half_time(&self) -> Instant {
         let now = Instant::now();
         now + self.caller.deadline.saturating_duration_since(now) / 2
@@ -158,8 +159,8 @@ impl<'a> AdviceRun<'a> {
         self.context.query.series(self.caller.clone(), params).await
     }
 
-    /// Visits the series of a selector that a query finds now, with their samples within the lookback. Only these still
-    /// arrive. They are read shard by shard, and are neither sorted nor kept.
+    /// Visits the series that an instant query of `selector` would find now, with their samples within the lookback.
+    /// These are the series that still receive samples. They are read shard by shard, and are neither sorted nor kept.
     pub(super) async fn each_current(
         &self,
         selector: &str,
@@ -202,7 +203,7 @@ impl<'a> AdviceRun<'a> {
         Ok(found.await?.value.into_iter().collect())
     }
 
-    /// The metrics that these reads name, or whose series of the last day they select.
+    /// Returns the metrics that `reads` name, and the metrics of the series that their selectors match in the last day.
     pub(super) async fn metrics_of(&self, reads: Vec<Read>) -> Result<BTreeSet<String>, ApiError> {
         let mut metrics = BTreeSet::new();
         let mut selectors = BTreeSet::new();
@@ -240,7 +241,8 @@ impl<'a> AdviceRun<'a> {
                 Vec::from_iter(matchers).join(",")
             )
         });
-        // The last query reads an hour of all series, and the cheaper ones usually settle it.
+        // The cheaper queries come first, and usually settle the question. The last one reads an hour of all the
+        // metric's series.
         let all = selector(&[(NAME, metric)]);
         for query in of_one.into_iter().chain([
             format!("count({all})"),

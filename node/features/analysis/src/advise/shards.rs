@@ -58,7 +58,8 @@ pub(super) async fn check(
     Ok(())
 }
 
-/// The shards with more than twice the mean of the others: each with its series and that mean, the largest first.
+/// Returns the shards that have more than twice the mean number of series of the other shards, largest first. Each item
+/// is the shard, its number of series, and that mean.
 fn hot(series: &BTreeMap<u32, u64>) -> Vec<(u32, u64, u64)> {
     let all = series.values().sum::<u64>();
     let others = series.len().saturating_sub(1) as u64;
@@ -71,7 +72,8 @@ fn hot(series: &BTreeMap<u32, u64>) -> Vec<(u32, u64, u64)> {
     hot
 }
 
-/// The selector and the size of a target of the tenant that has at least a tenth of a shard's series.
+/// Finds a target of the tenant that has at least a tenth of the shard's series. Returns its selector and its number of
+/// series.
 async fn largest_target(
     run: &AdviceRun<'_>,
     statistics: &Cardinality,

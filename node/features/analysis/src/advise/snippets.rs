@@ -8,7 +8,7 @@ use super::rules::Rules;
 use super::run::{NAME, metrics_selector, quoted};
 use super::sources::{Monitor, Origin, Sources};
 
-/// The interval of a proposed rule of aggregation, which [`aggregation`] spells out.
+/// The interval of a proposed aggregation rule. The snippet in [`aggregation`] has the same interval as text.
 pub(super) const AGGREGATION_MS: i64 = 60_000;
 const HOW_TO_ADD: &str = "# Don't repeat a key that is there already. Apply the whole file again.";
 
@@ -107,8 +107,8 @@ fn endpoint(Monitor { kind, name, endpoint }: &Monitor<'_>) -> String {
     )
 }
 
-/// Returns a comment line about the scrapes that can't be distinguished from senders. A drop passes `names_jobs` as
-/// false, because it has separate snippets for those jobs.
+/// Returns a comment line that warns about scrapes whose series can't be distinguished from pushed series. `names_jobs`
+/// is false for advice to drop a metric, because that advice has separate snippets for those jobs.
 fn caveat(sources: &Sources, names_jobs: bool) -> String {
     let jobs = sources.jobs_like_senders().filter(|_| names_jobs);
     let mut scrapers: Vec<String> = jobs.map(|job| format!("the job {}", quoted(job))).collect();

@@ -29,12 +29,13 @@ const MONITORS: [(&str, &str); 2] = [("serviceMonitor", "ServiceMonitor"), ("pod
 pub(super) struct Sources {
     pub jobs: Vec<ScrapeJob>,
     pub cleaning: Cleaning,
-    /// The jobs of the tenant's scrape configuration, each with whether its series may end up with a different `job`
-    /// label.
+    /// The jobs of the tenant's scrape configuration. The value says whether a job's series may end up with a different
+    /// `job` label.
     configured: BTreeMap<String, bool>,
     /// The targets by their label `job`.
     targets: BTreeMap<String, Targets>,
-    /// The jobs whose series may lose the labels of their target, by the interval and the phase of their targets.
+    /// The jobs whose series may lose the labels of their target. The keys are the scrape interval and the phase of the
+    /// jobs' targets.
     disguised: BTreeMap<i64, BTreeMap<i64, BTreeSet<String>>>,
     /// The nodes' own metrics.
     own: BTreeSet<String>,
@@ -50,7 +51,7 @@ struct Targets {
     by_instance: BTreeMap<String, Vec<(String, Option<Cycle>)>>,
 }
 
-/// The sources of those series of a metric that still arrive.
+/// Where a metric's series come from. Only the series that still receive samples count.
 #[derive(Debug, Default)]
 pub(super) struct Origin {
     /// The number of series that still arrive.
@@ -157,13 +158,14 @@ impl Sources {
         self.recorded.contains_key(metric)
     }
 
-    /// Whether aggregation may read a metric, so that its results would end or count twice after a change. The stored
-    /// series don't show this, because the inputs of aggregation aren't stored.
+    /// Whether an aggregation rule may read the metric. If so, changing the metric could end the rule's results, or
+    /// make them count samples twice. The stored series don't show this, because the inputs of aggregation aren't
+    /// stored.
     pub(super) fn may_be_aggregated(&self, metric: &str) -> bool {
         self.cleaning.may_aggregate(metric)
     }
 
-    /// Whether a further rule of aggregation would replace its inputs.
+    /// Whether a new aggregation rule would replace the series of `origin`, instead of only adding its results to them.
     pub(super) fn can_aggregate(&self, origin: &Origin) -> bool {
         origin.jobs.is_empty() && !origin.has_native_histograms && self.cleaning.keeps_input() != Some(true)
     }
@@ -185,7 +187,8 @@ impl Sources {
             .map(|(name, _)| name)
     }
 
-    /// Adds a series with its latest samples to an origin. Returns `false` if the cleaning file has just ended it.
+    /// Adds a series with its latest samples to `origin`. Returns `false` if the series is pushed and the cleaning file
+    /// now drops it.
     pub(super) fn note(&self, origin: &mut Origin, series: &RawSeries) -> bool {
         let label = |name| series.labels.get(name).unwrap_or_default();
         let times_ms = &series.samples.timestamps;

@@ -44,7 +44,7 @@ pub(super) struct Use {
     pub user: User,
     /// The labels by which a query filters or groups.
     labels: BTreeMap<Arc<str>, User>,
-    /// A user that doesn't add the series up, so that its result changes with any label.
+    /// A user that doesn't sum the series, so that removing any label would change its result.
     all_labels: Option<User>,
     /// The shortest range of any query, in milliseconds. It is 0 for a query that needs every sample.
     shortest_range: Option<(i64, User)>,
@@ -193,7 +193,7 @@ impl Mentions {
 #[derive(Default)]
 pub(super) struct Uses {
     by_metric: HashMap<String, Use>,
-    /// What the queries need whose metrics can't be determined, and their users.
+    /// The combined needs of the queries whose metrics can't be determined.
     unknown: Option<Use>,
     of_unknown: BTreeSet<User>,
 }

@@ -22,7 +22,7 @@ pub(in crate::advise) const COUNTING: [&str; 5] = [
     "resets",
     "timestamp",
 ];
-/// The functions for which the sum of the results equals the result for the sum of the series.
+/// The functions that commute with a sum: `sum(f(x))` equals `f` applied to the sum of the series.
 const ADDITIVE: [&str; 3] = ["rate", "irate", "increase"];
 /// The keywords that a list of labels may follow.
 const GROUPING: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "group_right"];
@@ -43,8 +43,8 @@ pub(super) enum Selection {
 
 #[derive(Debug, Default)]
 pub(super) struct Reading {
-    /// The query's selections, each with whether the query only adds its series up, and so needs no labels other than
-    /// `labels`.
+    /// The query's selections. The flag is true if the query only sums a selection's series, and so needs no labels
+    /// other than `labels`.
     pub selections: BTreeSet<(Selection, bool)>,
     /// The labels by which the query filters or groups. [`ANY`] stands for all.
     pub labels: BTreeSet<String>,
@@ -290,8 +290,9 @@ fn names(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<Selecti
     found
 }
 
-/// Returns what a selector may read if its metric name is absent or unknown. If only a variable of unknown value
-/// narrows it, the result is the metrics for the values saved in the dashboard's file, plus unknown others.
+/// Returns what a selector may read if its metric name is absent or unknown. If its only restriction is a variable of
+/// unknown value, the result has two parts: the metrics that match the variable's values as saved in the dashboard's
+/// file, and `Selection::Unknown`.
 fn without_name(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<Selection> {
     let mut certain = Vec::new();
     let mut saved = Vec::new();
@@ -330,7 +331,8 @@ fn without_name(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<
     of_saved.into_iter().chain([Selection::Unknown]).collect()
 }
 
-/// Whether the selector between these tokens is all that a `sum` adds up, by itself or as a rate.
+/// Whether the selector between `before` and `after` is the whole argument of a `sum`, either directly or inside a
+/// function such as `rate`.
 fn is_summed(mut before: &[Token<'_>], mut after: &[Token<'_>]) -> bool {
     if let ([earlier @ .., function, Token::Sign('(')], [Token::Range(_), Token::Sign(')'), later @ ..]) =
         (before, after)

@@ -51,8 +51,8 @@ fn actions(mut template: &str) -> (String, Vec<String>) {
     (code, strings)
 }
 
-/// Marks the unknown parts of a string: the verbs that `printf` fills in, and either end if `print` may continue a name
-/// there.
+/// Marks the unknown parts of a string with `ANY`. These are the verbs that `printf` fills in, and each end of the
+/// string that has a `_` or `:`, because `print` may continue a name there.
 fn with_gaps(string: &str) -> String {
     let is_joint = |sign: char| sign == '_' || sign == ':';
     let mut query = String::new();
