@@ -203,9 +203,9 @@ impl Coordinator<'_> {
         Ok((groups, outcome))
     }
 
-    /// Uploads all groups, the shards last (BAK-1). The other groups record how far Kafka, rules and aggregation have
-    /// progressed, and that must not be ahead of the samples. Record groups are in between: Kafka fills them, and their
-    /// metrics go to the shards.
+    /// Uploads all groups, the shards last (BAK-1). The other groups record the progress of Kafka, rules and
+    /// aggregation, and that progress must not be ahead of the samples. Record groups are uploaded in between, because
+    /// Kafka writes to them and their metrics are written to the shards.
     async fn upload_all(&self) -> Result<Vec<Uploaded>, BackupError> {
         let groups: Vec<GroupId> = self.progress.lock().keys().copied().collect();
         let (shards, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| is_shard(*group));
@@ -221,8 +221,8 @@ impl Coordinator<'_> {
         Ok(uploaded)
     }
 
-    /// Returns the nodes to try, the best first. Replicas flush at different times, so only the one that was read last
-    /// time has the blocks that the store already has.
+    /// Returns the nodes to try, the best first. Replicas flush at different times, so their blocks differ. Only the
+    /// replica that the last backup read has blocks that are already in the store.
     fn candidates(&self, group: GroupId) -> Result<Vec<u64>, ApiError> {
         let view = self.node.services.view.known()?;
         let peers = &self.node.context.peers;

@@ -100,7 +100,7 @@ pub(crate) struct Queue {
     pub(crate) newest: Option<Outcome>,
     /// A failed attempt that came after the newest backup.
     pub(crate) failed: Option<Outcome>,
-    /// The objects of the own store that were due before this time have been read back.
+    /// The objects in the cluster's own store that were due for a recheck before this time have been read back.
     pub(crate) rechecked_ms: Option<i64>,
 }
 
@@ -242,8 +242,8 @@ impl Held {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Quiet {
     pub(crate) backup: BackupId,
-    /// The time until which samples of the backup that are older than the retention are only hidden, if there are such
-    /// samples.
+    /// Samples of the backup that are older than the retention are hidden but not deleted until this time. `None` if
+    /// there are no such samples.
     pub(crate) hidden_until_ms: Option<i64>,
 }
 
@@ -254,11 +254,12 @@ impl Document for Quiet {
 /// Where the initial members of groups get their first state from, after a restore or a recovery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Seeds {
-    /// The cluster id and origin from which on the seeded groups may be opened.
+    /// The cluster id and origin that a node must have to open the seeded groups. An origin from a later recovery also
+    /// qualifies.
     pub(crate) founding: String,
     /// Whether the backups are in `store.url`, and not in `restore_from`. It is false after a recovery without `store.url`.
     pub(crate) is_in_own_store: bool,
-    /// Until this time, samples that pass their retention are only hidden.
+    /// Until this time, samples that pass their retention are hidden but not deleted.
     pub(crate) held_until_ms: i64,
     /// The backup that seeds each group, or `None` for a group that begins empty.
     pub(crate) groups: BTreeMap<GroupId, Option<BackupId>>,

@@ -1,6 +1,6 @@
 //! Long work that a node does for the coordinator of a backup.
 //!
-//! The coordinator repeats its request until the job has ended. One that nobody asks about any more is stopped.
+//! The coordinator repeats its request until the job has ended. If the requests stop coming, the job is stopped.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -87,7 +87,8 @@ impl<S: Status> Jobs<S> {
     }
 }
 
-/// Repeats the request for a job of `node` until that has ended. `local` responds for this node, and `report` sees each status.
+/// Repeats the request for a job on `node` until the job has ended. If `node` is this node, `local` handles the
+/// request. `report` is called with each status.
 pub(crate) async fn run_at<R, F>(
     (client, node): (&GroupClient, u64),
     request: &R,

@@ -70,7 +70,7 @@ pub(crate) async fn open(calls: Calls<'_>, order: &Order) -> Result<Opened, Back
         return Ok(opened);
     }
     let first_keys = calls.compare_keys(opened.store.new_header()?).await;
-    // A key that opens the store keeps doing so until all nodes have the new one.
+    // The old key must keep opening the store until all nodes have the new key.
     let change = match first_keys {
         FirstKeys::Equal => KeyChange::Complete,
         FirstKeys::DifferOn(_) | FirstKeys::Unknown(_) => KeyChange::Partial,

@@ -19,7 +19,7 @@ pub(crate) struct Order {
 }
 
 impl Order {
-    /// Whether a client's change waits for the backup.
+    /// Whether a client is waiting for this backup, which has to precede the client's change.
     pub(crate) fn is_urgent(&self) -> bool {
         matches!(self.reason, Reason::Before(_))
     }

@@ -19,7 +19,7 @@ const PROMPT_PROBE: Duration = Duration::from_secs(1);
 /// away.
 const MAX_PROBES: u32 = 5;
 
-/// Repeats `request` for up to `timeout`, while it fails with an error that `is_transient`.
+/// Repeats `request` for up to `timeout`, as long as `is_transient` returns true for its error.
 pub(crate) async fn retry<T, F: Future<Output = Result<T, StoreError>>>(
     timeout: Duration,
     is_transient: fn(&StoreError) -> bool,

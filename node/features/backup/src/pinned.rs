@@ -17,7 +17,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::node::NodeServices;
 
-/// The timeout of each half of a linearizable read.
+/// The timeout for getting the read index, and again for applying the log up to that index.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for a flush, or for reading one object.
 const DISK_TIMEOUT: Duration = Duration::from_secs(300);
@@ -78,11 +78,12 @@ pub(crate) fn failed(error: impl ToString) -> UploadError {
 
 /// Throttles the reader of a state. It is called for the rows that are read.
 pub(crate) trait Pace: Send + Sync {
-    /// `share` of the state is done, and `bytes` more are about to be added to `writer`.
+    /// Called before `bytes` more bytes are added to `writer`. `share` is the part of the state that is done.
     fn read(&self, bytes: u64, share: f64, writer: &GroupWriter) -> impl Future<Output = ()> + Send;
 }
 
-/// A state that has every entry which was committed before it was pinned (BAK-1). Its rows stay on the disk while this exists.
+/// A replica's state that includes every entry committed before it was pinned (BAK-1). Its rows stay on disk as long as
+/// this value exists.
 pub(crate) enum Pinned {
     Shard {
         shard: Arc<Shard>,

@@ -61,7 +61,7 @@ async fn lead(node: &Node, local: &Uploads) {
     }
 }
 
-/// Makes a backup if one is requested or due. Returns how long there is nothing to do. The time that elapsed before
+/// Makes a backup if one is requested or due. Returns how long the caller may sleep. The time that elapsed before
 /// `counted_until` is already recorded, either in the store or in `unwritten`.
 async fn step(
     node: &Node,
@@ -105,8 +105,8 @@ async fn step(
         is_store_open,
         held,
     } = attempt(node, local, &order).await;
-    // Below the format level with holds, a node that ignores them may lead at any time, so the catalog isn't used and
-    // nothing is thinned.
+    // Until the format level supports holds, a node that ignores holds may become the leader at any time. So the
+    // catalog isn't used, and nothing is thinned.
     let may_thin = is_own_store && has_holds;
     if let Some(held) = held.filter(|_| may_thin) {
         note_held(node, held).await?;
@@ -155,7 +155,8 @@ async fn note_unremoved(node: &Node, mut outcome: Outcome, error: &StoreError) -
     .await
 }
 
-/// The objects that have become due since the last recheck. After an outage, backups catch up gradually.
+/// Selects the objects that have become due since the last recheck. One backup covers at most four intervals, so
+/// backups catch up gradually after an outage.
 fn due_recheck(queue: &Queue, interval_ms: i64, now_ms: i64) -> Recheck {
     let interval_ms = if interval_ms > 0 {
         interval_ms
@@ -305,8 +306,10 @@ async fn remove_old(
 }
 
 /// Runs the collector, but only if the newest backup names all `items` of the archive (ARC-6). `items` is `None` if
-/// they are unknown. After a failed backup, the newest one may not name them all: somebody may have removed manifests,
-/// or it may belong to the cluster from whose older backup this one was restored.
+/// they are unknown.
+///
+/// After a failed backup, the newest backup in the store may not name them all. Somebody may have removed manifests. Or
+/// this cluster was restored from an older backup, and the newest backup belongs to the original cluster.
 async fn collect(store: BackupStore, pass: Pass, items: Option<BTreeSet<ItemRef>>) -> Result<(), StoreError> {
     let names_archive = match items {
         Some(items) => store.newest_names(&items).await?,

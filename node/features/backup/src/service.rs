@@ -93,8 +93,10 @@ impl Backups {
         }
     }
 
-    /// Makes a backup, and returns the error of the backup if it fails. A client that has given up waiting and repeats
-    /// its change gets the backup of its first attempt. Otherwise a slow backup would outlast every attempt.
+    /// Makes a backup before `change`. The inner error says why the backup failed.
+    ///
+    /// If a client times out and repeats the same change, it waits for the backup that its first attempt started.
+    /// Otherwise every attempt would time out on a slow backup.
     async fn back_up_now(&self, store: String, change: &str) -> Result<Result<(), String>, ApiError> {
         let documents = &self.node.context.documents;
         documents.require_level(level::BACKUPS, "a backup")?;
@@ -123,7 +125,7 @@ impl Backups {
         }
     }
 
-    /// Why this node doesn't continue the cluster's backups, if it doesn't.
+    /// Returns the reason why this node doesn't continue the cluster's backups, or `None` if they haven't stopped.
     fn stopped(&self, documents: &Documents) -> Result<Option<String>, ApiError> {
         let queue = Queue::read(documents)?.unwrap_or_default();
         let interval_ms = self.node.own_store().map(|_| self.node.interval_ms());
@@ -163,7 +165,7 @@ impl Backups {
         Ok(url)
     }
 
-    /// Refuses to change a store in a second cluster, which would take it from the first.
+    /// Fails if this is a second cluster. By changing the store, it would take the store away from the first cluster.
     fn check_first_cluster(&self) -> Result<(), ApiError> {
         match self.node.services.gate.second_cluster() {
             Some(why) => Err(ApiError::new(ErrorCode::Disabled, why)),

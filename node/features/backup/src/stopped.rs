@@ -4,7 +4,8 @@ use quorate_fault::mutant;
 
 use crate::documents::{Queue, Schedule};
 
-/// Why a node doesn't continue the cluster's backups, if it doesn't. `interval_ms` is `None` if the node has no store.
+/// Returns the reason why a node doesn't continue the cluster's backups, or `None` if they haven't stopped.
+/// `interval_ms` is `None` if the node has no store.
 pub(crate) fn reason(queue: &Queue, schedule: Option<Schedule>, interval_ms: Option<i64>) -> Option<String> {
     if mutant!("backups_end_silently") {
         return None;

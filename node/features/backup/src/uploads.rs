@@ -23,8 +23,8 @@ use crate::{archive, background};
 
 const MAGIC: &[u8; 4] = b"QBUP";
 const VERSION: u8 = 1;
-/// The most uploads that run at once. A coordinator runs one at a time on a node, and the second is for the next
-/// coordinator.
+/// The maximum number of concurrent uploads. A coordinator runs only one upload per node. The second is for a new
+/// coordinator, while the upload of its predecessor is still running.
 const MAX_RUNNING: usize = 2;
 
 /// Asks a node to upload its replica of a group.
@@ -147,7 +147,7 @@ impl Uploads {
         let node = self.node.clone();
         let group = request.group;
         let config = node.context.config.clone();
-        // The store comes first, so that one that doesn't work causes no flushes.
+        // Open the store before pinning the state, so that a broken store causes no flushes.
         let mut writer = background::run(async move {
             let store = open_store(&config, &request.store, request.store_id).await?;
             Ok::<_, UploadError>(GroupWriter::begin(&store, group, request.previous, request.recheck).await?)

@@ -198,7 +198,7 @@ async fn store_at(node: &Node) -> Arc<Store> {
     store_of(&replica).unwrap()
 }
 
-/// Reads the notes of the newest backup, from replicas that are installed as the seeds of a restored cluster are.
+/// Reads the notes of the newest backup. The backup is installed in replicas in the same way as in a restore.
 async fn backed_up(url: &str) -> Vec<Note> {
     let store = BackupStore::open(&config().store, &url.parse().unwrap())
         .await
@@ -261,7 +261,8 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
     gate.assume_clocks_agree();
     let mut tasks = JoinSet::new();
     let nodes = Vec::from_iter(testbed.nodes.iter().map(|node| serve(node, &gate, &mut tasks)));
-    // The nodes of a testbed send no hellos, by which real ones compare their clocks and know each other to be up.
+    // Real nodes exchange hellos to compare clocks and to learn that their peers are up. The nodes of a testbed don't,
+    // so this task stands in for that.
     let peers = Vec::from_iter(testbed.nodes.iter().map(|node| node.peers.clone()));
     tasks.spawn(async move {
         loop {
@@ -275,7 +276,7 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
 
     let all = Vec::from_iter(0..200);
     let sent = Vec::from_iter((0..200).rev().map(note));
-    // Each group lacks a replica on one node. The request is stored only once, whichever node it is sent to again.
+    // Each group lacks a replica on one node. The same request is sent to every node, but is stored only once.
     for node in &nodes {
         node.notes.store(&caller(), &sent, 0, 0).await.unwrap();
         assert_eq!(scanned(node, None).await, all);

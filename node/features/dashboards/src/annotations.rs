@@ -74,7 +74,7 @@ fn add(
         None => 0,
     };
     let is_first = rows::find(stored, &marker(tenant)).is_none();
-    // One of these rows is the counter.
+    // These rows are one marker for each tenant, and the id counter.
     if is_first && rows::below(stored, ANNOTATION_IDS).len() > limits.tenants {
         return Err(limits.too_many_tenants("annotations"));
     }
@@ -133,7 +133,7 @@ fn update(
     put(tenant, (added_by, annotation), stored, limits, now_ms)
 }
 
-/// The rows that store an annotation, and that remove the earliest additions beyond the limits.
+/// Returns the rows that store an annotation, and that remove the earliest added annotations if a limit is exceeded.
 fn put(tenant: &str, value: Value, stored: &Rows, limits: Limits, now_ms: i64) -> Result<Vec<Row>, ApiError> {
     let (added_by, mut annotation) = value;
     let or = |time_ms: i64, default_ms: i64| if time_ms == 0 { default_ms } else { time_ms };

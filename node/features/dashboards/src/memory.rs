@@ -14,7 +14,8 @@ pub(crate) fn row_bytes(key: &[u8], value: &[u8]) -> usize {
     ROW_BYTES + key.len() + value.len()
 }
 
-/// The memory of each tenant that has any of these rows of the rules group.
+/// Returns how much memory each tenant's dashboards, versions and annotations take among the `stored` rows of the rules
+/// group.
 pub fn held_bytes<'a>(stored: impl IntoIterator<Item = (&'a Bytes, &'a Bytes)>) -> HashMap<&'a str, usize> {
     let mut held = HashMap::new();
     for (key, value) in stored {
@@ -25,7 +26,8 @@ pub fn held_bytes<'a>(stored: impl IntoIterator<Item = (&'a Bytes, &'a Bytes)>) 
     held
 }
 
-/// The memory of the `stored` rows that `changed` replaces or deletes, and that of the rows which it writes.
+/// Returns the memory of the `stored` rows that `changed` replaces or deletes, and the memory of the rows that
+/// `changed` writes.
 pub fn replaced_bytes(changed: &[Row], stored: &Rows) -> (usize, usize) {
     let stored: HashMap<&[u8], &[u8]> = stored.iter().map(|(key, value)| (&key[..], &value[..])).collect();
     let mut before_bytes = 0;

@@ -1,4 +1,5 @@
-//! Finds the alert that a request means: an active one of a rule, one that was sent from elsewhere, or a resolved one.
+//! Finds the alert that a request refers to. It may be an active alert of a rule, an alert that was sent to the
+//! Alertmanager API, or a resolved alert.
 
 use std::cmp::Reverse;
 
@@ -41,15 +42,16 @@ pub(super) struct Alert {
 #[derive(Clone)]
 pub(super) struct AlertLabels {
     pub(super) all: Labels,
-    /// The names of the labels that the alert's rule sets. A template may pass on the value from the series, or replace
-    /// it.
+    /// The names of the labels that the alert's rule sets. The rule's template may keep the series' value for such a
+    /// label, or replace it.
     of_rule: Vec<String>,
 }
 
 impl AlertLabels {
-    /// Rates how well a series fits the alert: first by how few of its labels the rule must have replaced, then by how
-    /// many it shares. Returns `None` if the series can't be the alert's. The alert may lack labels of the series, if
-    /// its comparison has `on` or `ignoring`.
+    /// Rates how well a series fits the alert. The best fit has the fewest labels that the rule must have replaced, and
+    /// then the most labels in common with the alert. Returns `None` if the alert can't have come from the series.
+    ///
+    /// The series may have labels that the alert lacks, because `on` or `ignoring` in a comparison drops labels.
     pub(super) fn fit(&self, series: &Labels) -> Option<(Reverse<usize>, usize)> {
         let mut replaced = 0;
         let mut shared = 0;
@@ -214,7 +216,7 @@ async fn received(request: &Request, ruler: &dyn RulerApi, sought: &Sought) -> R
     Ok(choices.collect())
 }
 
-/// The alerts in `ALERTS_FOR_STATE`, whose value is the time at which the alert became active.
+/// Finds past alerts in the metric `ALERTS_FOR_STATE`. Its value is the time at which an alert became active.
 async fn resolved(
     request: &Request,
     matchers: &[Matcher],

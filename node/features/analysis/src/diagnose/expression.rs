@@ -132,7 +132,7 @@ impl Quantity {
             && (self.counts() || !names.any(|name| meaning::measures_success(name.value())))
     }
 
-    /// Whether one of its selectors asks for this metric by its name.
+    /// Whether a selector of the quantity names `metric` with an equality matcher.
     pub(super) fn names(&self, metric: &str) -> bool {
         let mut matchers = self.expr.selectors().flat_map(|selector| &selector.matchers);
         matchers.any(|matcher| (matcher.name(), matcher.op(), matcher.value()) == (NAME, MatchOp::Eq, metric))
@@ -148,8 +148,8 @@ impl Quantity {
         ranges.map(millis).max().unwrap_or_default()
     }
 
-    /// Returns `labels`, which belong to one series of the quantity, together with the labels that its first selector
-    /// fixes.
+    /// Merges the `labels` of one series of the quantity with the labels that the quantity's first selector compares
+    /// with `=`.
     pub(super) fn fixed_labels(&self, labels: &Labels) -> Labels {
         let mut fixed = LabelsBuilder::from(&related::fixed_labels(&self.expr));
         for (name, value) in labels {
@@ -158,7 +158,8 @@ impl Quantity {
         fixed.build()
     }
 
-    /// The quantity with `labels` in all of its selectors. Only an evaluation shows whether that gives the same series.
+    /// Returns the quantity with matchers for `labels` added to all of its selectors. The result may be a different
+    /// series, so the caller has to evaluate it to find out.
     pub(super) fn narrowed(&self, labels: &Labels) -> Option<Quantity> {
         if self.expr.height() > MAX_NARROWED_HEIGHT || self.expr.value_type() != ValueType::Vector {
             return None;

@@ -21,8 +21,7 @@ pub(super) enum Basis {
     Presence,
 }
 
-/// How likely it is that a change is the one that was meant. Among several series or quantities, the greatest relevance
-/// wins.
+/// How likely it is that the user meant this change. Among several series or quantities, the greatest relevance wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Relevance {
     Distant,
@@ -148,9 +147,11 @@ impl Finder {
         })
     }
 
-    /// Returns the beginning of the series, if that is at the time. A count of failures may have begun a little
-    /// earlier. A change of the series' values that is `own_apart` points from the time takes precedence if it is
-    /// nearer.
+    /// Returns a finding for the beginning of the series, if it began at the diagnosed time. A series that counts
+    /// failures may have begun a little earlier.
+    ///
+    /// `own_apart` is the distance in points from that time to a change of the series' values. If that change is nearer
+    /// than the beginning, it takes precedence and this returns `None`.
     fn beginning(&self, course: &Course, own_apart: Option<usize>) -> Option<Finding> {
         let focus = self.focus;
         let at = self.nearest_edge(course, true)?;
@@ -179,7 +180,8 @@ impl Finder {
         Some(found)
     }
 
-    /// The end of the series, or a gap in it, if it is missing at the time and hasn't been so for long.
+    /// Returns a finding for the end of the series, or for a gap in it, if its samples stopped shortly before the
+    /// diagnosed time.
     fn end(&self, course: &Course) -> Option<Finding> {
         let focus = self.focus;
         let len = self.grid.len;
@@ -202,7 +204,8 @@ impl Finder {
         edges.min_by_key(|at| at.abs_diff(self.focus.anchor))
     }
 
-    /// The change at the point `at`, with 0 for the points in `part` at which the series is missing.
+    /// Returns a finding for the change at the point `at`. Within `part`, points at which the series is missing count
+    /// as 0.
     fn filled(&self, course: &Course, part: std::ops::Range<usize>, at: usize) -> Option<Finding> {
         let value = |(at, value): (usize, &f64)| match (course.exists[at], course.counts) {
             (true, true) => *value,

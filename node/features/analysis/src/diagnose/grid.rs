@@ -129,7 +129,8 @@ pub(super) fn usable(value: f64) -> f64 {
     }
 }
 
-/// The usual distance of samples: the median of a few, so that gaps don't count. Jitter is rounded away.
+/// Returns the usual interval between samples, rounded to remove jitter. It is the median of a few intervals, so that
+/// gaps don't affect it.
 pub(super) fn interval_ms(timestamps: &[i64]) -> Option<i64> {
     const TAKEN: usize = 9;
     let distances = timestamps.len().checked_sub(1).filter(|count| *count > 0)?;

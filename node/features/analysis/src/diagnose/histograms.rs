@@ -110,8 +110,7 @@ impl Families {
         }
     }
 
-    /// Records that reading stopped in the middle of the series with this name, so some of their buckets may be
-    /// missing.
+    /// Records that reading stopped partway through the metric `name`, so its histograms may lack some buckets.
     pub(super) fn cut_within(&mut self, name: &str) {
         if let Some(name) = name.strip_suffix("_bucket") {
             let cut = self

@@ -57,8 +57,8 @@ impl Focus {
 /// A change of a series.
 pub(super) struct Incident {
     pub(super) shift: Shift,
-    /// The points between an earlier change and a later, larger one. Outside this range, the series of those other
-    /// changes would correlate too.
+    /// The points after any earlier change and before any later, larger change. If points outside this range were
+    /// compared, series that belong to those other changes would correlate too.
     pub(super) calm: Range<usize>,
     /// The distance of the change from the time of the focus. It is 0 for a change that is still growing at that time.
     pub(super) distance: usize,
@@ -136,7 +136,7 @@ impl Incident {
         })
     }
 
-    /// A change after this one that is nearer to the time.
+    /// Returns a later change that is nearer to the diagnosed time, if the user more likely meant that change.
     fn next(&self, values: &[f64], focus: Focus) -> Option<Incident> {
         let Shift {
             during,
@@ -156,7 +156,8 @@ impl Incident {
         let is_slight = !is_over
             && next.shift.surprise < STRONG_SURPRISE
             && (next.shift.after - next.shift.before).abs() < (after - before).abs() / 4.0;
-        // In a series that wanders, some short past is always calm. So only a clearer change may cut the past off.
+        // Even a series that wanders is calm over some short stretch, so a later change can look clear against a short
+        // baseline. It replaces this change only if it is at least as certain.
         let is_meant = next.distance < self.distance
             && self.certainty() >= next.certainty()
             && next.shift.baseline >= MIN_HISTORY.max(focus.delay)

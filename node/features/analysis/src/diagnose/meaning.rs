@@ -72,7 +72,7 @@ const KINDS: [(Kind, &[&str]); 4] = [
         ],
     ),
 ];
-/// Words of the metrics of [`Kind::Errors`] that measure what goes well.
+/// Words in a name that show that a metric of [`Kind::Errors`] measures success, not failure.
 const GOOD_WORDS: [&str; 6] = ["up", "availability", "success", "successful", "health", "healthy"];
 const TIME_UNITS: [&str; 5] = ["seconds", "milliseconds", "ms", "microseconds", "nanoseconds"];
 /// Words of the labels that name a service.
@@ -149,7 +149,7 @@ pub(super) fn counts_failures(labels: &Labels) -> bool {
     kind(labels) == Kind::Errors && !measures_success(labels.get(NAME).unwrap_or_default())
 }
 
-/// Whether a metric of [`Kind::Errors`] measures what goes well.
+/// Whether a metric of [`Kind::Errors`] measures success, not failure.
 pub(super) fn measures_success(name: &str) -> bool {
     has_word(name, &GOOD_WORDS)
 }

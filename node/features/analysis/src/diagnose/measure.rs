@@ -25,8 +25,8 @@ pub(super) struct Measurer {
 }
 
 impl Measurer {
-    /// Whether a series is compared at all. The series generated for SLOs are not, because they only repeat what their
-    /// events show.
+    /// Whether a series is compared at all. The series generated for SLOs are not, because they only repeat the series
+    /// that they are computed from.
     pub(super) fn takes(series: &RawSeries) -> bool {
         let name = series.labels.get(NAME);
         !series.samples.is_empty()

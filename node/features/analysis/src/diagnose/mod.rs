@@ -57,7 +57,7 @@ use subject::{DEFAULT_INTERVAL_MS, SubjectQuery};
 
 /// The most series that one diagnosis compares.
 const MAX_SERIES: usize = 250_000;
-/// The most threads that compare them. More would only wait for the one that reads.
+/// The maximum number of threads that compare series. More would only wait for the single thread that reads.
 const MAX_THREADS: usize = 4;
 /// The longest `before` and `after`.
 const MAX_REACH_DAYS: i64 = 7;
@@ -403,7 +403,8 @@ async fn candidate_sets(tenant: &str, matches: Vec<String>) -> Result<Vec<Vec<Ma
     parsing::parse_matches(tenant, matches).await.map_err(invalid)
 }
 
-/// The grid for a bare time: 160 samples before it, but at least ten minutes, and a quarter of that after it.
+/// Returns the grid for a diagnosis without a subject. By default, it covers 160 sample intervals before `time_ms`, but
+/// at least ten minutes, and a quarter of that duration after `time_ms`.
 async fn grid_around(request: &Request, sets: &[Vec<Matcher>], time_ms: i64) -> Result<Grid, ApiError> {
     let intervals = request.intervals(sets, time_ms).await?;
     let interval_ms = intervals.map_or(DEFAULT_INTERVAL_MS, |intervals| intervals.short_ms);

@@ -17,7 +17,7 @@ use super::signal::Measure;
 
 /// The lines of the ranking are folded and pruned when there are this many.
 const MAX_UNFOLDED: usize = 4_096;
-/// The most lines that are kept in all, of one metric, of one service, and of one component.
+/// How many lines of the ranking are kept: in total, per metric, per service, and per component.
 const MAX_KEPT: [usize; 4] = [1_000, 200, 200, 50];
 /// A candidate is compared with this many of the best lines that it could be folded into.
 const MAX_TRIED: usize = 12;

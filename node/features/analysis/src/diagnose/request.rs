@@ -11,7 +11,7 @@ use quorate_series::Matcher;
 
 use super::grid;
 
-/// The longest that lines and spans are read.
+/// The timeout for reading lines and spans.
 const MAX_WAIT_FOR_RECORDS: Duration = Duration::from_secs(20);
 
 /// What the steps of one diagnosis share.
@@ -87,8 +87,8 @@ impl Request {
         Ok(None)
     }
 
-    /// The range around a time in Unix milliseconds: what the request says, or else these defaults. It ends now at the
-    /// latest.
+    /// Returns the range around `time_ms`, in Unix milliseconds. `before_ms` and `after_ms` are defaults, which the
+    /// request can override. The range doesn't extend past the present, except to include `time_ms`.
     pub(super) fn range_ms(&self, time_ms: i64, before_ms: i64, after_ms: i64) -> (i64, i64) {
         let end_ms = time_ms + self.after_ms.unwrap_or(after_ms);
         (

@@ -26,7 +26,8 @@ use super::unusable::{self, Unusable};
 const NEAR: [&str; 5] = ["instance", "pod", "service", "job", "namespace"];
 /// How many histograms a thread takes at a time. A canceled diagnosis stops at the end of such a batch.
 const FAMILIES_PER_TASK: usize = 256;
-/// Series that begin this close to the first of all samples, or end this close to the last, are not changes.
+/// The beginning or end of a series doesn't count as a change if it is this close to the beginning or end of all
+/// scanned data.
 const EDGE_MS: i64 = 30_000;
 /// A scan may read this many times the samples that a query may hold, because it holds only a few at a time.
 const SAMPLES_FACTOR: u64 = 4;
@@ -272,8 +273,8 @@ async fn compare_families(
     tasks.try_collect().await
 }
 
-/// Splits the sets into disjoint ones: the series with the first of the `near` labels, those with the second, and so on,
-/// and then all others.
+/// Splits the matcher sets into disjoint tiers. The first tier selects the series with the first `near` label, the
+/// second selects the remaining series with the second label, and so on. The last tier selects the rest.
 fn nearest_first(sets: &[Vec<Matcher>], near: &[(&str, &str)]) -> Vec<Vec<Matcher>> {
     let tiers = (0..=near.len()).map(|tier| {
         let nearer = near[..tier]

@@ -54,7 +54,7 @@ pub(super) struct Candidate {
     pub(super) score: f64,
     /// Whether the signal's onset coincides with that of the subject, or with the bare time.
     pub(super) is_timely: bool,
-    /// Whether the signal's change, unless it is noise, is one that a user should look at first.
+    /// Whether a user should look at this change first, provided that it is not noise.
     is_lead: bool,
 }
 
@@ -240,7 +240,8 @@ impl Scorer {
         let of_kind_and_size = match &self.subject {
             Some(subject) => {
                 let of_kind = match kind {
-                    // A latency is part of those of its callers, so they move in the same direction.
+                    // The latency of a service is part of the latency of its callers, so both move in the same
+                    // direction.
                     Kind::Latency if subject.kind == kind && correlation < 0.0 => 0.65,
                     _ if kind == subject.kind => 1.0,
                     // Traffic falls everywhere behind a component that is slow or fails.
@@ -265,8 +266,9 @@ impl Scorer {
     }
 }
 
-/// Returns the share of the subject's points that a signal has before the subject's change, times that share during the
-/// change. A young series is not penalized if it has twice the minimum history.
+/// Returns the share of the subject's points at which the signal also has a value. The share is computed separately
+/// before and during the subject's change, and the two are multiplied. A young series is not penalized if it has twice
+/// the minimum history.
 fn coverage(values: &[f64], subject: &[f64], during: Range<usize>) -> f64 {
     let share = |part: Range<usize>| {
         let pairs = values[part.clone()].iter().zip(&subject[part]);
@@ -309,8 +311,8 @@ fn kind_of(signal: &Signal, shift: &Shift) -> Kind {
 }
 
 impl Reference {
-    /// Whether a signal is another view of the series that the subject is computed from. A gap in that series is not,
-    /// because it explains why a rate falls.
+    /// Whether a signal is just another view of the series that the subject is computed from. A gap in that series
+    /// doesn't count as such a view, because it explains why a rate falls.
     pub(super) fn is_computed_from(&self, signal: &Signal) -> bool {
         signal.labels == self.fixed && (signal.measure != Measure::Presence || self.basis != Basis::Values)
     }

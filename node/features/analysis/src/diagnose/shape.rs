@@ -37,7 +37,8 @@ pub(super) struct Shift {
 }
 
 impl Shift {
-    /// Finds the largest shift near the point `anchor`. A shift that is `slack` points away counts a quarter.
+    /// Finds the largest shift near the point `anchor`. A shift that is `slack` points away gets a quarter of the
+    /// weight.
     pub(super) fn find(values: &[f64], anchor: usize, slack: usize) -> Option<Shift> {
         let level = median(&values[..anchor.min(values.len())]).or_else(|| median(values))?;
         let (peak, height) = peak(values, level, anchor, slack)?;
@@ -91,7 +92,8 @@ impl Shift {
         let [Some(first), Some(second), Some(last)] = means else {
             return false;
         };
-        // In each third, a straight line from the onset gains a third of its mean height.
+        // The growth from one third to the next, relative to the mean height of the middle third. A straight line from
+        // the onset has a gain of 2/3.
         let gain = |from: f64, to: f64| (to - from) / (second - self.before);
         third >= MIN_BASELINE && gain(first, second).min(gain(second, last)) > 1.0 / 6.0
     }
@@ -163,7 +165,7 @@ pub(super) fn nearness(distance: usize, slack: usize) -> f64 {
     1.0 / (1.0 + (distance as f64 / slack.max(1) as f64).powi(2))
 }
 
-/// How many of the next points belong to a change: as many as give the largest sum of their excesses.
+/// Returns how many of the next points belong to a change. It picks the count that maximizes the sum of their excesses.
 fn reach(excesses: impl Iterator<Item = f64>) -> usize {
     let mut sum = 0.0;
     let mut best = 0.0;
@@ -180,7 +182,8 @@ fn reach(excesses: impl Iterator<Item = f64>) -> usize {
     reach
 }
 
-/// The length of a baseline without the beginning of a gradual change in the direction of `difference`.
+/// Returns the length of `baseline` without its last points, if they already move in the direction of `difference`.
+/// Such points are the beginning of a gradual change.
 fn calm_len(baseline: &[f64], difference: f64) -> usize {
     let is_rising = |two: &&[f64]| (two[1] - two[0]) * difference > 0.0;
     let rising = baseline.windows(2).rev().take_while(is_rising).count();

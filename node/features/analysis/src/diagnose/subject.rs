@@ -242,7 +242,8 @@ fn skip_leading_zeros(counts: &mut MatrixSeries) {
     counts.values.drain(..zeros);
 }
 
-/// The series that fit the alert's labels best, or all without an alert, except those of the `unasked` metrics.
+/// Returns the series that fit the alert's labels best, or all series if there is no alert. Series of the `unasked`
+/// metrics are always left out.
 fn matching<'a>(
     all: &'a [MatrixSeries],
     alert: Option<&AlertLabels>,
@@ -258,7 +259,7 @@ fn matching<'a>(
         .collect()
 }
 
-/// Chooses the series that changed most among those whose change is most relevant.
+/// Chooses the series with the most relevant change. Among equally relevant changes, the largest wins.
 fn choose(
     matching: &[&MatrixSeries],
     is_alone: bool,

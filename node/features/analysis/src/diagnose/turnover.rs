@@ -19,13 +19,13 @@ const MORE_FAILURES: f64 = 3.0;
 #[derive(Default)]
 pub(super) struct Turnover {
     hasher: RandomState,
-    /// The metrics of services that have a new series.
+    /// The pairs of a service and a metric that have a new series.
     new_metrics: HashSet<u64>,
-    /// The metrics of services that have a series which has ended.
+    /// The pairs of a service and a metric in which a series has ended.
     ended_metrics: HashSet<u64>,
     /// The components that have a new series which doesn't count failures.
     new_components: HashSet<u64>,
-    /// For each metric of failures of a service, the highest mean rate of a series that is not new.
+    /// The highest mean rate among the series that are not new, for each pair of a service and a failure metric.
     failure_rates: HashMap<u64, f64>,
 }
 
@@ -80,8 +80,8 @@ impl Turnover {
         }
     }
 
-    /// Whether turnover explains a candidate: either its series replaces another one or was replaced, or a new instance
-    /// has brought its usual failures along.
+    /// Whether turnover explains a candidate. That is the case if its series replaces another series or was replaced,
+    /// or if it counts the failures of a new instance that fails no more than usual.
     pub(super) fn explains(&self, candidate: &Candidate) -> bool {
         let Candidate {
             signal,

@@ -1,4 +1,5 @@
-//! Series that change to or between values from which no statistic can be computed. They are named in a warning.
+//! Warns about series that change to or between unusable values, such as NaN or infinity. No statistic can be computed
+//! from these values.
 
 use quorate_series::{Labels, STALE_NAN_BITS, show_time_ms};
 use quorate_sorting::Order as _;
@@ -16,14 +17,15 @@ struct Example {
     value: f64,
 }
 
-/// Counts such series, and keeps those whose unusable values begin nearest to a time.
+/// Counts the series with unusable values, and keeps a few examples whose first such value is nearest to `time_ms`.
 pub(super) struct Unusable {
     time_ms: i64,
     count: usize,
     nearest: Vec<Example>,
 }
 
-/// The first sample that is unusable, unless the series is constant, as the quantiles of an idle summary are.
+/// Returns the first unusable sample. Returns `None` for a constant series, such as a quantile of an idle summary,
+/// which is always NaN.
 pub(super) fn first(times_ms: &[i64], values: &[f64]) -> Option<(i64, f64)> {
     let samples = times_ms.iter().copied().zip(values.iter().copied());
     let mut samples = samples.filter(|(_, value)| value.to_bits() != STALE_NAN_BITS);

@@ -42,8 +42,8 @@ pub(super) async fn all_of_host(
     Ok(Some(lines.passing(&filter).query(&all_streams)))
 }
 
-/// Returns the query for the streams that meet `conditions`, without the lines whose metadata names another host than
-/// the series does. Returns `None` if no line is left.
+/// Returns the query for the streams that meet `conditions`. It leaves out lines whose metadata names a host other than
+/// the series' host. Returns `None` if no line is left.
 pub(super) async fn without_other_hosts(
     lines: &Lines<'_>,
     labels: &Labels,

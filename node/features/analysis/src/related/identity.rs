@@ -15,7 +15,8 @@ pub(super) struct Aspect {
     pub(super) resource_attributes: &'static [&'static str],
 }
 
-// Without `honor_labels`, the object of an exporter has the labels `exported_*`, and the others are the exporter's own.
+// Without `honor_labels`, the labels `exported_*` describe the object that an exporter reports on, and the plain labels
+// describe the exporter itself.
 const POD: Aspect = Aspect {
     series_labels: &["exported_pod", "pod", "k8s_pod_name", "pod_name"],
     stream_labels: &["pod", "k8s_pod_name", "kubernetes_pod_name"],
@@ -119,7 +120,8 @@ const ENVIRONMENT: Aspect = Aspect {
 
 /// The scopes within which the name of a host is unique.
 pub(super) const SCOPES_OF_HOST: &[&Aspect] = &[&CLUSTER, &ENVIRONMENT];
-/// The scopes within which the name of a pod or a workload is unique. They also select the lines of a total.
+/// The scopes within which the name of a pod or a workload is unique. They also select the lines for a series that is a
+/// total, such as the sum over a namespace.
 pub(super) const SCOPES: &[&Aspect] = &[&NAMESPACE, &CLUSTER, &ENVIRONMENT];
 
 /// What a series may be about, and how its lines and spans are recognized.
@@ -174,10 +176,10 @@ const EXPORTERS_OF_HOSTS: [&str; 4] = ["node", "node-exporter", "node_exporter",
 /// The usual names of the jobs whose series name the object that they describe.
 const EXPORTERS_OF_OBJECTS: [&str; 3] = ["cadvisor", "kube-state-metrics", "blackbox"];
 
-/// The least number of digits in the time with which a CronJob ends the names of its Jobs.
+/// A CronJob appends a timestamp to the names of its Jobs. This is the minimum number of its digits.
 const MIN_DIGITS_OF_JOB_TIME: usize = 8;
 
-/// The labels of a series without those that only describe the exporter or the collector that has reported it.
+/// Returns the labels of a series, except those that only describe the exporter or collector that reported it.
 pub(super) fn of_subject(labels: &Labels) -> Labels {
     let mut kept = LabelsBuilder::from(labels);
     // Prometheus 3 may keep the dots in the names of OpenTelemetry's attributes.
@@ -198,7 +200,8 @@ pub(super) fn of_subject(labels: &Labels) -> Labels {
     if is_pod_of_exporter {
         kept.del("pod").del("container");
     }
-    // The pod of an ingress controller is in `namespace`, while `exported_namespace` is that of an Ingress.
+    // For an ingress controller, `namespace` is the namespace of the controller's pod, while `exported_namespace` is
+    // the namespace of an Ingress.
     let names_other_object = labels.get("exported_pod").is_some() || !WORKLOAD.values_in(labels).is_empty();
     let is_of_ingress = labels.get("ingress").is_some() && !names_other_object;
     let is_of_controller_pod = is_of_ingress && pod.is_some() && !is_pod_of_exporter;

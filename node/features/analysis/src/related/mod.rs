@@ -177,8 +177,8 @@ impl Relater {
     }
 }
 
-/// Returns the `nodename` of the machine of a series, given the series `node_uname_info` that have its address. Returns
-/// `None` if several machines have that address, because they can't be distinguished.
+/// Returns the `nodename` of the machine that a series comes from. `reports` are the `node_uname_info` series with the
+/// same address. Returns `None` if several machines have that address, because they can't be distinguished.
 fn only_host_name<'a>(labels: &Labels, mut reports: Vec<&'a Labels>) -> Option<&'a str> {
     reports.retain(|report| !identity::are_in_different_scopes(labels, report));
     let has_same_port = |report: &&Labels| report.get("instance") == labels.get("instance");

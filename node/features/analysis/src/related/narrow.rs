@@ -18,7 +18,8 @@ pub(super) struct Narrowing<'a, S> {
     signal: &'a S,
     labels: &'a Labels,
     pub(super) conditions: Vec<Condition>,
-    /// Why the series' host may have records although it wasn't among the listed hosts.
+    /// The error message to use if the list of hosts was incomplete and lacked the series' host, which may still have
+    /// records.
     unlisted_host: Option<String>,
 }
 
@@ -32,8 +33,8 @@ impl<'a, S: Signal> Narrowing<'a, S> {
         }
     }
 
-    /// Adds the conditions of the first identity that has records, and returns the aspect that names it. Fails if no
-    /// identity has records and the list of hosts was incomplete, because there may then be some.
+    /// Adds the conditions of the first identity that has records, and returns the aspect that names it. If no identity
+    /// has records but the list of hosts was incomplete, this fails, because records may have been missed.
     pub(super) async fn identify(&mut self) -> Result<Option<&'static Aspect>, ApiError> {
         for identity in &IDENTITIES {
             if *identity.name == HOST && is_of_kubernetes_object(self.labels) {
@@ -75,7 +76,8 @@ impl<'a, S: Signal> Narrowing<'a, S> {
         if scope.values_in(self.labels).is_empty() {
             return Ok(false);
         }
-        // A label that only may be a host's name counts as one if any record has that host.
+        // A label such as `instance` may or may not hold a host name. It counts as one only if some record has that
+        // host.
         let is_doubtful = *scope == HOST && stated_host_name(self.labels).is_none();
         if is_doubtful && !Narrowing::new(self.signal, self.labels).add_aspect(scope).await? {
             return Ok(false);

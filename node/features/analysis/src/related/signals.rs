@@ -104,7 +104,7 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// The query for those of the lines whose streams meet all conditions.
+    /// Returns the query for these lines, restricted to the streams that meet all conditions.
     pub(super) fn query(&self, conditions: &[Condition]) -> String {
         Lines::selector(conditions) + &self.stages
     }
@@ -157,7 +157,7 @@ impl Signal for Lines<'_> {
     }
 }
 
-/// The labels of series that name an operation, and the fields of TraceQL for them. All others are attributes of the resource.
+/// The series labels that name an operation, each with its TraceQL field. All other labels map to resource attributes.
 pub(super) const OPERATIONS: [(&str, &str); 2] = [("span_name", "name"), ("http_route", "span.http.route")];
 
 pub(super) struct Spans<'a> {

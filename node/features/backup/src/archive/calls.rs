@@ -135,7 +135,7 @@ impl Calls<'_> {
         join_all(runs).await.into_iter().collect()
     }
 
-    /// Compares the first keys of the other nodes with the one that has wrapped `header`.
+    /// Checks whether the first key in each other node's key file is the key that wrapped `header`.
     pub(crate) async fn compare_keys(&self, header: Vec<u8>) -> FirstKeys {
         let others = self.node.context.peers.others();
         let unwrapped = self.run_on_all(&others, META_GROUP, Work::Unwrap(header), CALL_TIMEOUT);

@@ -84,8 +84,8 @@ impl Known {
         if mutant!("document_decides_archive") {
             return Ok(Known::Listed(Vec::new()));
         }
-        // Missing the items of a group that doesn't respond loses nothing, because the backup names everything that a
-        // group uploads.
+        // If a group doesn't respond, its items are missing here. No data is lost by that, because the backup names
+        // everything that a group uploads.
         let items = calls.listing().await?.items;
         Ok(Known::Listed(items.into_iter().take(ITEMS_SOUGHT).collect()))
     }
@@ -141,8 +141,10 @@ async fn find_source(
 }
 
 /// Refuses the cluster's own store if it doesn't have the archive, before anything is written there (ARC-7). `own` is
-/// `None` if the location is empty. A store that an administrator has accepted may be an older copy, so this returns
-/// another store from which to fetch what it lacks.
+/// `None` if the location is empty.
+///
+/// A store that an administrator has accepted may be an older copy. In that case, this returns another store with the
+/// archive, if there is one, from which the missing objects can be fetched.
 pub(crate) async fn check_own(
     config: &Config,
     (url, own): (&StoreUrl, Option<&BackupStore>),

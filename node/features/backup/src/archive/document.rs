@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::documents::Document;
 
-/// The most lost items that are remembered. Backups find the others once these are repaired or discarded.
+/// The maximum number of lost items that are recorded. Backups find any further ones after the recorded items have been
+/// repaired or discarded.
 pub(super) const MAX_LOST: usize = 1_000;
 pub(super) const MAX_PROBLEM_CHARS: usize = 200;
-/// No backup has an earlier name.
+/// A backup id that sorts before the id of every real backup.
 const BEFORE_ALL_BACKUPS: BackupId = BackupId(0);
 
 /// An item of which a backup has found an object missing or damaged.
@@ -34,7 +35,7 @@ pub(crate) struct ArchiveState {
     pub(crate) store: String,
     /// The id of that store, which its copies share.
     pub(crate) store_id: u128,
-    /// The backup from which on all backups name every item. `None` if there are no items.
+    /// This backup and all later ones name every item. `None` if there are no items.
     pub(crate) named_by: Option<BackupId>,
     pub(crate) lost: Vec<Lost>,
     /// The store's key, wrapped by `store.key_file`. It is kept here because the store's two headers are its oldest
@@ -58,8 +59,8 @@ impl ArchiveState {
         }
     }
 
-    /// Whether a store with this URL and this newest backup is the very store that has the archive, and not a copy of
-    /// it. The URL alone doesn't show that, because it doesn't include the server of a bucket.
+    /// Whether the store at `url`, whose newest backup is `newest`, is the original store of the archive and not a
+    /// copy. The URL alone doesn't show that, because a bucket's URL doesn't include the server.
     pub(crate) fn is_in(&self, url: &str, newest: Option<BackupId>) -> bool {
         self.store == url && Some(newest.unwrap_or(BEFORE_ALL_BACKUPS)) >= self.named_by
     }

@@ -41,12 +41,12 @@ pub(super) enum Entry {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Work {
-    /// Uploads the next item that is due, from a state that has the opening entry.
+    /// Uploads the next item that is due. The replica's state must include the opening entry, whose index is `opened`.
     Prepare {
         opened: u64,
         after: Option<i64>,
-        /// The URL and the id of the coordinator's store. They are sent because the nodes differ in `store.url` during
-        /// a move.
+        /// The URL and the id of the coordinator's store. They are sent because nodes have different values of
+        /// `store.url` while the store is being moved.
         store: (String, u128),
     },
     Digest(Draft),

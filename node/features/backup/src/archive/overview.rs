@@ -27,7 +27,7 @@ const CONCURRENT_CHECKS: usize = 8;
 pub struct SignalUsage {
     /// `samples`, `spans` or `lines`.
     pub signal: &'static str,
-    /// The limit that is its local retention.
+    /// The limit that sets the signal's local retention.
     pub limit: &'static Limit,
     /// The value of that limit, in milliseconds.
     pub local_retention_ms: u64,
@@ -81,7 +81,7 @@ pub(crate) async fn cluster_usage(calls: Calls<'_>) -> Result<Vec<SignalUsage>, 
     };
     let replies = join_all(calls.node.archivable_groups()?.into_iter().map(ask)).await;
     let (mut usages, shares_items): (Vec<_>, Vec<bool>) = replies.into_iter().unzip();
-    // The parts of a split shard share its items, and each counts once.
+    // The children of a split shard share their parent's items, so count each item only once.
     if shares_items.contains(&true) {
         let listed = join_all(usages.iter().map(|(group, _)| calls.items(*group))).await;
         let mut counted = HashSet::new();

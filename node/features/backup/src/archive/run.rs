@@ -20,8 +20,8 @@ use super::message::{Entry, Reply, Work};
 use crate::documents::{Document as _, Queue};
 use crate::{background, outage};
 
-/// The minimum time during which a backup starts archiving more items. A scheduled backup does so for half its
-/// interval.
+/// For how long a backup keeps starting to archive more items. A scheduled backup uses half its interval instead, if
+/// that is longer.
 const MIN_BUDGET: Duration = Duration::from_secs(60);
 /// The timeout for preparing an item, which takes a compaction and an upload. After this time, the node's disk probably
 /// hangs.
@@ -162,7 +162,7 @@ impl<'a> Archiving<'a> {
         }
     }
 
-    /// Whether a client's change waits for the next backup.
+    /// Whether a client is waiting for the next backup, which has to precede the client's change.
     fn is_change_waiting(&self) -> bool {
         let queue = Queue::read(&self.calls.node.context.documents.local())
             .ok()
@@ -175,9 +175,9 @@ impl<'a> Archiving<'a> {
         })
     }
 
-    /// Makes every other node with a replica read an item from its own store, because each drops its local copy once
-    /// the item is listed (ARC-9). A node that is down doesn't hold up archiving, as long as two nodes show that the
-    /// store is shared.
+    /// Makes every other node with a replica read the item from its own `store.url`, because each node drops its local
+    /// copy once the item is listed (ARC-9). A node that is down doesn't hold up archiving, as long as two nodes show
+    /// that the store is shared.
     async fn read_on_others(
         &self,
         (uploader, group): (u64, GroupId),
@@ -258,8 +258,8 @@ impl<'a> Archiving<'a> {
         verdict
     }
 
-    /// Makes the entries of a backup name every item, with those that were prepared, and checks their objects. What `store`
-    /// lacks is copied from `source`.
+    /// Updates the backup's `entries` so that they name every item, including the newly prepared ones, and checks the
+    /// items' objects. Objects that `store` lacks are copied from `source`.
     pub(crate) async fn name_items(
         &self,
         (store, source): (&BackupStore, Option<&BackupStore>),

@@ -19,8 +19,8 @@ use super::survey::{Placement, ReplicaSurvey, Survey};
 use crate::documents::{Document as _, Seeds};
 use crate::restore::{HOLD_MS, source_of};
 
-/// How many replica ids a recovery skips. The lost nodes may know of ids that the survivors don't, but of fewer than
-/// this many.
+/// How many replica ids a recovery skips. The lost nodes may have assigned ids that the survivors don't know of, but
+/// never this many.
 const SKIPPED_REPLICA_IDS: ReplicaId = 1_000_000;
 
 /// Why there is no plan.
@@ -90,7 +90,7 @@ pub(super) struct Assessment<'a> {
 }
 
 /// Returns the replica with the newest log, and whether the survivors are a majority of the voters in that log. Returns
-/// `None` if the survivors can't elect a leader and have received nothing.
+/// `None` if no survivor has a log, or if they lack a majority and have never received an entry.
 fn newest(surveys: &[Survey], group: GroupId) -> Option<(Held<'_>, bool)> {
     let held = surveys.iter().flat_map(|of| {
         of.replicas.iter().map(|survey| Held {
@@ -99,7 +99,8 @@ fn newest(surveys: &[Survey], group: GroupId) -> Option<(Held<'_>, bool)> {
         })
     });
     let held: Vec<Held> = held.filter(|held| held.survey.group == group).collect();
-    // Raft elects by the same order: this log has all that any survivor knows to be committed.
+    // Raft compares logs in the same way in an election, so this log has every entry that any survivor knows to be
+    // committed.
     let best = *held
         .iter()
         .filter(|held| held.survey.last.is_some())
@@ -281,8 +282,8 @@ impl<'a> Assessment<'a> {
         })
     }
 
-    /// The new placement of the groups without a majority, and the next replica id after it. Their other surviving replicas
-    /// aren't used again, because their logs may contradict the chosen one.
+    /// Returns the new placement of the groups without a majority, and the next unused replica id. Each group keeps
+    /// only its chosen replica, because the logs of its other surviving replicas may contradict the chosen log.
     fn revivals(
         &self,
         survivors: &BTreeSet<u64>,
@@ -315,7 +316,8 @@ impl<'a> Assessment<'a> {
             groups.insert(*group, Revival::Founded(nodes.iter().map(&mut allot).collect()));
         }
         for &Held { node, survey } in self.stuck.values().flatten() {
-            // Every node has a replica of the meta group. The planner adds those of the other groups.
+            // Every node needs a replica of the meta group, so these are added here. The planner adds the replicas of
+            // other groups later.
             let others = survivors
                 .iter()
                 .filter(|other| **other != node && survey.group == META_GROUP);

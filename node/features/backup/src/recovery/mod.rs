@@ -1,8 +1,9 @@
 //! Revives a cluster from its survivors, after groups have lost their majority.
 //!
-//! A client collects a survey from each survivor, has one of them make the plan, and gives that to each. A node stores the
-//! plan and restarts. Before it opens any group, it takes the cluster's new origin, and makes the replicas that the plan has
-//! chosen the only voters of their groups. Groups that have kept their majority only lose the lost replicas.
+//! A client collects a survey from each survivor, asks one survivor to make the plan, and sends the plan to all of
+//! them. Each node stores the plan and restarts. Before it opens any group, it adopts the cluster's new origin, and
+//! makes each replica that the plan has chosen the only voter of its group. Groups that have kept their majority only
+//! drop the replicas of the lost nodes.
 
 mod assessment;
 mod pending;

@@ -62,8 +62,8 @@ impl Recovery {
             .ok_or_else(|| internal("this node belongs to no cluster"))
     }
 
-    /// Whether a node is reachable and has data. An empty node may wait for ever to be admitted, so it is allowed among
-    /// the lost nodes.
+    /// Whether a node is reachable and has data. A reachable node without data may be listed as lost, because it could
+    /// wait forever to be admitted.
     fn runs_with_data(&self, node: u64) -> bool {
         self.peers.reachable(node) && !self.peers.is_empty(node)
     }

@@ -19,7 +19,8 @@ use super::{Download, HOLD_MS, RestoreError};
 use crate::background;
 use crate::documents::{Document as _, Held, Progress, Queue, Quiet, Seeds};
 
-/// How much of a backup may have expired without a warning. This much of any recent backup is past the retention.
+/// A restore doesn't warn if at most this much of the backup's time range has expired. Even a recent backup has that
+/// much data past the retention.
 const UNREMARKABLE_MS: i64 = 2 * 3_600_000;
 
 /// A backup whose objects exist, and that this version can restore.
@@ -140,8 +141,8 @@ impl Restore {
         self.local_bytes.of_shards * children + self.local_bytes.of_others
     }
 
-    /// Installs the first state of the meta group in this node's empty replica. `new` has the nodes, the meta group and
-    /// the shards of the new cluster, whose id and origin are `founding`. It blocks.
+    /// Installs the first state of the meta group in this node's empty replica. This call blocks. `new` has the nodes,
+    /// the meta group and the shards of the new cluster, and `founding` is its cluster id and origin.
     pub fn seed_meta(
         self,
         new: Cluster,

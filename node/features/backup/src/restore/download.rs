@@ -31,12 +31,13 @@ pub struct Download<'a> {
     pub progress: &'a dyn Fn(f64),
 }
 
-/// What a seed needs of one section.
+/// The part of one section that a seed still has to download.
 struct SectionDownload<'a> {
     prefix: &'a [u8],
-    /// Stands for the rows that are staged or replaced.
+    /// A frame that takes the place of the rows that are not downloaded, because they are already staged or were
+    /// replaced.
     skip_frame: Option<Bytes>,
-    /// The objects with the other rows, and how many rows of the first are staged.
+    /// The objects with the remaining rows. The first `skipped_rows` rows of the first object are already staged.
     objects: &'a [ObjectRef],
     skipped_rows: usize,
 }

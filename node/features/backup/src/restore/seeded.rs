@@ -77,8 +77,8 @@ impl Seeder {
         let Some(seeds) = seeds.filter(|seeds| seeds.groups.contains_key(&replica.group)) else {
             return Ok(());
         };
-        // Nodes that haven't restarted still know the series of the lost shard by ids that the new shard assigns to
-        // other series.
+        // Wait until this node has restarted with the recovery plan. Until then, it knows the series of the lost shard
+        // by ids that the new shard assigns to other series.
         if self.founding != seeds.founding && !is_recovered_from(&self.founding, &seeds.founding) {
             return Err(io::Error::other(
                 "it waits for this node to apply the plan of `quorate cluster recover`",

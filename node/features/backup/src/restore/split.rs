@@ -21,8 +21,8 @@ pub enum AskedShards {
     /// The number comes from a file or the environment. Such settings are written for new clusters too, so a number
     /// that doesn't fit must not keep a lost cluster from being restored.
     Configured(u32),
-    /// The number comes from `--shards`. A higher number than the backup's is either used or refused. A lower one
-    /// requests no split, and release 0.6.0 accepts it.
+    /// The number comes from `--shards`. If it is higher than the backup's, the shards are split or the restore fails.
+    /// A lower number is ignored and not refused, because release 0.6.0 accepts it.
     Flag(u32),
 }
 
@@ -91,8 +91,8 @@ impl<'a> ChildShard<'a> {
         is_split.then_some(ChildShard { ring, shard, parents })
     }
 
-    /// Whether this child takes the data that the ring assigns to `owner`. If the parent holds data from the slots of
-    /// another parent, the child with the parent's number keeps it, so that a split loses nothing.
+    /// Whether this child takes the data that the ring assigns to `owner`. If `owner` is a child of a different parent,
+    /// the data goes to the child that has the parent's number, so that a split loses nothing.
     fn takes(&self, owner: GroupId) -> bool {
         let parent = parent_of(self.shard, self.parents);
         let is_sibling = parent_of(owner, self.parents) == parent;

@@ -241,14 +241,14 @@ impl Backend {
             }
         };
         match self.request(("write", path), put).await {
-            // The bucket has checked its policy before the condition.
+            // The object exists. The bucket has checked its retention policy before the write's condition.
             Err(StoreError::Immutable { .. }) => Ok(false),
             written => written?.ok_or_else(|| StoreError::Unconditional(self.url().into())),
         }
     }
 
-    /// Gives a new file of a directory, and its folder, the owner of the file `like`. Otherwise the nodes couldn't use what
-    /// an administrator has written with sudo.
+    /// In a directory store, gives the file at `path` and its folder the same owner as the file `like`. Otherwise the
+    /// nodes couldn't use files that an administrator has written with sudo.
     pub(crate) async fn match_owner(&self, path: &str, like: &str) {
         let Some(directory) = &self.directory else { return };
         let file = directory.join(path);
@@ -354,7 +354,7 @@ fn is_transient(status: StatusCode) -> bool {
     matches!(status.as_u16(), 408 | 429 | 500 | 502 | 503 | 504)
 }
 
-/// The entries whose names may be those of groups, objects, backups or versions.
+/// Lists the entries of a folder whose names could belong to a group, an object, a backup or a version.
 fn own_entries(folder: &std::path::Path) -> io::Result<Vec<(String, Metadata)>> {
     fn unless_gone<T>(found: io::Result<T>) -> io::Result<Option<T>> {
         match found {

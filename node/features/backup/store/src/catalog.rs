@@ -66,7 +66,8 @@ impl Contents {
         )
     }
 
-    /// The backups that thinning considers, the oldest first. A damaged one replaces no other, and may yet be repaired.
+    /// Returns the backups that thinning considers, the oldest first. Damaged backups are left out: they can't replace
+    /// another backup, and they may still be repaired.
     pub(crate) fn readable(&self) -> impl Iterator<Item = &Manifest> {
         let manifests = self.manifests.values().flatten();
         manifests.filter(|manifest| !self.marks(manifest.id).is_deleted)
@@ -117,8 +118,8 @@ impl BackupStore {
         Ok(contents)
     }
 
-    /// Reads the catalog, and the manifests that `contents` lacks. Returns the catalog's version, and the catalog as it is
-    /// stored unless it is damaged.
+    /// Reads the catalog, and the manifests that `contents` lacks. Returns the catalog's version number and the stored
+    /// catalog, which is `None` if it is damaged.
     async fn refresh(&self, contents: &mut Contents) -> Result<(u64, Option<Catalog>), StoreError> {
         // The catalog comes first, so every backup that it knows is listed unless it is gone.
         let version = self.read_version::<Catalog>(CATALOG).await?;

@@ -70,8 +70,8 @@ impl BackupStore {
         }))
     }
 
-    /// Deletes the objects that no backup named at the last pass or names at this one. Only the owner may call this,
-    /// and never during an upload. It deletes nothing unless it can read every manifest and index.
+    /// Deletes the objects that were unused at the last pass and are still unused. Only the store's owner may call
+    /// this, and never during an upload. It deletes nothing unless it can read every manifest and index.
     pub async fn collect(&self, pass: Pass) -> Result<Collected, StoreError> {
         let Pass {
             elapsed_ms,

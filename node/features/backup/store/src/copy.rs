@@ -75,9 +75,9 @@ impl BackupStore {
         Ok(object.bytes)
     }
 
-    /// Copies everything readable of `backups`, which need `objects`, to a [copy](Self::open_copy) (ARC-11). Only what
-    /// the copy lacks is sent, and only after it was checked. `recheck` chooses the objects that are read in the copy,
-    /// to find damaged ones.
+    /// Copies `backups` and their `objects` to a [copy](Self::open_copy), skipping whatever can't be read (ARC-11).
+    /// Only objects that the copy lacks are sent, and each is checked first. `recheck` selects the objects that are
+    /// read back from the copy to find damage.
     pub async fn copy_to(
         &self,
         target: &mut BackupStore,
@@ -85,7 +85,8 @@ impl BackupStore {
         recheck: Recheck,
         progress: impl FnMut(CopyProgress),
     ) -> Result<Copied, StoreError> {
-        // If a cluster owns the target, its nodes may lack the key that is first on this machine.
+        // If a cluster owns the target, leave its key alone. That cluster's nodes may lack the first key of this
+        // machine's key file.
         let change = if target.has_owner().await? {
             KeyChange::None
         } else {
@@ -103,8 +104,8 @@ impl BackupStore {
         let lacking = target.lacking(objects, recheck).await?;
         let mut copied = self.copy_objects(target, lacking, progress).await?;
         copied.backups = manifests.keys().copied().collect();
-        // The marks are copied first. If an earlier copy of a manifest was deleted in the target, its owner would
-        // otherwise delete the new one at once.
+        // Copy the marks before the manifests. The target's catalog may still mark a backup as deleted, and the
+        // target's owner would then delete the new copy of its manifest at once.
         self.copy_marks(target, &copied.backups).await?;
         for (id, manifest) in manifests {
             // The target may be immutable.

@@ -133,7 +133,8 @@ pub enum StoreError {
     /// The store is encrypted, and no key was given.
     #[error("{0} is encrypted; give its key with store.key_file or --store-key-file")]
     NeedsKey(String),
-    /// A key was given, and the store needs none. Whoever could write to it may have replaced it.
+    /// A key was given, but the store is not encrypted. Somebody with write access may have replaced the encrypted
+    /// store.
     #[error(
         "{0} is not encrypted, and a key file was given; leave the key out if that is expected. To encrypt backups, \
          use an empty store"

@@ -118,7 +118,8 @@ impl BackupStore {
         let mut ids = self.backups().await?;
         if let Choice::Before(until_ms) = choice {
             let contents = self.contents().await?;
-            // A backup made while the clock was behind may really have been made after that time.
+            // Skip misdated backups. A backup that was made while the clock was behind may really be later than
+            // `until_ms`.
             let (considered, candidates) = contents.candidates();
             let now_ms = candidates
                 .last()
@@ -133,8 +134,8 @@ impl BackupStore {
                 Choice::Before(until_ms) => until_ms,
                 Choice::Newest | Choice::Named(_) => i64::MAX,
             };
-            // A name is later than its backup if a clock was ahead, so the name is used only if the manifest can't
-            // decide.
+            // If a clock was ahead, a backup's name can be later than the backup itself. So the name is compared only
+            // if the manifest is damaged.
             match self.manifest(id).await {
                 Ok(manifest) if manifest.finished_ms > until_ms => {}
                 Err(error) if error.is_damage() && id.0 > until_ms => {}
@@ -202,14 +203,15 @@ impl BackupStore {
         if backup.state.is_held() {
             return Err(StoreError::Held(id.to_string()));
         }
-        // The newest backup stays: the cluster reports it as such, and the name of the next one must be higher.
+        // The newest backup can't be deleted. The cluster reports it as the newest, and the next backup must get a
+        // later name.
         if contents.readable().last().is_some_and(|newest| newest.id == id) {
             return Err(StoreError::Newest(id.to_string()));
         }
         Ok(backup)
     }
 
-    /// What [`delete`](Self::delete) would delete, or its refusal.
+    /// Returns the backups that [`delete`](Self::delete) would delete, or the error with which it would refuse.
     pub async fn plan_deletion(&self, ids: &[BackupId]) -> Result<Vec<Listed>, StoreError> {
         let contents = self.contents().await?;
         ids.iter().map(|id| self.deletable(&contents, *id)).collect()
@@ -224,7 +226,8 @@ impl BackupStore {
         self.freeing(unwritten.clone())
             .change_catalog(|contents| {
                 for &id in ids {
-                    // The owner may have removed what the first attempt has marked.
+                    // On a retry, the store's owner may already have removed a backup that the first attempt marked as
+                    // deleted.
                     if !is_repeated || contents.manifests.contains_key(&id) {
                         self.deletable(contents, id)?;
                         contents.marks_mut(id).is_deleted = true;
@@ -237,7 +240,8 @@ impl BackupStore {
         let removed = self.remove_manifests(ids).await?;
         let immutable: Vec<BackupId> = ids.iter().copied().filter(|id| !removed.contains(id)).collect();
         match unwritten.refusal(CATALOG) {
-            // Without its mark in the catalog, nobody would delete a backup once it is mutable.
+            // The full store has refused the catalog. Without a mark there, nobody would delete an immutable backup
+            // once it becomes mutable.
             Some(refusal) if !immutable.is_empty() => Err(refusal),
             _ => Ok(immutable),
         }
@@ -274,8 +278,8 @@ impl BackupStore {
             .collect())
     }
 
-    /// Thins the backups that aren't kept, and removes those whose grace period is over. Only the owner may call it.
-    /// `elapsed` is time on a monotonic clock that no earlier call has counted.
+    /// Thins the backups that aren't kept, and removes those whose grace period is over. Only the owner may call this.
+    /// `elapsed` is the monotonic time that has passed and that no earlier call has counted.
     pub async fn thin_out(
         &self,
         config: &BackupConfig,

@@ -272,8 +272,9 @@ impl Manifest {
     /// Whether this backup belongs to the history of `earlier`, and so has everything that the cluster hasn't deleted
     /// since.
     ///
-    /// A restore, a recovery and a new cluster each have a new origin. Clusters that predate origins, and disks that
-    /// were rolled back to a snapshot, are detected by the log of the first group, which grows with every backup.
+    /// A restore, a recovery and a new cluster each have a new origin. That doesn't cover old clusters without an
+    /// origin, or disks that were rolled back to a snapshot. These are detected by the log index of the first group,
+    /// which grows with every backup.
     pub(crate) fn continues(&self, earlier: &Manifest) -> bool {
         let position = |manifest: &Manifest| manifest.groups.first().map(|entry| entry.log_index);
         self.cluster == earlier.cluster && position(self) >= position(earlier)

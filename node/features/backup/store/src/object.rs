@@ -12,12 +12,12 @@ const MAGIC: &[u8; 4] = b"QBO\x01";
 pub(crate) const FIRST_FRAME_AT: usize = MAGIC.len() + size_of::<Salt>();
 /// The size at which a new frame begins. A query of the archive reads whole frames.
 const FRAME_BYTES: usize = 64 << 10;
-/// The last row of a snapshot's chunk begins a new frame if the current one has this many bytes. A small chunk, in
-/// which a store of records sends its index, can therefore be read alone.
+/// The last row of a snapshot chunk begins a new frame if the current frame has at least this many bytes. A record
+/// store sends its index as a small chunk, which can then be read on its own.
 const MIN_FRAME_BYTES: usize = 4 << 10;
 /// The size at which an object is full. An object is written with one request, so that the write can be conditional and
-/// leaves no parts behind. It is small because syncs of the log wait for it on a disk that the store shares with the
-/// node.
+/// leaves no parts behind. Objects are small because, if the store shares the node's disk, syncs of the Raft log wait
+/// while one is written.
 const FULL_BYTES: usize = 4 << 20;
 /// The most bytes of rows in an object. Only the index of a very large shard comes near it.
 const MAX_ROWS_BYTES: usize = 64 << 20;
@@ -36,7 +36,7 @@ pub(crate) struct Frame {
     pub(crate) first_key: Vec<u8>,
 }
 
-/// What reading single frames of an object needs.
+/// The information that is needed to read single frames of an object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Layout {
     pub(crate) salt: Salt,

@@ -13,8 +13,8 @@ impl BackupStore {
         Ok(self.backend.find(OWNER).await?.is_some())
     }
 
-    /// Makes the cluster `own` the store's owner, if the store has no owner, or one that `may_replace` accepts. Two
-    /// clusters must not write to one store: each would delete the objects that the other is uploading.
+    /// Makes the cluster `own` the store's owner, if the store has no owner or `may_replace` accepts the current owner.
+    /// Two clusters must not write to one store: each would delete the objects that the other is uploading.
     pub async fn claim(&self, own: &str, may_replace: impl Fn(&str) -> bool) -> Result<(), StoreError> {
         let claim = self.seal(OWNER, &rows_of(&own))?;
         let named = match self.read_value::<String>(OWNER).await {

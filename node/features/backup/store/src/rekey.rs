@@ -10,7 +10,7 @@ use crate::headers::{HEADERS, HeaderState};
 use crate::keys::Keys;
 use crate::store::BackupStore;
 
-/// How far the headers are changed to the first key of the key file.
+/// How far to switch the store's headers over to the first key of the key file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyChange {
     /// The key isn't changed: the keys that opened the store before still do.

@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
-/// The grace period, in elapsed time. A thinned backup stays in the store for this long, and after that so does an
-/// object that no backup names.
+/// The grace period, in elapsed time. A thinned backup stays in the store for this long. An object that no backup names
+/// any more then stays for this long again.
 pub const GRACE_MS: u64 = DAY_MS.unsigned_abs();
 /// 1970 began on a Thursday, and weeks begin on Monday.
 const WEEK_OFFSET_MS: i64 = 3 * DAY_MS;
-/// How many of a history's recent unscheduled backups are kept besides the first of each hour.
+/// How many recent unscheduled backups of a history are kept. The first such backup of each hour is kept in addition.
 const MAX_UNSCHEDULED: usize = 100;
 /// Clocks that differ by more than this can't both be right.
 const MAX_SKEW_MS: i64 = 10 * 60_000;
@@ -41,7 +41,8 @@ pub struct Candidate {
     pub is_scheduled: bool,
     /// What an administrator has decided.
     pub hold: Hold,
-    /// The elapsed time for which every verdict has been [`Verdict::Thin`]; 0 if it was kept.
+    /// For how much elapsed time the verdict has been [`Verdict::Thin`] without interruption. It is 0 for a kept
+    /// backup.
     pub thinned_for_ms: u64,
 }
 
@@ -97,8 +98,8 @@ pub fn thin(backups: &[Candidate], config: &BackupConfig, now_ms: i64) -> Vec<Ve
     for (at, why) in by_schedule(&dated, config) {
         kept.add(at, why);
     }
-    // The age of misdated backups is unknown, so they compete only with each other, until the backups after them span
-    // `keep_daily` days.
+    // The age of misdated backups is unknown, so they compete only with each other. Each is kept until correctly dated
+    // backups follow it on `keep_daily` different days.
     for (at, _) in by_schedule(&misdated, config) {
         let later = dated.iter().filter(|(other, _)| *other > at);
         let days: BTreeSet<i64> = later.map(|(_, backup)| period_of(backup, DAY_MS)).collect();
@@ -135,7 +136,8 @@ fn numbered(backups: &[Candidate]) -> Vec<Candidate> {
         .collect()
 }
 
-/// The backups whose dates are plausible, and those that are dated in the future or before an earlier backup.
+/// Splits the backups into those with plausible dates and the misdated ones. A backup is misdated if its date is in the
+/// future, or before the date of a backup that was made earlier.
 pub(crate) fn split_by_date(backups: &[Candidate], now_ms: i64) -> (Vec<Ranked>, Vec<Ranked>) {
     let mut latest_ms = i64::MIN;
     backups.iter().copied().enumerate().partition(|(_, backup)| {
@@ -182,8 +184,8 @@ fn by_schedule(backups: &[Ranked], config: &BackupConfig) -> Vec<(usize, Kept)> 
         .map(|(_, backup)| period_of(backup, DAY_MS))
         .collect();
     let first_day = days.into_iter().nth_back(config.keep_daily.max(1) as usize);
-    // The backup from before a mistaken deletion must not be replaced by the next scheduled backup, nor by those before
-    // further deletions.
+    // Keep unscheduled backups separately. The backup from before a mistaken deletion must not be displaced by the next
+    // scheduled backup, or by the backups that precede further deletions.
     for history in backups.chunk_by(|(_, one), (_, next)| one.history == next.history) {
         let mut unscheduled = history.to_vec();
         unscheduled
@@ -207,7 +209,7 @@ mod tests {
     /// A store that is thinned after each backup, as a cluster does it.
     #[derive(Clone, Default)]
     struct Model {
-        /// With the true time of each backup, and whether it is kept.
+        /// Each backup with its true time, and whether it is kept.
         backups: Vec<(i64, Candidate, bool)>,
         history: u64,
         clock_error_ms: i64,
@@ -319,7 +321,7 @@ mod tests {
                 let kept = wrong.hourly(hour..hour + 1).kept();
                 let mut lost = right.hourly(hour..hour + 1).kept();
                 lost.retain(|ms| !kept.contains(ms));
-                // Once its date has come, a misdated backup looks like one of that day.
+                // When the real time reaches its date, a misdated backup looks like a genuine backup of that day.
                 if error_ms != 3 * DAY_MS || hour < start + 2 * 24 {
                     assert_eq!(lost, [0; 0], "the clock was off by {error_ms} ms; hour {hour}");
                 }

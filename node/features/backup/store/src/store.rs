@@ -45,7 +45,7 @@ pub struct BackupStore {
     pub(crate) unwritten: Option<Unwritten>,
 }
 
-/// The keys in a header, the line of the key file that has opened it, and its bytes.
+/// The keys in a header, the line of the key file that opened the header, and the header's bytes.
 type OpenedHeader = Result<(Keys, usize, Bytes), HeaderError>;
 
 /// A location that may hold a store, and the keys that may open it.
@@ -102,7 +102,7 @@ impl StoreLocation {
         Ok(Some(self.store_with(keys, header, states)))
     }
 
-    /// The states of both headers, and what those that exist hold.
+    /// Returns the states of both headers, and the contents of each header that exists.
     async fn read_headers(&self) -> Result<([HeaderState; 2], Vec<OpenedHeader>), StoreError> {
         let mut states = [HeaderState::Broken; 2];
         let mut found = Vec::new();
@@ -160,8 +160,8 @@ impl StoreLocation {
         }
     }
 
-    /// Opens the store. If there is no header and `new_keys` are given, creates the store, or restores its headers if
-    /// these are its keys.
+    /// Opens the store. If it has no header and `new_keys` are given, creates a store with these keys. If they are the
+    /// keys of the backups that are already there, this restores the lost headers.
     pub(crate) async fn open_or_create(&self, new_keys: Option<&Keys>) -> Result<BackupStore, StoreError> {
         if let Some(store) = self.open().await? {
             return Ok(store);

@@ -29,9 +29,10 @@ pub struct Problem {
 pub struct Inventory {
     /// The objects that exist, with the backups that need each.
     pub objects: BTreeMap<ObjectRef, BTreeSet<BackupId>>,
-    /// What is wrong, as far as that shows without reading the objects of rows.
+    /// The problems that can be found without reading the objects that hold rows.
     pub problems: Vec<Problem>,
-    /// The objects that are archived data, each with the backups that need it only as such.
+    /// The objects that hold archived data. Each has the backups that name it only as archived data, and so can be
+    /// restored without it.
     archived: BTreeMap<ObjectRef, BTreeSet<BackupId>>,
 }
 

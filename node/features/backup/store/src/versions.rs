@@ -3,8 +3,8 @@
 //! Each version is a new object in the value's folder, and the highest number counts. A conditional write gives each number
 //! to one writer.
 //!
-//! Thinning, deleting and collecting all change such a value before they free anything. So that they work in a full store,
-//! they may keep the version that doesn't fit in memory (FUL-1).
+//! Thinning, deleting and collecting all change such a value before they free any space. To work in a full store, they
+//! may keep the new version in memory if the store has no room for it (FUL-1).
 
 use quorate_fault::mutant;
 use serde::Serialize;
@@ -74,7 +74,8 @@ impl BackupStore {
         Err(StoreError::Contended(self.backend.place(folder)))
     }
 
-    /// Writes the version after `last`, unless another writer has. Only reading it back shows which of the two happened.
+    /// Writes the version after `last`, unless another writer has already written it. The caller has to read the
+    /// version back to find out who won.
     pub(crate) async fn write_version(
         &self,
         folder: &str,

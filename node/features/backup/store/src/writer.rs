@@ -78,7 +78,8 @@ impl GroupWriter {
             .objects()
             .map(|object| (object.name, object.bytes))
             .collect();
-        // No object has the size 0, so the previous index is read back if the same index is written again.
+        // Record the previous index with the size 0, which no object has. If the new index is identical, the size
+        // mismatch makes the writer read it back instead of trusting it.
         recorded.extend(previous.map(|previous| (previous.name, 0)));
         let target = Target {
             listed: store.backend.list(&folder_of(group)).await?,

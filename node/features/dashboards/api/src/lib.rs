@@ -52,8 +52,8 @@ pub trait DashboardApi: Send + Sync {
     /// Says which panels of a file the web UI shows. Nothing is stored.
     fn check<'a>(&'a self, tenant: &'a str, json: &'a str) -> BoxFuture<'a, Result<Report, ApiError>>;
 
-    /// Stores a file under its uid, with a record in the audit log. If `revision` is given, the stored dashboard must have
-    /// it, or must not exist for 0; otherwise the call fails with [`ErrorCode::Conflict`].
+    /// Stores a file under its uid, with a record in the audit log. If `revision` is given, it must be the revision of
+    /// the stored dashboard, or 0 if there is none. Otherwise the call fails with [`ErrorCode::Conflict`].
     fn save<'a>(
         &'a self,
         by: &'a Grant,

@@ -47,7 +47,8 @@ impl<'a> Library<'a> {
         self.0.values().copied()
     }
 
-    /// The uid and the model of the library panel that `panel` only refers to, if the file has it.
+    /// If `panel` is only a reference to a library panel that the file contains, returns that library panel's uid and
+    /// model.
     pub(crate) fn find(&self, panel: &'a Value) -> Option<(&'a str, &'a Value)> {
         if !text(&panel["type"]).is_empty() {
             return None;

@@ -3,7 +3,8 @@
 /// The longest reference, with its format.
 const MAX_REFERENCE_BYTES: usize = 256;
 
-/// The name and the length of the `$a`, `${a}`, `${a:format}`, `[[a]]` or `[[a:format]]` with which a text begins.
+/// Parses the variable reference at the start of `text`, and returns the variable's name and the length of the
+/// reference. The forms are `$a`, `${a}`, `${a:format}`, `[[a]]` and `[[a:format]]`.
 pub fn reference_at(text: &str) -> Option<(&str, usize)> {
     let mut forms = [("${", "}"), ("[[", "]]"), ("$", "")].into_iter();
     let (open, close) = forms.find(|(open, _)| text.starts_with(open))?;

@@ -104,7 +104,8 @@ impl<'a> Sources<'a> {
             .iter()
             .filter(|target| target["hide"] != true)
         {
-            // A target's own data source counts only if the panel has none, or mixes them. Expressions always have theirs.
+            // A target's own data source counts only if the panel's data source is unset or mixed. An expression always
+            // uses its own.
             let own = &target["datasource"];
             let uses_own = matches!(name_of(of_panel), "" | MIXED) || name_of(own) == "__expr__";
             let foreign = self.foreign(if uses_own && !own.is_null() { own } else { of_panel });

@@ -1,4 +1,4 @@
-//! Warns about what a dashboard has and the web UI ignores, where that would change what the reader learns.
+//! Warns about dashboard settings that the web UI ignores, if ignoring them changes the information that is shown.
 //!
 //! `settings.json` classifies every setting of Grafana's schema: it is honoured, changes only the looks, or causes a
 //! warning. A test in `ui/oracle` compares that file with the schema.
@@ -44,7 +44,8 @@ fn at_path<'a>(json: &'a Value, path: &str) -> &'a Value {
     path.split('.').fold(json, |json, key| &json[key])
 }
 
-/// For each ignored setting with its part, the name of the first thing that has it, and how many have it.
+/// The ignored settings, by part and path. Each has the name of the first element that uses it, and the number of such
+/// elements.
 #[derive(Default)]
 struct Ignored(BTreeMap<(&'static str, &'static str), (String, usize)>);
 

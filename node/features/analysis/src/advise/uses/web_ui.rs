@@ -1,4 +1,4 @@
-//! What Quorate's own views read without being asked for a metric.
+//! The metrics that the views of the web UI query by themselves, without a user naming them.
 
 /// Each reader, with regular expressions for the names of its metrics. A test compares them with `ui/src`.
 pub(super) const READERS: [(&str, &[&str]); 6] = [

@@ -63,7 +63,8 @@ impl Clues {
         near: &Labels,
         changes: &[Change],
     ) -> Clues {
-        /// How many changes are used. A notification has as many, so that it ranks the patterns the same way.
+        /// How many changes are used. A notification carries the same number, so it ranks the patterns in the same
+        /// order.
         const BEST_CHANGES: usize = 3;
         let of_changes = changes
             .iter()
@@ -93,8 +94,7 @@ pub(super) struct Candidate<'a> {
     pub(super) is_trouble: bool,
     /// The other services that the pattern names, if it reports trouble.
     pub(super) named: Vec<&'a str>,
-    /// Whether the pattern only says that a request has failed, or that another service has failed which reports
-    /// trouble itself.
+    /// Whether the pattern only reports a failed request, or the failure of another service that logs trouble itself.
     pub(super) is_symptom: bool,
     /// Whether other services log the pattern too, which suggests that it comes from a library.
     pub(super) is_shared: bool,
@@ -192,8 +192,8 @@ fn first_steps_of_services<'a>(history: &History<'a>) -> HashMap<&'a str, usize>
     first_steps
 }
 
-/// Removes the patterns that a service has logged steadily ever since it started, which are new but not a change. The
-/// lines of the startup itself are kept. So are patterns that report trouble, because some services log nothing else.
+/// Removes the patterns that a service has logged steadily ever since it started. They are new, but not a change.
+/// Startup lines are kept. Patterns that report trouble are kept too, because some services log nothing else.
 fn weigh_young_services(all: &mut Vec<Candidate<'_>>, history: &History<'_>) {
     let first_steps = first_steps_of_services(history);
     let is_routine = |one: &Candidate<'_>| {

@@ -1,4 +1,5 @@
-//! Folds the echoes of one cause, and the lines of one start, into the pattern that is likeliest to explain them.
+//! Groups the patterns that have one cause, or that belong to one startup of a service. The pattern that most likely
+//! explains the others represents the group.
 
 use quorate_sorting::Order as _;
 use quorate_statistics::correlation::{Moments, Samples};
@@ -9,8 +10,8 @@ use super::candidate::{Candidate, SLACK_STEPS};
 const MIN_CORRELATION: f64 = 0.7;
 /// Patterns whose counts differ by at most this share are also taken to be logged by the same requests.
 const MAX_DIFFERENCE: f64 = 0.2;
-/// The fewest brief patterns of a service, each within [`BURST_GAP_MS`] of another, that count as a startup or a
-/// similar routine.
+/// This many brief patterns of a service count as a burst, such as a startup, if each begins within [`BURST_GAP_MS`] of
+/// another.
 const MIN_BURST: usize = 4;
 const BURST_GAP_MS: u64 = 5_000;
 /// The weight of a burst of patterns, such as a startup.

@@ -152,8 +152,8 @@ async fn volumes(
     Ok(volumes.collect())
 }
 
-/// Builds a query for about `max_lines` lines. Sampling would lose a line that is logged only once, so the query leaves
-/// out whole levels of the largest services instead, their errors and warnings last.
+/// Builds a query that selects about `max_lines` lines. Sampling could lose a line that is logged only once, so the
+/// query leaves out whole log levels of the largest services instead. It prefers to keep errors and warnings.
 fn query_within(
     streams: &str,
     mut volumes: Vec<Volume>,

@@ -69,8 +69,8 @@ fn lines_in(pattern: &LinePattern, steps: Range<usize>) -> u64 {
     within.iter().map(|(_, lines)| lines).sum()
 }
 
-/// Compares two Poisson counts, of which the second had `exposure` times the chance of the first. The square roots give
-/// both the same variance, and Anscombe's 3/8 makes that hold for small counts.
+/// Returns by how many standard deviations the Poisson count `after` exceeds `exposure` times the count `before`.
+/// Taking square roots gives both counts the same variance, and Anscombe's 3/8 makes that hold for small counts.
 fn deviations(before: u64, after: u64, exposure: f64) -> f64 {
     let [before, after] = [before, after].map(|count| count as f64 + 0.375);
     2.0 * (after.sqrt() - (exposure * before).sqrt()) / (1.0 + exposure).sqrt()
@@ -162,8 +162,9 @@ impl<'a> History<'a> {
             .max_by(|one, other| clarity(one).total_cmp(&clarity(other)))
     }
 
-    /// By how much the traffic has grown in these steps: the median among the other steady patterns of the service, or
-    /// else of the tenant. Unlike their sum, that isn't raised by the errors of the incident.
+    /// Returns the factor by which traffic has grown in the steps `during`. It is the median growth of the service's
+    /// other steady patterns, or of the tenant's if the service has too few. A sum would be inflated by the errors of
+    /// the incident.
     fn growth(&self, pattern: &LinePattern, during: Range<usize>) -> f64 {
         let exposure = during.len() as f64 / (during.start - self.first) as f64;
         let ratios = |service: Option<&str>| {

@@ -150,7 +150,7 @@ async fn chance_and_changes_of_other_times_do_not_stand_out() {
         "no series stands out from chance",
     );
 
-    // The counter of the subject is no finding.
+    // The counter that the subject is computed from doesn't count as a match.
     world.counter("jobs_total{job=\"api\"}", 0.1, step(10.0, 50.0));
     let of_rate = world.diagnose(query("rate(jobs_total[5m])")).await;
     assert_doubt(

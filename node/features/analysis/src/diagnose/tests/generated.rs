@@ -119,7 +119,7 @@ impl Shop {
 
     fn add_pod(&mut self, service: usize, pod: usize, life: Range<i64>) {
         let interval_s = self.world.interval_ms / 1_000;
-        // Half of the services never fail by themselves, so their counter of errors appears with the first one.
+        // Half of the services never fail by themselves, so their error counter only appears with their first error.
         let usual_errors = if service.is_multiple_of(2) { 0.002 } else { 0.0 };
         let usual_latency = if service < FIRST_LEAF { 0.1 } else { 0.03 };
         let mut totals = [0.0; 4];
@@ -185,8 +185,8 @@ impl Shop {
     }
 }
 
-/// Returns a shop, the expression of its front end's alert, the approximate time at which that changed, and the
-/// culprit.
+/// Returns a shop, the expression of its front end's alert, the approximate time at which the expression's value
+/// changed, and the culprit.
 fn incident(setting: Setting, run: u64) -> (World, String, i64, &'static str) {
     let mut random = Random::new(run * 16 + setting as u64);
     let interval_s = *random.pick(&[15, 15, 30]);

@@ -1,4 +1,4 @@
-//! What leads the list in each kind of incident.
+//! Checks which change ranks first in each kind of incident.
 
 use std::sync::Arc;
 
@@ -387,7 +387,7 @@ async fn rates_have_the_onset_of_their_step_and_durations_are_latencies() {
         world.counter(&format!("{name}_count{{job={name:?}}}"), 0.0, |_| 10.0);
     }
     world.counter("db_query_seconds_count{job=\"busy\"}", 0.02, step(1.0, 9.0));
-    // The first larger increase is that of the minute before the sample 0.
+    // The counter first grows faster in the minute before sample 0.
     let stepped_ms = world.time_ms(-1);
     for later_ms in [1_000, 25_000, 59_000] {
         let mut asked = params(Subject::Time(stepped_ms + later_ms));

@@ -88,8 +88,9 @@ impl BackupStore {
     }
 }
 
-/// Returns `None` if the backup with this index doesn't have the data of a lost item, and otherwise whether it
-/// certainly has all of it. `present` are the objects that the store has.
+/// Checks whether the backup with this index has the data of a lost item. Returns `Some(true)` if it certainly has all
+/// of the data, `Some(false)` if it may have only a part, and `None` if it is of no use. `present` lists the objects in
+/// the store.
 fn has_data(index: &GroupIndex, lost: &LostItem, present: &BTreeMap<String, u64>) -> Option<bool> {
     let section = section_of(index, &lost.item);
     let local = paths_of(index.sections.iter().filter(|section| section.item().is_none()));
@@ -105,8 +106,8 @@ fn has_data(index: &GroupIndex, lost: &LostItem, present: &BTreeMap<String, u64>
     }
     match section {
         Some(section) if is_prepared(section) => Some(listed.iter().all(exists)),
-        // Release 0.7.0 didn't mark what it had prepared. Only the data that an item was made from shares objects with
-        // it.
+        // Release 0.7.0 didn't mark the items that it prepared. But an item shares objects only with the data that it
+        // was made from, so shared objects identify that backup.
         Some(section) => (!paths_of([section]).is_disjoint(&local)).then_some(false),
         None => Some(false),
     }
@@ -119,7 +120,7 @@ fn section_of<'a>(index: &'a GroupIndex, item: &ItemRef) -> Option<&'a SectionEn
         .find(|section| section.item() == Some(*item))
 }
 
-/// Whether the section of an item is in the backup that has archived it.
+/// Whether the item of this section was prepared by the same backup that contains the section.
 fn is_prepared(section: &SectionEntry) -> bool {
     section.source.is_some()
 }

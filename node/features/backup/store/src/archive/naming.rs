@@ -153,7 +153,8 @@ impl BackupStore {
         Ok(items.is_subset(&named))
     }
 
-    /// How many items these backups of other clusters name, and the newest backup doesn't. A damaged backup names none.
+    /// Counts the items that are named by other clusters' backups among `backups`, but not by the newest backup. A
+    /// damaged backup counts as naming no items.
     pub async fn items_of_other_clusters(&self, backups: &[BackupId]) -> Result<usize, StoreError> {
         let Some(newest) = self.backups().await?.pop() else {
             return Ok(0);
@@ -229,7 +230,8 @@ impl BackupStore {
             copied_bytes: 0,
         };
         let mut problems = Vec::new();
-        // A section names only the directory if the directory was lost.
+        // A known section with only one object is incomplete: the directory was lost, so the other objects couldn't be
+        // named.
         if let Some(objects) = known.filter(|objects| objects.len() > 1) {
             found.section.objects = objects;
         } else {

@@ -436,7 +436,7 @@ impl Shared {
         Ok(self.keep_directory(&item, &stored))
     }
 
-    /// Brings frames into the cache, and returns their rows if they are read at once.
+    /// Fetches frames into the cache. Returns their rows if `is_read`, which is false for a prefetch.
     async fn fetch_frames(self: Arc<Self>, run: FrameRun, is_read: bool) -> Result<Vec<Bytes>, StoreError> {
         let Some(first) = run.places().first() else {
             return Ok(Vec::new());

@@ -1,4 +1,4 @@
-//! Writes an item. Every object is read back, also one that a backup has uploaded earlier (ARC-5).
+//! Writes an item. Every object is read back, even if an earlier backup uploaded it (ARC-5).
 
 use std::collections::VecDeque;
 

@@ -95,7 +95,8 @@ async fn frames_are_read_by_ranges_and_then_from_the_cache() {
         reader.prefetch(&[1, 2, 3, 4, 6].map(|frame| (item, frame))),
         Ok(true)
     );
-    // One request reads the directory, one a run in each object, and one the isolated frame.
+    // There is one request for the directory, one for the adjacent frames in each object, and one for the isolated
+    // frame.
     assert_eq!((reader.reads().requests, reader.reads().cache_misses), (4, 5));
     let all = || Vec::from_iter((0..8).flat_map(|frame| reader.frame(&item, frame).unwrap().0));
     assert_eq!(all(), [objects[0].as_bytes(), objects[1].as_bytes()].concat());

@@ -209,7 +209,7 @@ async fn problems(store: &BackupStore) -> Vec<String> {
     found
 }
 
-/// Thins and collects as a cluster does that keeps two hours. Returns how many backups and objects were removed.
+/// Thins and collects like a cluster that keeps two hourly backups. Returns how many backups and objects were removed.
 async fn maintain(store: &BackupStore, now_ms: i64, elapsed: Duration) -> (usize, u64) {
     let keep = BackupConfig {
         keep_hourly: 2,

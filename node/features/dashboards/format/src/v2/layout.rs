@@ -13,7 +13,7 @@ const COLUMNS: u64 = 24;
 const ROW_PX: u64 = 38;
 /// The largest position or height, so that their sums can't overflow.
 const MAX_NUMBER: u64 = 100_000;
-/// The rows and tabs around a row give it at most this many characters of its title.
+/// A row's title includes the titles of the enclosing rows and tabs, cut to this many characters.
 const MAX_OUTER_CHARS: usize = 200;
 
 const CONDITIONS: &str =
@@ -182,7 +182,8 @@ impl<'a> Flat<'a> {
     }
 }
 
-/// The `x`, `y`, width and height of an item in a grid that places its items itself, and the number of items in a line.
+/// Returns the `x`, `y`, width and height of the item at index `at` in an automatic grid, and the number of items per
+/// line.
 fn automatic_place(grid: &Value, at: u64) -> ([u64; 4], Option<u64>) {
     let items = list(&grid["items"]).len() as u64;
     let most = number(&grid["maxColumnCount"]).unwrap_or(3).clamp(1, COLUMNS);
