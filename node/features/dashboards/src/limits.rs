@@ -12,13 +12,15 @@ pub(crate) const MIN_BYTES: usize = 4 << 10;
 pub struct Limits {
     /// The most dashboards of a tenant.
     pub tenant_dashboards: usize,
-    /// The most bytes of a tenant's dashboards. Their earlier versions may take as many, and so may its annotations.
+    /// The maximum size of a tenant's dashboards. The same limit applies separately to their earlier versions, and to
+    /// the tenant's annotations.
     pub tenant_bytes: usize,
     /// The most earlier versions of a dashboard.
     pub versions: usize,
     /// The most annotations of a tenant.
     pub annotations: usize,
-    /// The most tenants with dashboards, and with annotations. Every replica of the rules group holds theirs in memory.
+    /// The maximum number of tenants with dashboards, and separately of tenants with annotations. Every replica of the
+    /// rules group holds all their rows in memory.
     pub tenants: usize,
     /// By how much the tenant's [memory](crate::held_bytes) may grow. Beyond that, its oldest versions or annotations
     /// are removed to make room for new ones.

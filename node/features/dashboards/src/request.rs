@@ -54,9 +54,9 @@ pub enum Change {
 /// A dashboard that is not stored yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Draft {
-    /// A random number, by which a repeated request is distinguished from one that conflicts.
+    /// A random number that distinguishes a retry of this request from a conflicting request.
     pub id: u64,
-    /// The revision that must be stored, or 0 for none.
+    /// If set, the revision that the stored dashboard must have. 0 means that the dashboard must not exist.
     pub expected_revision: Option<u64>,
     /// The summary of the dashboard. The leader sets its revision and its time.
     pub summary: Summary,

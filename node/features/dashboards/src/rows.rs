@@ -8,14 +8,14 @@ use quorate_proto::ErrorCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The prefix of the keys of all dashboards, which by itself is the key of the last revision. The other keys of the
-/// rules group begin with the name of a tenant, which can't have a slash.
+/// The key prefix of all dashboards. The prefix alone is the key of the last revision. It can't collide with the other
+/// keys of the rules group, which begin with a tenant's name, because such a name can't have a slash.
 pub const PREFIX: &[u8] = b"\x0b/dashboards";
 /// The prefix of the keys of earlier versions.
 const VERSIONS: &[u8] = b"\x09/versions";
 /// The prefix of the keys of annotations.
 const ANNOTATIONS: &[u8] = b"\x0c/annotations";
-/// The key of the last id that an annotation got. Followed by the name of a tenant, it marks that the tenant has
+/// The key of the last assigned annotation id. This key followed by a tenant's name marks that the tenant has
 /// annotations.
 pub(crate) const ANNOTATION_IDS: &[u8] = b"\x0c/annotations\0";
 /// The version of a value.

@@ -134,8 +134,8 @@ impl Dashboards {
         }
     }
 
-    /// Describes the change of an annotation for the audit log. Changes of deploy tools to their own annotations are
-    /// too frequent to be recorded.
+    /// Describes the change of an annotation for the audit log. Returns `None` for an addition, and for an update by
+    /// the annotation's own author, because deploy tools make these too often to record them.
     async fn audit_words(&self, by: &Grant, change: &AnnotationChange) -> Result<Option<String>, ApiError> {
         let (id, is_deleted) = match change {
             AnnotationChange::Add(_) => return Ok(None),

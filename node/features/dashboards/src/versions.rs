@@ -10,8 +10,8 @@ use crate::limits::{Limits, counted_bytes};
 use crate::memory::row_bytes;
 use crate::rows::{self, Rows, Stored};
 
-/// The rows that keep the value of a dashboard that is being replaced, and that remove the versions beyond the limits. The
-/// dashboard that is saved takes `new_bytes` of memory.
+/// Returns the rows that keep the `replaced` dashboard as a version, and that remove the versions beyond the limits.
+/// `new_bytes` is the memory of the dashboard that is being saved.
 pub(crate) fn keep(
     tenant: &str,
     replaced: Option<&Bytes>,

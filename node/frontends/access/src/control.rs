@@ -68,7 +68,8 @@ pub struct AccessControl {
 enum Needed {
     Never,
     Always,
-    /// On a node that only its own machine reaches: as soon as a token or a user exists.
+    /// A credential is needed as soon as a token or a user exists. This applies to a node that only its own machine can
+    /// reach.
     OnceThereIsOne,
 }
 
@@ -316,7 +317,8 @@ impl AccessControl {
             .inspect_err(|error| self.note_refusal(presented, &login.who, "role", &error.message))
     }
 
-    /// Refuses an admitted request that changes or deletes with the role `write`, if its tenant is ambiguous.
+    /// Refuses an admitted request if its tenant is ambiguous. This is for requests that change or delete data and need
+    /// only the role `write`.
     pub fn check_writers_tenant(&self, presented: &Presented<'_>) -> Result<(), ApiError> {
         if presented.tenant()?.is_some() || (self.is_open() && presented.web.is_none()) {
             return Ok(());
@@ -485,8 +487,8 @@ impl AccessControl {
             Refusal::Missing => ErrorCode::Unauthenticated,
             // The credential may be valid, so the client should retry.
             Refusal::Throttled | Refusal::Oidc(TokenError::Unreachable) => ErrorCode::CredentialRefused,
-            // With this code, the sender keeps its samples until somebody has given it another token, or this node
-            // knows the new one.
+            // This code makes the sender keep its samples and retry, until it gets another token or this node learns of
+            // the new token.
             _ if need == Need::Tenant(Role::Write) => ErrorCode::CredentialRefused,
             _ => ErrorCode::Unauthenticated,
         };
@@ -589,8 +591,8 @@ impl Login {
         })
     }
 
-    /// Refuses a request without a tenant if the implied tenant for `role` differs from the one for reading. What was
-    /// read from one tenant would otherwise decide what is deleted in the other.
+    /// Refuses a request that names no tenant, if the login implies one tenant for `role` and another for reading.
+    /// Otherwise a client could read from one tenant, and then delete from the other based on what it read.
     fn check_one_tenant(&self, role: Role) -> Result<(), ApiError> {
         let read = self.only_tenant(Role::Read);
         let changed = self.only_tenant(role);
@@ -610,8 +612,9 @@ impl Login {
         Err(ApiError::new(ErrorCode::Forbidden, what))
     }
 
-    /// Returns the tenant of a request that names none: the only tenant for which the login has `role`, or else the
-    /// default tenant. A login that has the role nowhere gets its own tenant, and is then refused for that.
+    /// Returns the tenant for a request that names none. That is the only tenant for which the login has `role`, or
+    /// else the default tenant. A login that lacks the role everywhere gets the tenant of its other roles, and is then
+    /// refused for that tenant.
     fn only_tenant(&self, role: Role) -> &str {
         let includes = |scope: &Scope| scope.role == role || scope.role == Role::Admin;
         let lacks_role = !self.scopes.iter().any(includes);

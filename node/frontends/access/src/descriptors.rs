@@ -33,7 +33,7 @@ pub struct Descriptors {
     limit: u64,
     /// The limit that the configuration needs.
     needed: u64,
-    /// The size of a cluster for whose connections there is room.
+    /// The number of nodes up to which a cluster's connections fit within the limit.
     pub nodes: u64,
     /// HTTP connections.
     pub http: u32,

@@ -13,7 +13,7 @@ use quorate_api::Token;
 use quorate_runtime::{Clock, SystemClock};
 use quorate_series::DAY_MS;
 
-/// How long before its end a credential is reported, but at most for the second half of its life.
+/// How long before its expiry a credential is reported. It is never reported in the first half of its lifetime.
 const AHEAD_MS: i64 = 30 * DAY_MS;
 /// A credential with at most this lifetime isn't reported, because a program renews it or it is meant to end. Any other
 /// credential is still reported for this long after it has expired.
@@ -102,7 +102,7 @@ impl Expiries {
         valid
     }
 
-    /// What is to be replaced, the most urgent first.
+    /// Returns the credentials that need to be replaced, the most urgent first.
     pub fn expiring(&self, now_ms: i64) -> Vec<Expiring> {
         let known = self.0.lock();
         let soon = known

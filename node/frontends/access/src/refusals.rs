@@ -10,12 +10,12 @@ use quorate_runtime::{Clock as _, SystemClock};
 const MAX_RECORDS: usize = 2_048;
 /// How long a repeated refusal is counted in the same record.
 const SPAN_MS: i64 = 3_600_000;
-/// The most records for one name, or else for one address, within `SPAN_MS`. Further refusals share one record, so that
-/// no client evicts the records of others.
+/// The maximum number of records per sender within `SPAN_MS`. A sender is identified by its name, or else by its
+/// address. Its further refusals share one record, so that no client can evict the records of others.
 const MAX_PER_SENDER: usize = 32;
 /// The maximum length of each text in a record. With [`MAX_RECORDS`], all fit into one message.
 const MAX_TEXT_BYTES: usize = 256;
-/// The request and the reason of the record that further refusals share.
+/// The texts for the request and the reason in the shared record of a sender that has exceeded `MAX_PER_SENDER`.
 const REST: [&str; 2] = ["other requests", "too many kinds to list"];
 
 /// Who has sent a refused request.

@@ -5,8 +5,8 @@ use quorate_api::{Grant, Need, OWN_SPANS, Role};
 use tracing::Span;
 use tracing::field::Empty;
 
-/// The span of a request that was admitted. Only a tenant's writes and reads have one. Requests about traces have none,
-/// because storing it would be another such request.
+/// Creates the span for an admitted request. Only a tenant's writes and reads get a span. Requests about traces don't,
+/// because storing the span would itself be such a request.
 pub fn request_span(name: &str, need: Need, grant: &Grant, headers: &HeaderMap) -> Span {
     let is_traced = || {
         !["trace", "Trace", "tempo", "jaeger"]

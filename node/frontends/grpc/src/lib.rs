@@ -66,7 +66,7 @@ pub struct Frontend {
     pub gate: PublicGate,
     /// What the node offers. Filled when the node is up.
     pub apis: Arc<OnceLock<Apis>>,
-    /// The bound on memory that requests with samples hold. That for spans is in `metrics`.
+    /// Limits the memory that requests with samples hold. The limit for spans is in `metrics`.
     pub bytes_in_flight: BytesInFlight,
     /// Counts the values that are skipped.
     pub metrics: Arc<Metrics>,
@@ -85,8 +85,9 @@ pub struct Frontend {
 impl Frontend {
     /// Adds the services that carry samples, spans and lines to `routes`.
     ///
-    /// Messages are decoded and encoded by code of the crate that adds their service. This crate is optimised, and the
-    /// server's, which adds the services of the administration, is not.
+    /// The code that decodes and encodes a service's messages is compiled in the crate that adds the service. So these
+    /// services are added here, in an optimised crate. The server's crate, which is not optimised, adds the
+    /// administrative services.
     pub fn add_data_services(&self, routes: Routes, max_write_bytes: usize) -> Routes {
         routes
             .add_service(self.write(max_write_bytes))

@@ -21,7 +21,7 @@ use super::query::{QueryService, value_message};
 use super::records::{bad_data, bounded, window};
 
 const DEFAULT_LINES: usize = 100;
-/// Converting more lines takes too long for a thread that serves connections.
+/// Converting more lines than this takes too long for a thread that serves connections.
 const MANY_LINES: usize = 1_000;
 
 /// The service.

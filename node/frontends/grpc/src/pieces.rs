@@ -5,14 +5,15 @@ use quorate_proto::v1;
 
 /// A message is closed before it grows beyond this.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// A series is split only if its samples are larger than this. Its labels add up to 1 MiB.
+/// A series is split only if its samples are larger than this. Its labels can add another 1 MiB.
 const SERIES_BYTES: usize = 2 << 20;
 /// The largest encoded size of a float with its timestamp.
 const SAMPLE_BYTES: usize = 18;
 /// The largest encoding overhead of an item, beyond its content.
 const TAG_BYTES: usize = 6;
 
-/// The items of each message, with whether it is the last one. There is at least one message.
+/// Groups `items` into messages. Yields the items of each message, and whether that message is the last. There is at
+/// least one message.
 pub(super) fn pack<T: Message>(items: impl Iterator<Item = T>) -> impl Iterator<Item = (Vec<T>, bool)> {
     let mut items = items
         .map(|item| (item.encoded_len() + TAG_BYTES, item))

@@ -356,8 +356,8 @@ fn read_responses(part: RawPart) -> impl Iterator<Item = v1::ReadResponse> {
     })
 }
 
-/// Returns a stream with one message for each part, which `put` stores in the message. The last message is based on
-/// `last`, and the others on an empty message. The request counts as running until the client has received them all, or
+/// Returns a stream with one message for each part. `put` stores a part in its message. The last message starts out as
+/// `last`, and the others start out empty. The request counts as running until the client has received all messages or
 /// has disconnected.
 pub(super) fn in_messages<M: Default + Send + 'static, P: 'static>(
     inside: Inside,

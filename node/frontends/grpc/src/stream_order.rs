@@ -10,7 +10,7 @@ pub(super) struct StreamOrder {
     /// The number of the last message for each hash of labels. A collision only makes a message wait.
     last: HashMap<u64, u64>,
     messages: u64,
-    /// At this size, the series of answered messages are forgotten.
+    /// When `last` reaches this size, the series of messages that were already answered are removed from it.
     prune_at: usize,
 }
 

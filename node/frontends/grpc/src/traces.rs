@@ -20,7 +20,7 @@ use super::trace_pages::{id_page, search_position, span_position, token_after};
 
 const DEFAULT_TRACES: usize = 20;
 const MAX_SPANS_PER_SET: u32 = 100;
-/// Encoding more spans takes too long for a thread that serves connections.
+/// Encoding more spans than this takes too long for a thread that serves connections.
 const MANY_SPANS: usize = 500;
 
 /// The service.

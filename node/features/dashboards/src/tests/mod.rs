@@ -196,10 +196,10 @@ fn other_encodings_than_utf_8_are_named() {
     assert!(as_text(b"{\n\xe4}").unwrap_err().message.contains("line 2"));
 }
 
-/// A tenant, a uid, the text or `None` for a deletion, and whether the expected revision is none, 0, the stored one or the
-/// one before.
+/// Generates steps. Each has a tenant, a uid, a text (`None` for a deletion), and a number that picks the expected
+/// revision: none, 0, the stored revision or the previous one.
 fn steps() -> impl Strategy<Value = Vec<(&'static str, &'static str, Option<u8>, u8)>> {
-    // One name is the beginning of another, and two pairs have the same letters.
+    // Some names are prefixes of others, and two pairs of tenant and uid concatenate to the same text.
     let tenants = vec!["a", "ab"];
     let uids = vec!["b", "bc", "c"];
     let step = (

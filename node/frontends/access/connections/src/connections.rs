@@ -22,8 +22,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// How many connections may be open beyond the limit of a port. These are connections that are being closed, or that
-/// only receive the error that all others are busy. Any more wait to be accepted.
+/// How many connections may be open beyond the limit of a port. Such a connection is either being closed, or only gets
+/// an error saying that all connections are busy. Further connections wait to be accepted.
 pub const SPARE: usize = 32;
 /// Pause after a failure to accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -226,7 +226,7 @@ impl Connection {
         state.open.get(&self.id).is_some_and(|open| open.running > 0)
     }
 
-    /// Begins a request; it runs until what is returned is dropped.
+    /// Begins a request, which counts as running until the returned guard is dropped.
     ///
     /// # Errors
     /// [`ErrorCode::Overloaded`] for a client if the connection is beyond the bound, and all others are busy.

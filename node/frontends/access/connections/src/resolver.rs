@@ -12,7 +12,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// A name whose address is known waits this long for a newer answer, from the start of the look-up.
+/// If a name has known addresses, a caller waits only this long for a newer answer, counted from the start of the
+/// look-up.
 const FRESH_WITHIN: Duration = Duration::from_millis(250);
 /// A look-up that fails is repeated no sooner than this after its start.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -73,7 +74,8 @@ impl Resolver {
         Ok(addresses.clone())
     }
 
-    /// Starts a look-up unless one is under way or has just failed. Returns where its answer will be, and when it began.
+    /// Starts a look-up unless one is under way or has just failed. Returns a receiver for the answer, and the time at
+    /// which the look-up began.
     fn begin_look_up<F>(
         &self,
         name: &str,

@@ -136,8 +136,8 @@ pub struct Socket {
     shown: Option<Box<Shown>>,
 }
 
-/// Verifies a certificate by the files that are in force. If it is valid, returns the token that is cancelled when they
-/// are replaced.
+/// Verifies a certificate against the current certificate files. If it is valid, returns a token that is cancelled when
+/// those files are replaced.
 pub type Verify = Box<dyn Fn() -> Option<CancellationToken> + Send + Sync>;
 
 /// The certificate of the other side. The connection lasts only while that is valid.

@@ -70,7 +70,8 @@ pub(super) fn who(claims: &Map<String, Value>) -> String {
     }
 }
 
-/// The groups of a person. A single text is one group, because a name may have spaces. Zitadel names them as keys.
+/// Returns the groups of a person. A claim that is a single string is one group, because a group's name may have
+/// spaces. Zitadel sends an object whose keys are the groups.
 pub(super) fn groups(claims: &Map<String, Value>, config: &OidcConfig) -> Vec<String> {
     if has_unverified_address(claims, config) {
         return Vec::new();

@@ -62,7 +62,8 @@ pub struct Provider {
     wanted: Notify,
     /// Changes after each try to fetch keys.
     tries: watch::Sender<()>,
-    /// Checked tokens by their hash: a signature costs more than a look-up, and agents show theirs with each request.
+    /// A cache of verified tokens, by hash. Agents send their token with each request, and verifying a signature costs
+    /// more than a look-up.
     checked: Mutex<HashMap<[u8; 32], Arc<Identity>>>,
 }
 
@@ -297,7 +298,7 @@ impl Provider {
             return;
         };
         let mut tries = self.tries.subscribe();
-        // The first fetch to end may have started before this request.
+        // Try twice, because the first fetch that ends may have started before this request.
         for _ in 0..2 {
             let known = self.known.load_full();
             if !self.is_due(&known) || known.candidates(&header).next().is_some() {

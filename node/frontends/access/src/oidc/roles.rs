@@ -19,7 +19,8 @@ pub struct NoRoles {
     pub subject: String,
     /// The person's name in the audit log.
     pub who: String,
-    /// Whether the person's sessions end. They don't if the provider has only left the groups out.
+    /// Whether the person's existing sessions must end. They stay if the provider has merely left the groups out of the
+    /// token.
     pub ends_sessions: bool,
     /// What the provider has named, and what to do.
     why: String,

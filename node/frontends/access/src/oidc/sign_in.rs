@@ -35,8 +35,8 @@ type Parameter<'a> = dyn Fn(&str) -> Option<String> + Sync + 'a;
 
 /// The longest subject that OpenID Connect allows.
 const MAX_SUBJECT_BYTES: usize = 255;
-/// Google's issuer, which is a special case: Google can offer its list of accounts, but can't force a new login. Most
-/// other providers can only do the latter.
+/// Google's issuer, which is a special case. Google can offer a choice of accounts, but can't force a new login. With
+/// most other providers, it is the other way round.
 const GOOGLE: &str = "https://accounts.google.com";
 
 type Claims = Map<String, Value>;
@@ -444,7 +444,8 @@ impl<'a> SignIn<'a> {
         Ok(claims)
     }
 
-    /// Many providers leave groups and names out of the ID token. Its own claims take precedence.
+    /// Adds the claims from the userinfo endpoint, because many providers leave groups and names out of the ID token.
+    /// The ID token's claims take precedence.
     async fn add_user_info(
         self,
         claims: &mut Claims,
@@ -495,7 +496,7 @@ impl<'a> SignIn<'a> {
     }
 }
 
-/// What an ID token lacks or has too much of, by the sections 2 and 3.1.3.7 of OpenID Connect Core.
+/// Describes how an ID token violates section 2 or 3.1.3.7 of OpenID Connect Core, if it does.
 fn irregularity(claims: &Claims, config: &OidcConfig) -> Option<String> {
     if claims::time_s(claims, "iat").is_none() {
         return Some("doesn't say when it was issued; the identity provider has to send `iat`".to_owned());

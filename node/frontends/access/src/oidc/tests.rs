@@ -121,7 +121,7 @@ impl Publisher {
         json!({"iss": self.server.url(""), "aud": "quorate", "sub": "7", "exp": NOW_S + 100, "roles": ["read"]})
     }
 
-    /// A node's side, which asks for keys again after `pause`.
+    /// Returns the `Provider` with which a node trusts this publisher. It may fetch keys again after `pause`.
     fn trusted(&self, pause: Duration) -> Arc<Provider> {
         let mut config = Config::default();
         config.oidc.issuer = self.server.url("");

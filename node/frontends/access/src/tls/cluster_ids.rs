@@ -6,8 +6,8 @@ use quorate_fault::mutant;
 
 /// The ids of the clusters that a certificate or a CA stands for.
 ///
-/// A node's certificate names one. A CA that pods sign with has several, because 0.6.0 derived the id from the bytes of the
-/// subject, which differ between the programs that write it.
+/// A node's certificate names one id. A CA that pods sign with has several ids. Release 0.6.0 derived the id from the
+/// bytes of the CA's subject, and different programs encode the same subject differently.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterIds {
     /// The id that a new cluster gets.

@@ -55,7 +55,7 @@ impl Files {
     }
 }
 
-/// The files that say which certificates count. They hold no secret.
+/// The files that determine which certificates are trusted. They hold no secret.
 #[derive(Debug, Clone, Default)]
 pub struct TrustFiles {
     /// `ca.crt`.
@@ -76,7 +76,7 @@ pub(super) struct Loaded {
     /// The certificate, and those between it and an authority.
     pub(super) chain: Vec<CertificateDer<'static>>,
     pub(super) trust_files: TrustFiles,
-    /// Cancelled when other files are in force.
+    /// Cancelled when these files are replaced by newer ones.
     pub(super) replaced: CancellationToken,
     /// Whom the certificate is for.
     pub(super) subject: Subject,

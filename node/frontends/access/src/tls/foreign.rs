@@ -34,7 +34,8 @@ struct CertificateFields {
     is_authority: bool,
 }
 
-/// The clusters that the first certificate in `pem` stands for, and the issuer of the certificates that `key` signs for it.
+/// Reads the first certificate in `pem`. Returns the cluster ids that it stands for, and the issuer parameters for
+/// signing certificates in its name with `key`.
 pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(ClusterIds, CertificateParams)> {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).context("expected a certificate as PEM")?;
     let parts = parts(&der).map_err(|_| anyhow!("the certificate can't be read"))?;
@@ -51,7 +52,8 @@ pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(ClusterIds, 
     let mut issuer = CertificateParams::default();
     let subject = attributes(&parts.subject).context(unusable)?;
     issuer.distinguished_name = name(&subject).context(unusable)?;
-    // Verifiers compare names byte by byte, and rcgen writes each attribute once.
+    // Check that rcgen reproduces the subject exactly. Verifiers compare names byte by byte, and rcgen can't repeat an
+    // attribute.
     let repeated = self::parts(issuer.self_signed(key)?.der());
     ensure!(
         repeated.is_ok_and(|again| again.subject == parts.subject),
@@ -215,7 +217,8 @@ mod tests {
         params.self_signed(key).unwrap().pem()
     }
 
-    /// What a CA with this common name and these alternative names stands for, and its id in 0.6.0.
+    /// Returns the cluster ids of a CA with this common name and these alternative names, and the id that 0.6.0 gave
+    /// it.
     fn ids(name: DnValue, names: Vec<SanType>) -> (ClusterIds, String) {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::default();

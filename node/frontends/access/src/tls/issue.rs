@@ -108,7 +108,8 @@ impl Authority {
     }
 
     /// Reads an authority that another program has made, from `tls.crt` and `tls.key`. The first certificate signs, and
-    /// all are trusted. It signs for a new cluster, until [`Authority::sign_for`] chooses another of the returned ids.
+    /// all are trusted. The authority uses the id for a new cluster, until [`Authority::sign_for`] selects another of
+    /// the returned ids.
     pub fn open_foreign(folder: &Path) -> anyhow::Result<(Authority, ClusterIds)> {
         let read = |name: &str| {
             let path = folder.join(name);
@@ -322,9 +323,9 @@ impl Authority {
     }
 }
 
-/// Returns a name that is unique to an authority's key. Two authorities of a cluster need different names: a list of
-/// revoked certificates is found by the name of its issuer, and with the other authority's list no certificate would be
-/// accepted.
+/// Returns a name that is unique to an authority's key. Two authorities of a cluster need different names, because a
+/// revocation list is looked up by its issuer's name. If the other authority's list were found, every certificate would
+/// be refused.
 fn name_of(cluster: &str, key: &KeyPair) -> String {
     format!(
         "Quorate cluster {cluster} {:08x}",

@@ -173,7 +173,8 @@ impl Tls {
         self.certificates.as_ref().map(|own| own.cluster.as_str())
     }
 
-    /// Records whether the task that issues this node's certificate, which a pod has, is failing to renew it.
+    /// Records whether renewing this node's certificate is failing. Only a pod has a task that issues its own
+    /// certificate.
     pub fn set_issuer_failing(&self, is_failing: bool) {
         if let Some(own) = &self.certificates {
             own.is_issuer_failing.store(is_failing, Ordering::Relaxed);
@@ -187,7 +188,7 @@ impl Tls {
             .is_some_and(|own| own.is_issuer_failing.load(Ordering::Relaxed))
     }
 
-    /// The files that say which certificates count, as they are in force.
+    /// Returns the current files that determine which certificates are trusted.
     pub fn trust_files(&self) -> Option<TrustFiles> {
         Some(self.certificates.as_ref()?.current.load().trust_files.clone())
     }

@@ -10,8 +10,8 @@ use tokio::net::TcpStream;
 use super::{Socket, Subject, Tls, login};
 
 impl Tls {
-    /// Begins a connection with the TLS of the HTTP port. With `writes_to`, it uses the cluster's certificates instead, and
-    /// the client has to show one that may write to this tenant.
+    /// Performs the handshake with the TLS settings of the HTTP port. If `writes_to` names a tenant, the cluster's
+    /// certificates are used instead, and the client has to show a certificate that may write to that tenant.
     pub async fn accept_syslog(&self, stream: TcpStream, writes_to: Option<&str>) -> io::Result<Socket> {
         if writes_to.is_none()
             && let Some(config) = self.web.as_ref().and_then(|web| web.tls())

@@ -118,7 +118,8 @@ impl Certificates {
     pub(super) fn reload(&self, seen: &mut Option<Files>) -> Option<anyhow::Result<()>> {
         let files = match Files::read(&self.folder) {
             Ok(files) => files,
-            // The error is logged once. The same files are loaded again when they return.
+            // Clearing `seen` logs the error only once, and makes the files load again when they reappear, even if they
+            // are unchanged.
             Err(error) => return seen.take().map(|_| Err(error)),
         };
         if seen.as_ref() == Some(&files) {

@@ -167,7 +167,7 @@ struct Clients {
     mandatory: bool,
     is_checked: bool,
     chain: Option<Arc<dyn ClientCertVerifier>>,
-    /// Alternative names of which a certificate needs one.
+    /// If set, a certificate must have one of these alternative names.
     names: Option<Vec<String>>,
     provider: Arc<CryptoProvider>,
 }

@@ -22,8 +22,8 @@ use tonic::Request;
 
 use super::{AlertsService, MAX_DIAGNOSTICS, bad, count, unexpected};
 
-/// How long a change waits for the rules in force. They are only needed to report what it replaces, so the change is
-/// made without them too.
+/// How long a change waits to read the current rules. They are only needed to report what the change replaces, so the
+/// change goes ahead after a timeout.
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Namespaces = BTreeMap<String, Vec<RuleGroup>>;
@@ -139,7 +139,7 @@ impl AlertsService {
             listed.ok().and_then(Result::ok)
         };
         let mut response = ApplyRuleFilesResponse::default();
-        // The block takes the stored rules, so that they are freed before the change waits for its commit.
+        // This block consumes the stored rules, so that they are freed before the change waits for its commit.
         if let Some(in_force) = in_force {
             let is_pruned = |namespace: &str| *prune && quorate_ruler_api::is_prunable(namespace);
             let (replaced, kept): (Vec<_>, Vec<_>) = in_force

@@ -8,7 +8,8 @@ use quorate_sorting::Order as _;
 
 use super::bad;
 
-/// An alert has the first of these states that one of its notifications has. Alerts are listed in this order too.
+/// The delivery states, the most urgent first. An alert takes the most urgent state among its notifications. Alerts are
+/// listed in this order too.
 const BY_URGENCY: [DeliveryState; 4] = [
     DeliveryState::Retrying,
     DeliveryState::Pending,

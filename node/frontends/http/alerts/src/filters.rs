@@ -14,7 +14,7 @@ pub(super) fn matchers(params: &Params, name: &str) -> Result<Vec<Matcher>, ApiE
     Ok(matchers)
 }
 
-/// A flag that includes something unless it is false.
+/// Reads a flag that says whether to include something. It defaults to true.
 pub(super) fn includes(params: &Params, name: &str) -> Result<bool, ApiError> {
     Ok(params.flag(name)?.unwrap_or(true))
 }

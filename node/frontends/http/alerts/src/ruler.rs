@@ -158,7 +158,8 @@ pub(crate) async fn put<D: Dialect>(
     respond(put.await)
 }
 
-/// Refuses a group that the leader would refuse for its revision, so that the audit log doesn't name its sender as the author.
+/// Refuses a group with an outdated revision before the change is audited. The leader would refuse it too, but by then
+/// the audit log would name its sender as the author.
 async fn refuse_outdated<D: Dialect>(
     app: &App,
     call: &RulerCall,
@@ -194,7 +195,8 @@ pub(crate) async fn delete_group<D: Dialect>(
     respond(delete::<D>(&app, namespace, Some(name), request).await)
 }
 
-/// The names of the groups of a namespace. The tenant's rules are freed at once, because many deletions may wait together.
+/// Returns the names of the groups in a namespace. The copy of the tenant's rules is freed on return, because many
+/// deletions may be waiting at the same time.
 async fn group_names<D: Dialect>(
     app: &App,
     call: &RulerCall,

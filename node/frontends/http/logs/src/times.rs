@@ -59,7 +59,7 @@ pub(crate) fn to_ms(ns: u64) -> i64 {
 
 /// The parameters `start`, `end` and `since`.
 pub(crate) fn range(params: &Params, now_ms: i64) -> Result<Window, ApiError> {
-    // The clock has no finer unit, and a line of this millisecond may be stored already.
+    // Round up, because the clock has only milliseconds, and a line of the current millisecond may already be stored.
     let now_ns = to_ns(now_ms + 1);
     let since_ns = to_ns(duration_ms(params, "since")?.unwrap_or(DEFAULT_SINCE_MS));
     let end_ns = time_ns(params, "end")?.unwrap_or(now_ns);

@@ -12,7 +12,7 @@ const DEFAULT_RANGE_MS: i64 = 3_600_000;
 /// The latest time that is accepted: the year 2262, where nanoseconds overflow. Unix milliseconds that are read as
 /// seconds are far beyond it.
 const LATEST_MS: i64 = i64::MAX / NS_PER_MS as i64;
-/// The most steps of a range for which no step is given. A day then has one for each minute.
+/// The maximum number of steps if the call gives no step. For a range of one day, that is one step per minute.
 const DEFAULT_STEPS: i64 = 1_440;
 const ROUND_STEPS_S: [i64; 11] = [15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 21_600, 86_400];
 

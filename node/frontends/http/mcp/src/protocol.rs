@@ -150,7 +150,8 @@ impl Era {
         let in_header = headers
             .get(VERSION_HEADER)
             .map(|value| value.to_str().unwrap_or_default());
-        // The handshake has its own negotiation, which some clients precede with the header of their newest revision.
+        // `initialize` negotiates the revision itself, so the header is ignored. Some clients set it to their newest
+        // revision.
         if request.method == "initialize" && in_body.is_none() {
             return Ok(Era::Legacy);
         }

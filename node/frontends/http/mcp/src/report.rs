@@ -12,16 +12,17 @@ use serde_json::{Map, Value};
 
 use crate::call::Range;
 
-/// The largest result. It is about 10,000 tokens, from which clients begin to warn.
+/// The maximum size of a result: about 10,000 tokens. Clients warn about larger results.
 pub(crate) const MAX_RESULT_BYTES: usize = 24 << 10;
 /// The part of a result that is kept free for the notes.
 const NOTES_BYTES: usize = 2 << 10;
-/// The largest item of a list, unless even the last of [`CUTS`] leaves more.
+/// The size limit of a list item. An item may still exceed it after the last of the [`CUTS`].
 const MAX_ITEM_BYTES: usize = 8 << 10;
 /// The most entries of an array within an item.
 pub(crate) const MAX_ENTRIES: usize = 64;
-/// The longest texts and the most keys of an object, from the mildest cut to the hardest. An item is cut until it fits its
-/// share of the result, but beyond [`USUAL_CUTS`] only until it fits [`MAX_ITEM_BYTES`].
+/// The truncation levels, the mildest first, as bytes per string and keys per object. The first [`USUAL_CUTS`] levels
+/// are tried until an item fits its share of the result. The others apply only while the item exceeds
+/// [`MAX_ITEM_BYTES`].
 const CUTS: [(usize, usize); 8] = [
     (6_400, 64),
     (3_200, 64),
@@ -59,8 +60,7 @@ impl List {
         }
     }
 
-    /// Marks a list of which only a few more items than the limit were read, so that their number says nothing about
-    /// the total.
+    /// Marks the total number of items as unknown, because reading stopped just past the limit.
     pub(crate) fn uncounted(self) -> List {
         List {
             is_open: true,
@@ -156,7 +156,7 @@ impl Report {
         shown
     }
 
-    /// Adds the warnings of the node. They are data, because they may quote labels.
+    /// Adds the node's warnings as a list and not as notes, because they may quote a tenant's labels.
     pub(crate) fn warnings(&mut self, warnings: impl IntoIterator<Item = String>) {
         let warnings = Vec::from_iter(warnings.into_iter().map(Value::from));
         if !warnings.is_empty() {
@@ -278,7 +278,7 @@ pub(crate) fn quoted(text: &str) -> String {
     format!("{:?}", start_of(text, 100))
 }
 
-/// A number, or a string for those that JSON lacks.
+/// Converts a number to JSON. NaN and the infinities become strings, because JSON lacks them.
 pub(crate) fn exact(value: f64) -> Value {
     match non_finite(value) {
         Some(text) => text.into(),
@@ -287,7 +287,8 @@ pub(crate) fn exact(value: f64) -> Value {
     }
 }
 
-/// A number with six significant digits, or with all before its point, so that counters and timestamps keep their changes.
+/// Rounds to six significant digits, but never drops integer digits, so that changes of counters and timestamps stay
+/// visible.
 pub(crate) fn rounded(value: f64) -> Value {
     if value.abs() >= 1e5 {
         return exact(value.round());

@@ -215,7 +215,7 @@ where
 }
 
 /// Reads the parameters of a request for series or labels, and how many results to return. `explain` adapts the error
-/// for an invalid selector, because Prometheus names the parameter in it only for requests for series.
+/// for an invalid selector, because Prometheus names the parameter in that error only when series are requested.
 async fn meta_params(
     QueryCall { caller, params, .. }: &QueryCall,
     explain: impl Fn(ApiError) -> ApiError,

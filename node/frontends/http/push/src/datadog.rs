@@ -19,8 +19,8 @@ pub(crate) async fn discard(request: Request) -> Response {
     (StatusCode::ACCEPTED, Json(json!({"status": "ok"}))).into_response()
 }
 
-/// Refuses sketches with a 400. After a 404 the agent would retry them again and again, from the queue that its series
-/// need.
+/// Refuses sketches with a 400. After a 404, the agent would keep retrying them, and they would fill the retry queue
+/// that its series also use.
 pub(crate) async fn refuse_sketches(request: Request) -> Response {
     discard(request).await;
     let errors = ["sketches are not taken; send distributions to sockets.statsd_listen"];

@@ -59,8 +59,8 @@ fn parameters(request: Request) -> (Vec<(String, String)>, Request) {
     (parameters, Request::from_parts(head, body))
 }
 
-/// Responds without a body. These senders expect 204, so only the marks of the lines and the node's metrics show a
-/// truncation.
+/// Responds with 204 and no body, as these senders expect. So the response can't report truncated lines. Only the marks
+/// on those lines and the node's metrics show them.
 fn without_content(outcome: Result<Option<String>, ApiError>) -> Response {
     match outcome {
         Ok(_) => StatusCode::NO_CONTENT.into_response(),
@@ -76,8 +76,8 @@ async fn receive(
 ) -> Result<Option<String>, ApiError> {
     let described = format.and_then(|format| Ok((format, encoding(request.headers())?)));
     let (format, mut request, body) = records::read(app, described, request).await?;
-    // For Loki, `deflate` means a raw stream without zlib's header. That header begins with the method 8, which no raw
-    // deflate stream does.
+    // For Loki, `deflate` means a raw stream without zlib's header. That header begins with the compression method 8,
+    // and a raw deflate stream never begins like that.
     if matches!(request.encoding, Some(Encoding::Deflate)) && body.first().is_some_and(|byte| byte & 15 != 8)
     {
         request.encoding = Some(Encoding::RawDeflate);

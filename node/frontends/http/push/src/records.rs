@@ -10,8 +10,8 @@ use quorate_http_server::body;
 use quorate_intake::records;
 use quorate_runtime::Encoding;
 
-/// Reads the body of a request. `described` is the format and the encoding that the headers name. If it is an error,
-/// the body is not kept.
+/// Reads the body of a request. `described` holds the format and the encoding from the headers. If `described` is an
+/// error, the body is discarded and the error is returned.
 pub(super) async fn read<F>(
     app: &App,
     described: Result<(F, Option<Encoding>), ApiError>,

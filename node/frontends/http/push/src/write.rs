@@ -82,7 +82,8 @@ pub(super) async fn receive(
     let received = quorate_intake::receive(&*api, &app.metrics, request, move |limits, batch, charge| {
         decoder.decode(&body, limits, batch, charge)
     });
-    // A response has only one status. If a retry may still store some part, the status has to be that of this part.
+    // A response has only one status. If a retry may still store some part of the request, the status must be
+    // retryable, even if other samples were refused for good.
     let outcome = in_time(app, deadline, received).await?.outcome;
     let refused = !outcome.report.rejections.is_empty();
     match outcome.failure {

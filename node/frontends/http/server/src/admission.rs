@@ -59,8 +59,8 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
     if is_own || request.extensions().get::<OfWriteOrigin>().is_some() {
         return Ok(grant);
     }
-    // Browsers add certificates and passwords by themselves, whichever page makes them send a request, and reach nodes
-    // that nobody else does.
+    // Any page can make a browser send a request. The browser adds certificates and passwords by itself, and may reach
+    // nodes that the page's owner can't.
     let why = if changes && is_of_foreign_page(headers) {
         "a page of another site may not change anything here, except that those of http_write_origin may send OTLP \
          and Zipkin's spans"
@@ -116,8 +116,9 @@ pub fn check_websocket_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
     Err(ApiError::new(ErrorCode::Forbidden, why))
 }
 
-/// Refuses the pages that nobody has allowed by name, although the default of `http_cors_origin` lets them read other
-/// routes. `Host` proves nothing here, because a page whose name was pointed at this machine has the same one.
+/// Refuses a web page unless its origin is explicitly allowed. This is stricter than for other routes, which any page
+/// may read with the default `http_cors_origin`. Comparing the origin with `Host` would prove nothing, because the two
+/// are equal under DNS rebinding.
 pub fn check_listed_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
     let Some(origin) = head.headers.get(ORIGIN) else {
         return Ok(());
@@ -134,8 +135,8 @@ pub fn check_listed_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
     Err(ApiError::new(ErrorCode::Forbidden, why))
 }
 
-/// Whether the page has a name that its owner may have pointed at this machine (DNS rebinding). The browser treats such
-/// a page as one of this node's.
+/// Whether the page's origin has a host name that its owner may have pointed at this machine (DNS rebinding). The
+/// browser treats such a page as if this node had served it.
 fn may_be_rebound(headers: &HeaderMap) -> bool {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
     let Some(authority) = origin.and_then(|origin| origin.strip_prefix("http://")) else {
@@ -208,8 +209,8 @@ fn translate_api_key(request: &mut Request) -> Option<()> {
     Some(())
 }
 
-/// Moves a token to where access control looks for it. Clients of InfluxDB, Datadog and Elasticsearch send it in places
-/// of their own.
+/// Moves a token to where access control looks for it. Clients of InfluxDB, Datadog and Elasticsearch use their own
+/// headers or parameters for it.
 pub(crate) async fn find_token(mut request: Request) -> Request {
     translate_api_key(&mut request);
     let header = |name: &str| request.headers().get(name)?.to_str().ok();

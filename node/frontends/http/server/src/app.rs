@@ -20,8 +20,8 @@ use crate::long_uri::HeadLimits;
 use crate::origins::Origins;
 use crate::proxy::Proxy;
 
-/// The queue for the lists that are being read and serialised. Each holds a copy of its tenant's state. The states of
-/// all tenants are bounded together, so a limit for each tenant bounds the copies.
+/// The queue for requests that read and serialise a list. Each request holds a copy of its tenant's state. The total
+/// state of all tenants is bounded, so limiting the requests per tenant also bounds the memory of the copies.
 const ALERT_RESPONSES: QueueOptions = QueueOptions {
     max_running_per_tenant: Bound::fixed(4),
     max_waiting_per_tenant: Bound::fixed(256),
@@ -105,7 +105,8 @@ pub struct App {
 }
 
 impl App {
-    /// Refuses a request that changes or deletes with the role `write`, if its tenant is ambiguous.
+    /// Refuses a request if its tenant is ambiguous. This is for requests that change or delete data and need only the
+    /// role `write`.
     pub fn check_writers_tenant(&self, head: &Parts) -> Result<(), ApiError> {
         let presented = Presented::of(&head.headers, &head.extensions);
         let presented = presented.asking(head.method.as_str(), head.uri.path());

@@ -31,8 +31,8 @@ pub(super) async fn not_found(State(app): State<App>, mut request: Request) -> R
     (StatusCode::NOT_FOUND, text).into_response()
 }
 
-/// Responds to a request whose path exists only for another method. That includes the `OPTIONS` preflight that browsers
-/// send before a request that they may not send unasked.
+/// Responds to a request whose path exists only for another method. That includes the CORS preflight, which uses
+/// `OPTIONS`.
 pub(super) async fn wrong_method(method: Method) -> Response {
     if method == Method::OPTIONS {
         return preflight();

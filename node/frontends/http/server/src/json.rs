@@ -31,7 +31,7 @@ pub enum Data {
 #[derive(Debug)]
 pub struct Success {
     data: Data,
-    /// JSON beside a query's result.
+    /// The cost of the query as JSON, which is written next to the result.
     stats: Option<String>,
     tail: String,
     state: State,
@@ -40,7 +40,7 @@ pub struct Success {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Start,
-    /// Before this item of the list; for a matrix also before this point of the series.
+    /// The next thing to write is the list item `item`. In a matrix, `point` is the next point of that series.
     Item {
         item: usize,
         point: usize,

@@ -4,7 +4,7 @@ use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, VARY};
 use http::{HeaderMap, HeaderValue, Uri};
 use quorate_series::GoRegex;
 
-/// Marks a request that a page of `http_write_origin` sends to a route that is open to such pages.
+/// Marks a request whose origin matches `http_write_origin`, and whose route is open to such origins.
 #[derive(Clone)]
 pub(super) struct OfWriteOrigin;
 
@@ -49,7 +49,7 @@ impl Origins {
         !origin.is_empty() && self.allowed_origin(origin).is_some()
     }
 
-    /// Like [`Origins::contains`], but the pattern for all origins stands only for those of the browser's own machine.
+    /// Like [`Origins::contains`], but the pattern for all origins matches only localhost.
     pub(super) fn lists(&self, origin: &HeaderValue) -> bool {
         match self {
             Origins::All => {

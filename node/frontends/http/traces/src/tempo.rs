@@ -36,7 +36,7 @@ const DEFAULT_SPANS_PER_SET: usize = 3;
 const MAX_SPANS_PER_SET: usize = 100;
 /// Tempo's name for the service of a trace without a root.
 const NO_ROOT: &str = "<root span not yet received>";
-/// Encoding more spans takes too long for a thread that serves connections.
+/// Encoding more spans than this takes too long for a thread that serves connections.
 const MANY_SPANS: usize = 500;
 
 /// The fields of `tempopb.TraceByIDResponse`. `tempopb.Trace` is encoded like OTLP's request.
@@ -211,7 +211,7 @@ fn read_search(params: &Params) -> Result<Search, ApiError> {
     };
     let mut window = window(params, "start", "end", SECONDS)?;
     if params.get("end").is_some() {
-        // As in Tempo, the range ends when that second begins.
+        // As in Tempo, the range ends at the beginning of the second that `end` names.
         window.end_ns -= window.end_ns % 1_000_000_000;
     }
     Ok(Search {

@@ -20,7 +20,7 @@ use super::tempo_series;
 const DEFAULT_RANGE_NS: u64 = 3_600_000_000_000;
 /// The most digits of an integer that is read as seconds. As in Tempo, a longer one is nanoseconds.
 const DIGITS_OF_SECONDS: usize = 10;
-/// Encoding more samples takes too long for a thread that serves connections.
+/// Encoding more samples than this takes too long for a thread that serves connections.
 const MANY_SAMPLES: usize = 5_000;
 
 pub(crate) async fn range(State(app): State<App>, request: Request) -> Response {

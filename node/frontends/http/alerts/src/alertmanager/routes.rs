@@ -79,9 +79,10 @@ const POSTED_SILENCE: Schema = Named(
     ]),
 );
 
-/// Also serves a route below the prefixes that Grafana needs. Grafana repeats the prefix `/alertmanager` when it takes
-/// the node for Mimir. Its test of a data source fails if Alertmanager's own paths respond too, so only `/mimir` passes
-/// that test.
+/// Also serves a route below the prefixes that Grafana needs.
+///
+/// When Grafana treats the node as Mimir, it repeats the prefix `/alertmanager`. But its data source test then fails if
+/// Alertmanager's own paths respond too. Only the prefix `/mimir` passes that test.
 fn for_grafana_too(route: Route) -> Route {
     route.also_below("/alertmanager").also_below("/mimir")
 }

@@ -18,7 +18,8 @@ use quorate_series::{Labels, show_time_ms};
 const MAX_RESULTS: usize = 2_000_000;
 /// The most alerts, and the most bytes of their labels.
 const MAX_ALERTS: (usize, usize) = (50_000, 32 << 20);
-/// The usual number of results in a piece of the range, and the most ticks in a piece.
+/// The time range is evaluated in pieces. These are the targeted number of results and the maximum number of ticks per
+/// piece.
 const PIECE: (usize, i64) = (100_000, 2_000);
 const MAX_WARNINGS: usize = 10;
 /// How long a preview computes before it checks whether its client is still there.
@@ -87,7 +88,8 @@ impl<'a> Past<'a> {
         }
     }
 
-    /// Adds the periods of one rule. Pieces grow while they are small, and are halved when an evaluation fails in them.
+    /// Replays one rule over the ticks in `left`, piece by piece, and adds the periods of its alerts. The piece size
+    /// grows while there are few results, and is halved when an evaluation fails.
     pub(super) async fn replay(
         &mut self,
         group: &RuleGroup,

@@ -110,7 +110,8 @@ impl Tool {
         Ok((self.run)(call, arguments).await?.finish())
     }
 
-    /// The text of a failed call. The message is data, because it may quote labels.
+    /// Returns the text for a failed call. The error's message goes into a field and not into the notes, because it may
+    /// quote a tenant's labels.
     pub(crate) fn explain_failure(&self, error: &ApiError) -> String {
         let mut report = Report::default();
         report.field("error", error.message.as_str());

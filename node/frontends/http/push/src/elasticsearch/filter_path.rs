@@ -28,7 +28,7 @@ impl Filter {
                 None => (&mut filter.included, pattern),
             };
             let mut names = Vec::from_iter(pattern.split('.').map(String::from));
-            // Otherwise the ways to match would multiply.
+            // Collapse repeated `**`, because each repetition multiplies the ways in which matching has to be tried.
             names.dedup_by(|one, other| one == "**" && other == "**");
             list.push(names);
         }

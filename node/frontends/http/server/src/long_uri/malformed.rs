@@ -143,8 +143,8 @@ impl Line<'_> {
     }
 }
 
-/// Whether a byte has to be percent-encoded for hyper. Hyper would cut a URI off at `#`. It refuses the other bytes in
-/// the path, in the query, or unless they are UTF-8.
+/// Whether a byte has to be percent-encoded for hyper. Hyper would cut a URI off at `#`. It refuses the other ASCII
+/// characters here in the path or in the query, and non-ASCII bytes unless they are valid UTF-8.
 fn needs_escape(byte: u8) -> bool {
     matches!(byte, b'"' | b'#' | b'<' | b'>' | b'`' | 0x80..)
 }

@@ -49,7 +49,7 @@ pub(super) struct HeadLimits {
 }
 
 impl HeadLimits {
-    /// What hyper has to hold of a head.
+    /// Returns the buffer size that hyper needs for the largest head.
     pub(super) fn buffer_bytes(&self) -> usize {
         self.max_bytes.saturating_add(ADDED_BYTES)
     }
