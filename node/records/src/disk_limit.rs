@@ -1,4 +1,5 @@
-//! The disk space of a record group, and whose records are deleted or refused when it is used up (FUL-3).
+//! Computes the disk space of a record group, and decides whose records are deleted or refused when it is used up
+//! (FUL-3).
 
 use std::collections::HashMap;
 
@@ -14,8 +15,8 @@ use crate::spec::SignalSpec;
 /// By default, the records of all signals together may take the size of the disk divided by this number.
 const DISK_PER_RECORD_BYTE: u64 = 4;
 
-/// Returns the disk space of one group: its share of the limit on the node that holds the most groups. Signals without
-/// a limit of their own share the default limit with all other signals.
+/// Returns the disk space that one group may use. It is the limit divided by the highest number of groups on any node,
+/// plus what the group may borrow. A signal without a limit of its own shares the default limit with all other signals.
 pub(crate) fn max_group_bytes(node: &Node) -> u64 {
     let config = &node.services.config;
     let of_disk = || {

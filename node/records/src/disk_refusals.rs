@@ -10,8 +10,8 @@ use quorate_runtime::off_worker;
 use crate::fills::{Fill, MIN_BLOCKS};
 use crate::node::Node;
 
-/// Records younger than this never count as history, even if a flood of writes has left the group with only younger
-/// ones.
+/// Records younger than this are never refused for being too old, even if a flood of writes has displaced everything
+/// older from the group.
 const MIN_HISTORY_AGE_MS: i64 = 3_600_000;
 /// A tenant counts as small if the largest tenant has at least this many times its bytes. A small tenant may still send
 /// late records, because its senders would drop them after a refusal.

@@ -18,7 +18,7 @@ use crate::node::Node;
 use crate::placement::Placement;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// After an erasure, the next one waits this many times as long as it took, because each erasure moves the live entries
+/// The pause after an erasure is this many times its duration. Erasures are costly, because each moves the live entries
 /// of the journal to the database.
 const PAUSE_PER_ERASURE: u32 = 20;
 /// A node that takes longer is reported as not responding.
@@ -69,7 +69,8 @@ pub(crate) async fn run(node: &Node, NodeLogs { log, space }: NodeLogs) {
     }
 }
 
-/// Removes what the journal and the database keep of purged entries, unless the journal has not begun its next segment yet.
+/// Removes the remains of purged entries from the journal and the database. Does nothing until the journal has begun
+/// its next segment.
 fn erase(space: &dyn LogSpace, purged: &[(Arc<Store>, u64)]) -> io::Result<()> {
     if space.remove_closed_segments()? {
         space.release()?;

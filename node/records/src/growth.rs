@@ -1,5 +1,5 @@
-//! Adds groups to a signal when an administrator has raised their number. The meta group bootstraps them. Once all have a
-//! quorum, any node stores the switch from which they take records.
+//! Adds groups to a signal when an administrator has raised their number. The meta group bootstraps the new groups.
+//! Once all of them have a quorum, any node stores the switch: the minute from which they take records.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

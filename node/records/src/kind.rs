@@ -193,7 +193,7 @@ impl ReplicaState for OpenReplica {
     }
 
     fn flush_bytes(&self) -> u64 {
-        // Records take about as much on disk as packed in the head, and their index comes on top.
+        // Records take about as much space on disk as they do packed in the head. The factor allows for their index.
         2 * self.0.store.stats().head_bytes
     }
 
@@ -204,7 +204,7 @@ impl ReplicaState for OpenReplica {
     fn usage(&self) -> Usage {
         let stats = self.0.store.stats();
         Usage {
-            // The head counts too, because a move copies it, and so that a flush hardly changes the size.
+            // Include the head, because a move copies it too. This also keeps the size nearly constant across a flush.
             bytes: stats.disk_bytes + stats.head_bytes,
             received_bytes: self.0.received_bytes.load(Ordering::Relaxed),
             ..Usage::default()

@@ -37,7 +37,7 @@ pub(crate) struct Lease {
 }
 
 impl Lease {
-    /// Whether the node's view has every switch whose groups may take writes now.
+    /// Whether the lease is still valid. If so, the node's view includes every switch whose groups may take writes now.
     pub(crate) fn holds(&self, gate: &Gate) -> bool {
         let Some(Confirmed { at, wall_ms }) = *self.confirmed.lock() else {
             return false;

@@ -28,7 +28,7 @@ const MIN_HEAD_BYTES: u64 = 1 << 20;
 /// The pause after a failed compaction, which would fail again if it were retried at once.
 const COMPACTION_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_BLOCK_BYTES: u64 = 256 << 20;
-/// For decoding records, a flush may use the unused memory of the budget divided by this number.
+/// A flush may use `1 / SPARE_PER_SORT_BYTE` of the unused memory budget to decode and sort records.
 const SPARE_PER_SORT_BYTE: u64 = 4;
 /// The minimum memory for sorting. With less, a flush would split runs too often.
 const MIN_SORT_BYTES: u64 = 4 << 20;
@@ -62,9 +62,11 @@ impl Flushed {
     }
 }
 
-/// Returns the fraction of a full head at which a replica is first flushed, above 0 and at most 1. Each argument is an
-/// index and a count. Heads fill at the same pace, so the groups of a node and the replicas of a group take turns from
-/// then on.
+/// Returns how full a replica's head is at its first flush, as a fraction above 0 and at most 1. Each argument is an
+/// index and a count.
+///
+/// Heads fill at the same pace, so staggering the first flush staggers all later ones. The groups of a node then flush
+/// in turn, and so do the replicas of a group.
 fn first_share((group, groups): (usize, usize), (node, nodes): (usize, usize)) -> f64 {
     let slots = groups * nodes;
     1.0 - ((group * nodes + node * groups) % slots) as f64 / slots as f64
@@ -118,7 +120,8 @@ async fn flush(node: &Node) {
             } else if (store.stats().plain_head_bytes >= max_bytes || store.awaits_flush())
                 && let Ok(_claim) = replica.claim_flush()
             {
-                // A flush for any other reason empties all heads at once.
+                // A flush for any reason other than the head's size empties all heads at once, so they are in phase
+                // again.
                 last.is_staggered = !memory.is_tight() && !store.awaits_flush();
                 // Keep the log. Otherwise a follower that is away for a moment would need a snapshot.
                 let store = store.clone();
@@ -201,13 +204,15 @@ async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(),
     let view = node.services.view.known()?;
     let now_ms = node.services.gate.stamp()?;
     let clock = view.removal_clock(now_ms);
-    // Otherwise new records would get arrival times in the future, and would be kept until then.
+    // If the store's time is far ahead of the clock, set it back. Otherwise new records would get arrival times in the
+    // future, and would be kept until then.
     if view.level >= level::REMOVAL_TIME
         && store.now_ms().saturating_sub(clock.arrival_ms()) > MAX_CLOCK_LAG_MS
     {
         node.propose(replica, &Command::SetBack).await?;
     }
-    // An old backup may have been restored for the very records that have expired since.
+    // Don't expire records in a restored cluster before it is resumed. The backup may have been restored precisely to
+    // get records that have expired since.
     if view.is_quiet() {
         return Ok(());
     }

@@ -64,7 +64,8 @@ pub(crate) struct Node {
 
 /// The lower and upper bound on the size at which a group's head is flushed, whatever the memory budget.
 const HEAD_BYTES: (u64, u64) = (2 << 20, 16 << 20);
-/// Before they are flushed, the heads of all groups of all signals may take the memory budget divided by this number.
+/// The heads of all groups of all signals may together take `1 / BUDGET_PER_HEAD_BYTE` of the memory budget before they
+/// are flushed.
 const BUDGET_PER_HEAD_BYTE: u64 = 16;
 
 impl Node {
@@ -87,7 +88,7 @@ impl Node {
         GroupClient::new(group, replicas, peers.clone(), view.clone())
     }
 
-    /// Names the remedy in the error of a request to a group that has no quorum.
+    /// If a request failed because its group has no quorum, adds advice on how to fix that to the error.
     pub(crate) fn explained(&self, group: GroupId, mut error: ApiError) -> ApiError {
         let view = self.services.view.get();
         let damage = view.and_then(|view| self.services.replicas.explain_lost_quorum(&view, group));

@@ -32,8 +32,8 @@ struct Switch {
     count: u32,
 }
 
-/// The groups that a signal has in the cluster. The first write of the signal stores it as a document of the meta group, under
-/// the name of its records.
+/// The groups that a signal has in the cluster. The signal's first write stores the placement as a document of the meta
+/// group. The document is named after the signal's records.
 #[derive(Clone)]
 pub struct Placement {
     spec: &'static SignalSpec,
@@ -138,7 +138,8 @@ impl Placement {
         self
     }
 
-    /// The placement without the groups that take no writes yet at `now_ms`, unless they are among the first `open_count`.
+    /// Returns the placement without the groups that don't take writes yet at `now_ms`. The first `open_count` groups
+    /// are always kept.
     pub(crate) fn open_at(mut self, now_ms: i64, open_count: u32) -> Placement {
         let minute = u64::try_from(now_ms).unwrap_or(0) / MINUTE_MS + OPEN_MINUTES;
         self.switches

@@ -172,7 +172,8 @@ impl Reads {
         let services = &self.node.services;
         let holders = || {
             let mut holders = Holders::of(&*services.view.known()?, group, &services.peers)?;
-            // During an election all other replicas fail, and a frozen leader would then hold the read until its deadline.
+            // Skip unresponsive nodes. During an election, all other replicas fail, so the read would end up at the
+            // frozen leader and hang until its deadline.
             holders.retain(|node| !services.peers.is_unresponsive(node));
             Ok(holders)
         };

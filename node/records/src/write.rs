@@ -30,8 +30,8 @@ pub(crate) const LONG_REQUEST_BYTES: usize = 192 << 10;
 pub(crate) const PARTS_IN_FLIGHT: usize = 6;
 /// A tenant can have this many deletions waiting even if others have used up [`MAX_PENDING_DELETIONS`].
 const ASSURED_DELETIONS: usize = 10;
-/// Writes are refused while a head exceeds its flush size by this many times that size, because the disk isn't keeping
-/// up.
+/// Writes are refused while a head is larger than `1 + MAX_EXTRA_HEADS` times its flush size, because the disk isn't
+/// keeping up.
 const MAX_EXTRA_HEADS: u64 = 3;
 /// Caps the excess that `MAX_EXTRA_HEADS` allows, in bytes. More would only take memory: at the highest rates, a group
 /// receives this much within seconds.
@@ -156,7 +156,7 @@ impl Writer {
         self.node.lease.open(placement, &services.gate)
     }
 
-    /// Has the leader of a group commit a change. It may be committed more than once.
+    /// Asks the leader of a group to commit a change. The change may be committed more than once.
     pub(crate) async fn change<S: GroupSignal>(
         &self,
         group: GroupId,

@@ -57,7 +57,7 @@ pub struct Arrived {
     pub has_more: bool,
 }
 
-/// What a query has read, after the index and the store's filter.
+/// How much a query has read. Lines that the index or the store's filter ruled out are not counted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scanned {
     /// The number of lines.
@@ -86,7 +86,7 @@ pub struct PatternSearch {
     pub by_service: bool,
 }
 
-/// A deletion whose lines are hidden, and may still be on a disk.
+/// A node that may still have deleted lines on its disk. Queries no longer see those lines.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingErasure {
     /// The id of the node.

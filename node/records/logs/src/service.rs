@@ -175,8 +175,8 @@ fn total(each: impl Iterator<Item = Scanned>) -> Scanned {
     })
 }
 
-/// Encodes the position after the lines that the groups have returned. For groups that this node doesn't know yet, it
-/// keeps the tails in `before`. Otherwise the client would be sent back to the beginning of those groups.
+/// Encodes the position after the lines that the groups have returned. Groups that this node doesn't know yet keep
+/// their tails from `before`, because the client would otherwise be sent back to their beginning.
 fn position(groups: &[Paged], before: &[Tail]) -> String {
     let unknown = before.iter().skip(groups.len()).copied();
     Vec::from_iter(groups.iter().map(|group| group.tail).chain(unknown)).to_text()

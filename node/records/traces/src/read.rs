@@ -58,7 +58,8 @@ impl Node {
         responses.into_iter().map(part).collect()
     }
 
-    /// The encoded parts of those traces that fit into [`SMALL_TRACES_BYTES`] with all their parts.
+    /// Returns the encoded parts of each trace, within [`SMALL_TRACES_BYTES`] in total. A trace is left out unless all
+    /// of its parts fit.
     pub(crate) async fn small_parts(
         &self,
         caller: &Caller,

@@ -34,9 +34,10 @@ pub(super) fn relative(extensions: &Extensions, uri: &Uri, path: &str) -> String
     up + path.trim_start_matches('/')
 }
 
-/// Removes repeated and trailing slashes. They come from clients that append `/api/v1/…` to `http://host:port/`.
-/// Prometheus redirects such requests, which makes senders of samples give up and loses forms. Here both paths mean the
-/// same.
+/// Removes repeated and trailing slashes, so that such a path means the same as the clean one. Clients produce them by
+/// appending `/api/v1/…` to `http://host:port/`.
+///
+/// Prometheus redirects such requests instead. That makes senders of samples give up, and loses the body of a form.
 pub(super) async fn tidy(State(proxy): State<Arc<Proxy>>, mut request: Request) -> Result<Request, Response> {
     if let Some(mut path) = tidied(request.uri().path()) {
         let sent = request.uri().path().to_owned();
@@ -81,7 +82,7 @@ pub(super) async fn strip_prefix(
     settle(request)
 }
 
-/// Handles the tidied paths that don't simply lead to their route.
+/// Handles the tidied paths that need a redirect or a rewrite before they are routed.
 #[allow(
     clippy::result_large_err,
     reason = "axum takes a response in place of the request"
@@ -109,14 +110,14 @@ fn settle(mut request: Request) -> Result<Request, Response> {
         )
             .into_response());
     }
-    // In Prometheus 3, the query view has the path to which Influx's clients send their queries, with the parameter
-    // `q`.
+    // `/query` has two meanings. It is the query view in Prometheus 3, and InfluxDB's clients send their queries to it
+    // with the parameter `q`.
     let has = |wanted: &str| {
         let mut parameters = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
         parameters.any(|(name, _)| name == wanted)
     };
     let is_graph = path == "/query" && !has("q") && (has("g0.expr") || wants_html(request.headers()));
-    // The web UI looks for its files beside its address.
+    // Redirect to the path without the trailing slash, because the web UI loads its files by relative URLs.
     if sent.ends_with('/') && (is_graph || VIEWS.contains(&path)) {
         return to(StatusCode::FOUND, path);
     }

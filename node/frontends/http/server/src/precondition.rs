@@ -50,7 +50,7 @@ pub fn with_etag(mut response: Response, revision: Option<u64>) -> Response {
     response
 }
 
-/// Adds who has saved the object in a response, and when, if the audit log still has that change.
+/// Adds headers that say who saved the returned object and when, if the audit log still has that change.
 pub fn with_author(mut response: Response, change: Option<Change>) -> Response {
     let Some(change) = change else {
         return response;

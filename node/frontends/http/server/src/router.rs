@@ -110,7 +110,8 @@ async fn guard(
     response
 }
 
-/// Adds the headers of the web configuration file, of Elasticsearch and of CORS. `page_paths` are those that `http_write_origin` opens.
+/// Adds the headers of the web configuration file, of Elasticsearch and of CORS. `page_paths` are the paths that web
+/// pages matching `http_write_origin` may use.
 async fn add_headers(
     State((app, page_paths)): State<(App, Arc<[String]>)>,
     mut request: Request,

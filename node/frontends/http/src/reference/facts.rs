@@ -62,7 +62,7 @@ pub(super) fn role(need: Need) -> String {
     }
 }
 
-/// A path without the router's mark for a parameter that may hold slashes.
+/// Turns the router's wildcard parameters, `{*name}`, into plain `{name}`.
 pub(super) fn template(path: &str) -> String {
     path.replace("{*", "{")
 }

@@ -110,7 +110,7 @@ fn operation_id(method: &str, path: &str) -> String {
     [method].into_iter().chain(words).collect::<Vec<_>>().join("_")
 }
 
-/// Adds the errors that the operation refers to to `shared`.
+/// Builds the OpenAPI operation for one method of a route. The error responses that it refers to are added to `shared`.
 fn operation(
     schemas: &Schemas,
     section: &Section,

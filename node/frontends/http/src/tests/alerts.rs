@@ -272,8 +272,8 @@ fn events_are_filtered() {
     assert_eq!(server.get("/api/v1/alert_events?kind=fried").status, 400);
 }
 
-/// A rule with one pending alert and 2,000 critical ones, which are routed with an external label; a suspended rule;
-/// and three younger alerts that others have posted.
+/// Returns a server with two rules. One has a pending alert and 2,000 critical alerts, which are routed with an
+/// external label. The other is suspended. There are also three younger alerts that were posted to the API.
 fn storm() -> Server {
     let mut active = Vec::new();
     let mut all = Vec::new();
@@ -571,7 +571,8 @@ fn lists_of_rules_and_alerts_can_be_cut_and_then_have_totals() {
     );
 }
 
-/// Each group has one alerting rule that was never evaluated, and its name as the label `team`.
+/// Returns a server with a rule group for each name. A group has its name in the label `team`, and one alerting rule
+/// that was never evaluated.
 fn with_groups(names: &[&str]) -> Server {
     let group = |name: &&str| LoadedGroup {
         namespace: "file".into(),

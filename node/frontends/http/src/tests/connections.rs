@@ -89,7 +89,7 @@ fn what_readers_send_is_bounded_in_all() {
     };
     assert_eq!(ask(90_000).status, 200);
     assert_eq!(ask(100_000).status, 413);
-    // One query holds what it was sent until it is answered.
+    // A query keeps its request's memory until it is answered.
     let hold = CancellationToken::new();
     *server.fake.hold.lock() = Some(hold.clone());
     std::thread::scope(|scope| {
@@ -191,7 +191,7 @@ fn while_all_connections_are_busy_others_get_an_error() {
         "{}",
         reply.text()
     );
-    // Probes and scrapes are for times like this.
+    // Probes and scrapes still work, because they are needed most when the node is overloaded.
     assert_eq!(server.get("/-/healthy").status, 200);
     let metrics = server.get("/metrics");
     assert!(

@@ -9,7 +9,8 @@ fn behind(external_url: &str, prefix: &str) -> Server {
     })
 }
 
-/// The status of the response to a browser, and where it leads or whether it is the page.
+/// Sends a request as a browser would. Returns the status, followed by the target of a redirect, or by `page` if the
+/// response is the web UI.
 fn visit(server: &Server, method_and_path: &str) -> String {
     let text = read_all(server.raw(&format!(
         "{method_and_path} HTTP/1.0\r\naccept: text/html\r\n\r\n"

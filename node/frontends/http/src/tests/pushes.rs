@@ -33,7 +33,7 @@ const SENDERS: &[Sender] = &[
     Sender {
         path: "/v1/metrics",
         body: r#"{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":"a","gauge":{"dataPoints":[{"timeUnixNano":1,"asInt":7}]}}]}]}]}"#,
-        // The specification has 429 too, but not the SDK for Python.
+        // The specification also retries after 429, but the SDK for Python doesn't.
         resends_after: &[502, 503, 504],
         stored: 200,
         partly: (200, r#""rejectedDataPoints":"1""#),

@@ -244,7 +244,7 @@ fn bytes_in_flight_are_bounded() {
     let body = body_of(1_000);
     std::thread::scope(|scope| {
         let first = scope.spawn(|| server.write(&body).status);
-        // The body, and the batch that it was decoded into, up to three quarters of the budget.
+        // Wait until the body and its decoded batch hold three quarters of the budget.
         while server.metrics.bytes_in_flight().used() < 1_875 {
             std::thread::yield_now();
         }
@@ -283,7 +283,7 @@ fn a_body_that_does_not_arrive_is_503_so_that_it_is_sent_again() {
 fn a_body_that_keeps_coming_has_its_time() {
     let server = server_with(|config| config.write.read_body_timeout = Duration::from_secs(2));
     let mut stream = server.raw(CHUNKED);
-    // A slow client: each piece comes well within the time, all of them don't.
+    // A slow client: each piece arrives well within the timeout, but the whole body takes longer.
     for piece in body_of(5 * 0x800).chunks(0x800) {
         write!(stream, "800\r\n").unwrap();
         stream.write_all(piece).unwrap();

@@ -24,7 +24,7 @@ use quorate_traceql::{Search, SearchResult};
 
 use super::response::Protocol;
 
-/// A response with several traces ends before their spans take more memory.
+/// The memory limit for the spans of a response with several traces. Further traces are left out.
 const MAX_FETCHED_BYTES: u64 = 64 << 20;
 /// How many traces of one response are read at once.
 const CONCURRENT_FETCHES: usize = 4;
@@ -82,7 +82,8 @@ impl Call {
         if self.is_of_web_ui { warnings } else { &[] }
     }
 
-    /// Makes a tree of a trace whose clients and servers share ids, unless one of Jaeger's parameters asks for it as it was sent.
+    /// Gives separate ids to client and server spans that share one, so that the trace forms a tree. This is skipped if
+    /// one of Jaeger's parameters asks for the raw trace.
     fn adjusted(&self, mut trace: Trace) -> Result<Trace, ApiError> {
         for name in [
             "raw",

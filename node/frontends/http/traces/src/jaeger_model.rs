@@ -35,7 +35,7 @@ pub(super) fn trace(id: TraceId, trace: Trace) -> impl Iterator<Item = String> {
     iter::once(open).chain(processes).chain(spans)
 }
 
-/// One stream for each distinct resource, and for each span the number of its resource, from 1.
+/// Returns one stream for each distinct resource, and the number of each span's resource. The numbers start at 1.
 fn processes(spans: &[Span]) -> (Vec<Arc<Stream>>, Vec<usize>) {
     let mut streams = Vec::new();
     let mut by_address = HashMap::new();

@@ -1,6 +1,6 @@
 //! TraceQL that is still being typed.
 
-/// The query without its comparisons that lack a right side, if it has any.
+/// Returns the query without the comparisons that lack a right side, or `None` if it has no such comparison.
 ///
 /// Each is replaced by the constant that excludes no span: `true`, or `false` below a negation.
 pub(super) fn without_open_comparisons(query: &str) -> Option<String> {

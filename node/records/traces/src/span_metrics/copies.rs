@@ -12,8 +12,8 @@ use quorate_span_store::may_be_unfinished;
 pub(super) struct Bounds {
     /// Earlier steps have counted the spans up to and including this log index.
     pub(super) after_index: u64,
-    /// The step's extension, or `None` before format level 7. A node of an earlier release may repeat such a step, so
-    /// it has to be counted the way that release does.
+    /// The step's extension, or `None` before format level 7. A node of an earlier release may repeat a step without an
+    /// extension, so such a step has to be counted as that release counts it.
     pub(super) extension: Option<Extension>,
     pub(super) time_ms: i64,
 }

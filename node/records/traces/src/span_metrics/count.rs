@@ -244,7 +244,8 @@ impl<'a> Counter<'a> {
         is_in_time(callee.first) || is_in_time(callee.arrival)
     }
 
-    /// Counts an operation, and the edge that needs no other span, if it has one.
+    /// Counts the span's operation. Also counts an edge if the span alone defines one, as a root server span or a
+    /// database call does.
     fn count_span(&mut self, chosen: &Chosen<'_>, is_root: bool) {
         let span = chosen.span;
         if self.is_old(chosen.arrival, span) {
@@ -279,7 +280,7 @@ impl<'a> Counter<'a> {
         if turns.contains(&Turn::Later) || !turns.contains(&Turn::Now) {
             return;
         }
-        // An edge that was counted unfinished counts again only when both of its spans have ended.
+        // An edge that was already counted with an unfinished span is counted again only once both spans have ended.
         if caller.counts_again() && callee.waits || callee.counts_again() && caller.waits {
             return;
         }

@@ -39,8 +39,8 @@ use self::step::{Goal, Step};
 use crate::node::Node;
 use crate::signal::SPAN_GROUPS;
 
-/// In each period of this length, every group has two milliseconds of its own: one for counts, and one for zeros. So no
-/// label has to distinguish the groups, and their deltas never conflict.
+/// Each group owns two timestamps in every period of this length: one for its counts, and one for its zeros. So the
+/// deltas of different groups never conflict, although no label distinguishes the groups.
 const PERIOD_MS: i64 = 200;
 const SUBJECTS_PER_WRITE: usize = 100;
 /// Sorting more subjects than this takes long enough to delay the writes of samples on the same thread.
@@ -97,7 +97,7 @@ struct Pass<'a> {
     node: &'a Node,
     replica: &'a Replica,
     store: &'a Arc<Store>,
-    /// Held while the spans of a step are in memory, so that a node has those of one group at a time.
+    /// Held while the spans of a step are in memory, so that a node holds the spans of only one group at a time.
     counting: &'a Mutex<()>,
     tenants: &'a mut BTreeMap<String, Active>,
 }
@@ -134,7 +134,7 @@ impl Pass<'_> {
         let checkpoint = self.store.checkpoint();
         let view = self.node.groups.services().view.known()?;
         let now_ms = self.node.groups.services().gate.stamp()?;
-        // After the clock was set back, counts at the time of the checkpoint would be refused.
+        // If the clock was set back, the checkpoint's time is in the future, and samples at that time would be refused.
         let is_set_back = checkpoint.time_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS;
         let time_ms = self.own_time(if is_set_back {
             now_ms
@@ -203,7 +203,7 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// The group's millisecond for counts, in the period of `time_ms`.
+    /// Returns the timestamp that this group owns for its counts, in the period that contains `time_ms`.
     fn own_time(&self, time_ms: i64) -> i64 {
         time_ms - time_ms % PERIOD_MS + 2 * i64::from(self.replica.id() - SPAN_GROUPS.groups.start()) + 1
     }
