@@ -60,7 +60,8 @@ pub(crate) async fn open(
     Ok(opened)
 }
 
-/// The error for a node whose database can't be opened. Only damage is a reason to give data up.
+/// Returns the error for a database that can't be opened. It advises discarding the data only if the database is
+/// damaged.
 fn refused(dir: &Path, error: &dyn std::error::Error, is_damage: bool) -> anyhow::Error {
     let dir = dir.display();
     if is_damage {

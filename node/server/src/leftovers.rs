@@ -89,7 +89,7 @@ mod tests {
     const MIB: u64 = 1 << 20;
     const LOG: LogKey = LogKey { group: 1, replica: 2 };
 
-    /// The entry takes little in the journal, which compresses it, and a mebibyte in the database.
+    /// Appends an entry that takes 1 MiB in the database, but little space in the journal, which compresses it.
     fn append(journal: &JournalDevice, index: u64) {
         let entry = Record {
             position: LogPosition::new(1, index),

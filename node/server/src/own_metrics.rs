@@ -50,7 +50,7 @@ struct OwnMetrics {
     metrics: Arc<Metrics>,
     write: Arc<WriteFrontend>,
     clock: Arc<dyn Clock>,
-    /// Where this node serves HTTP: the label `instance`, as if it were scraped there.
+    /// The value of the label `instance`: this node's HTTP address, as if the metrics were scraped there.
     instance: String,
     every: Duration,
 }

@@ -30,9 +30,9 @@ const BUDGET_BYTES_PER_CACHED_SERIES: u64 = 512;
 const CONNECTIONS_PER_WAITING_READ: u32 = 4;
 /// The maximum number of parts that wait for a shard's batcher.
 const QUEUED_PARTS: usize = 4_096;
-/// A request may have one series for every this many bytes of `write.max_decompressed_bytes`, and likewise one sample
-/// for every `REQUEST_BYTES_PER_SAMPLE`. By default, the largest body can then be all short lines of text, or all
-/// samples of remote write.
+/// A request may have `write.max_decompressed_bytes / REQUEST_BYTES_PER_SERIES` series. Its samples are limited
+/// likewise by `REQUEST_BYTES_PER_SAMPLE`. With the defaults, a body of the maximum size fits these limits even if it
+/// consists of short text lines, or of remote-write samples.
 const REQUEST_BYTES_PER_SERIES: usize = 64;
 const REQUEST_BYTES_PER_SAMPLE: usize = 32;
 

@@ -103,7 +103,7 @@ impl Source for OneTrace<'_> {
     }
 }
 
-/// Which traces of a search are asked for.
+/// Which of a search's results are requested: all of them, or one page.
 #[derive(Clone, Copy)]
 pub(crate) enum Extent {
     Whole,
@@ -170,8 +170,8 @@ fn apply(results: &mut [SearchResult], limit: usize, id: TraceId, verdict: Verdi
     }
 }
 
-/// Whether a switch is so close to the trace that a search would have followed the trace across it, had the trace been
-/// in one group.
+/// Whether the trace is within `TRACE_REACH_NS` of a switch. If the trace were in one group, a search would follow it
+/// that far, and so across the switch.
 fn is_near_switch(placement: &Placement, found: &Found) -> bool {
     let summary = &found.summary;
     let end_ns = found
@@ -238,8 +238,8 @@ impl Node {
         }
         let twice = finds.into_iter().filter(|(_, count)| *count > 1);
         let mut straddling: Vec<TraceId> = twice.map(|(id, _)| id).collect();
-        // Most of these traces have no span in the other group. A response ends before the first trace that doesn't fit
-        // into it.
+        // Most of these traces have no span in the other group. A response stops at the first trace that doesn't fit,
+        // so the traces after that one are requested again.
         let mut others = Vec::from_iter(others);
         while !others.is_empty() {
             let share = SMALL_TRACES_BYTES / others.len();

@@ -7,8 +7,8 @@ use quorate_span::{Field, Filter};
 use quorate_span_store::Reader;
 use quorate_traceql::{TRACE_REACH_NS, TagTraces};
 
-/// The maximum number of traces that are read, because an editor waits for the list. If a group has more candidates,
-/// none is read, and the list suggests too much.
+/// The maximum number of traces to read. It is low because a query editor is waiting for the suggestions. If a group
+/// has more candidates, no trace is read, and the suggestions are not narrowed down.
 pub(crate) const MAX_TAG_TRACES: usize = 100;
 
 /// Restricts the `filter` of a selection to the traces that match its query.

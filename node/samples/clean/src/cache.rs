@@ -14,7 +14,7 @@ use crate::file::Cleaning;
 
 /// The memory of a table entry and its [`Action`], without texts.
 const ENTRY_BYTES: usize = 128;
-/// The number of series for which running the rules takes milliseconds.
+/// Running the rules on this many series takes milliseconds, so it is moved off the async worker.
 const MANY_SERIES: usize = 500;
 /// The cache is divided into this many parts, and evicts a whole part when it is full. Series arrive in cycles, so LRU
 /// would evict the entry that is needed next.

@@ -31,7 +31,7 @@ use crate::request::Request;
 const MAX_DIAGNOSTICS: usize = 20;
 /// The most tenants that a node aggregates for at once.
 const MAX_CONCURRENT_AGGREGATIONS: usize = 2;
-/// Cleaning a request whose lines take this much memory runs long enough to delay samples.
+/// If a request's lines take at least this much memory, cleaning them takes long enough to delay samples.
 const LONG_REQUEST_BYTES: usize = 16 << 10;
 
 /// Cleaning on one node.

@@ -23,7 +23,7 @@ use crate::durations::duration_ms;
 
 /// A pair that has sent nothing for this long is removed when a new pair appears.
 const FORGOTTEN_AFTER_MS: i64 = 3_600_000;
-/// How often a request tries to change an election that other nodes change too.
+/// The maximum number of attempts to change an election while other nodes are changing it too.
 const MAX_ATTEMPTS: usize = 4;
 
 /// The settings of HA deduplication: the section `pairs` of the file.

@@ -43,8 +43,8 @@ pub(crate) struct Progress {
     pub problem: Option<(i64, String)>,
 }
 
-/// Whether a stored time is so far ahead that the clocks must have been set back since. This node's clock alone proves
-/// nothing, so it must be trusted.
+/// Whether a stored time is so far in the future that the clocks must have been set back since it was stored. This
+/// node's clock alone could be wrong, so the result is `false` unless most nodes agree with it.
 pub(crate) fn is_from_future(backend: &dyn Backend, time_ms: i64) -> bool {
     time_ms.saturating_sub(backend.now_ms()) > MAX_CLOCK_LAG_MS
         && backend.is_clock_trusted()

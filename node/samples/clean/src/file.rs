@@ -112,8 +112,8 @@ impl Cleaning {
         self.is_list
     }
 
-    /// Whether a rule of aggregation may take a series that has this name after relabelling, for some values of its
-    /// other labels.
+    /// Whether an aggregation rule may match a series that is named `metric` after relabelling. Only the matchers on
+    /// the name are tested.
     pub fn may_aggregate(&self, metric: &str) -> bool {
         let accepts = |set: &Vec<Matcher>| {
             let mut of_name = set.iter().filter(|matcher| matcher.name() == METRIC_NAME_LABEL);
@@ -123,7 +123,7 @@ impl Cleaning {
         rules.any(|rule| rule.selectors.sets().is_empty() || rule.selectors.sets().iter().any(accepts))
     }
 
-    /// Whether a stored sample may be a result of aggregation, although no rule takes series of its name.
+    /// Whether a stored sample may be a result of aggregation, even if no rule matches series with its metric name.
     pub fn may_be_result(&self, metric: &str, time_ms: i64) -> bool {
         let mut rules = self.aggregation.iter().flat_map(|aggregation| &aggregation.rules);
         rules.any(|rule| rule.may_have_named(metric, time_ms))

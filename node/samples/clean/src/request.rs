@@ -164,8 +164,8 @@ impl Request<'_> {
                 }
             }
         }
-        // This node's clock is only the last resort. It is later at each resend, so the elected server would never get
-        // past it.
+        // Use this node's clock only if all of the replica's samples are too far in the future. The clock is later at
+        // each resend, so the elected replica would never get past that time.
         for (server, newest_ms) in &mut request.servers {
             if *newest_ms == i64::MIN && ahead.contains(server) {
                 *newest_ms = now_ms;
@@ -222,7 +222,8 @@ impl Request<'_> {
         Ok(())
     }
 
-    /// Distributes the series from the position `from` on to the batches, until there are enough for one write.
+    /// Distributes the series to the two batches, starting at position `from`. Stops once there is enough for one
+    /// write.
     fn sort(&self, left_out: &[Option<LeftOut>], from: usize) -> Result<Sorted, ApiError> {
         let Request {
             node, caller, batch, ..

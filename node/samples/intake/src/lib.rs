@@ -38,7 +38,7 @@ pub struct Options {
     pub encoded_bytes: usize,
     /// Whether the samples may be older than the newest one of their series.
     pub backfill: bool,
-    /// Whether the write may wait for others.
+    /// Whether the write may be delayed, so that it shares a replication batch with other writes.
     pub pace: Pace,
     /// Whether the existing charge covers the batch too, because the batch replaces an uncompressed request in memory.
     pub charge_covers_batch: bool,

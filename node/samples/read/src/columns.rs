@@ -6,7 +6,7 @@ use quorate_series::{Histogram, SampleColumns};
 use quorate_storage::codec::ints::{self, IntsEncoder};
 use quorate_storage::codec::values::{ValuesDecoder, ValuesEncoder};
 
-/// What samples take in memory when they are not packed.
+/// Returns the memory that unpacked samples take.
 pub(super) fn samples_bytes(samples: &SampleColumns) -> usize {
     let histograms = samples
         .histograms

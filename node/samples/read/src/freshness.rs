@@ -69,7 +69,7 @@ impl ShardPolls {
     /// The highest possible age of a replica that has applied up to `applied`.
     fn age(mut self, applied: u64, now: Duration) -> Option<Duration> {
         self.settle(applied);
-        // The poll may have been reached by an earlier replica of the shard on this node.
+        // The poll may have been reached by a previous replica of this shard on this node, and not by the current one.
         let reached = self.reached.filter(|poll| poll.index <= applied);
         reached.map(|poll| now.saturating_sub(poll.sent))
     }

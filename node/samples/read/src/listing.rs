@@ -75,7 +75,7 @@ impl Listing<'_> {
         Ok(listed)
     }
 
-    /// Answers from the labels of all series that match, which is what older nodes send.
+    /// Builds the list from the labels of all matching series. Older nodes send those labels instead of the list.
     pub(super) fn of_series<'l>(&self, series: impl Iterator<Item = &'l Labels>) -> Listed {
         let first_texts = |texts: BTreeSet<&str>| {
             let first = texts.into_iter().take(self.limit);

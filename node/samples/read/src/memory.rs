@@ -29,17 +29,18 @@ const SMALL_BYTES: u64 = 2 << 20;
 const MIN_BYTES: u64 = 128 << 10;
 /// A query stops waiting this long before its deadline, so that its client gets an error about memory and not a timeout.
 const BEFORE_DEADLINE: Duration = Duration::from_millis(100);
-/// All queries but the largest share the budget divided by this.
+/// The memory that all queries but the largest share is `1 / BUDGET_PER_SHARED_BYTE` of the node's budget.
 const BUDGET_PER_SHARED_BYTE: u64 = 6;
-/// Reads of the archive have an additional amount to share, which is the shared amount divided by this.
+/// Reads of the archive share an additional pool, whose size is `1 / SHARED_PER_ARCHIVE_BYTE` of the shared memory.
 const SHARED_PER_ARCHIVE_BYTE: u64 = 2;
-/// Limits what the threads of a query may select at once: both the shared amount and the limit of one query are divided
-/// by this.
+/// The threads of a query may select `1 / BYTES_PER_SELECTED_BYTE` of the shared memory at once, or that fraction of
+/// the limit of one query if that is less.
 const BYTES_PER_SELECTED_BYTE: u64 = 8;
 
-/// What a lease's memory is used for. The largest lease of each of the first three purposes may always grow. The
-/// purposes are separate because a query waits for its parts, so parts must not wait for queries, and because rules
-/// must not wait for dashboards.
+/// What a lease's memory is used for. For each of `Query`, `Part` and `Rule`, the largest lease may always grow.
+///
+/// The purposes are separate for two reasons. A query waits for its parts, so parts must not wait for queries. And
+/// rules must not wait for dashboards.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Purpose {
     Query,
@@ -72,7 +73,7 @@ struct Ledger {
     waiting: Vec<(Purpose, Arc<str>)>,
     /// The sum of `leases`.
     reserved_bytes: u64,
-    /// The bytes that queries are waiting for. A selection has already allocated its memory by then.
+    /// The bytes that queries are waiting for. A query that has selected series has allocated them before it waits.
     awaited_bytes: u64,
 }
 
@@ -233,7 +234,7 @@ impl QueryMemory {
     }
 }
 
-/// What other nodes have sent for the reads that a query runs at the same time. One limit holds for all of them.
+/// Accounts for the data that other nodes have sent for a query's concurrent reads. These reads share one limit.
 #[derive(Debug)]
 pub(crate) struct Received {
     lease: Arc<Lease>,
@@ -404,7 +405,7 @@ pub struct CancelOnDrop(Arc<Lease>);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
-        // Under the lock, the query is either waiting or has yet to look at the flag.
+        // While this holds the lock, the query is either waiting already or has yet to check the flag.
         let _ledgers = self.0.memory.ledgers.lock();
         self.0.canceled.store(true, Relaxed);
         self.0.memory.changed.notify_all();

@@ -6,7 +6,7 @@ use quorate_runtime::{Bound, FairQueue, QueueOptions, Reserve};
 
 use crate::tier::Tier;
 
-/// One permit in this many is kept for tenants that run nothing.
+/// One permit in this many is reserved for tenants that have no running request.
 const SLOTS_PER_RESERVED_SLOT: usize = 8;
 
 #[derive(Debug)]

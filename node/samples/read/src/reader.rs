@@ -216,7 +216,8 @@ impl Reader {
             && !view.is_damaged(shard, self.peers.own())
     }
 
-    /// Whether a query that has failed with `error` may succeed at other replicas. Its session then reads only those.
+    /// Whether a query that has failed with `error` may succeed on the replicas of other nodes. If so, this makes the
+    /// session avoid the local replicas from now on.
     pub(super) fn turns_to_others(&self, session: &Session, error: &ApiError) -> bool {
         error.code == ErrorCode::ArchiveUnavailable && session.avoid_own(self.peers.own())
     }

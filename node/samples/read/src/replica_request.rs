@@ -30,7 +30,8 @@ pub(super) struct RemoteReplica<'a> {
     target: Target,
 }
 
-/// Asks the replica of a shard at `target`. `request` completes the head, and `call` sends it.
+/// Sends a request to the replica of a shard at `target`. `request` builds the message from the common fields, and
+/// `call` sends it.
 pub(super) async fn request_replica<'a, Q, A, F: Future<Output = Result<Response<A>, Status>>>(
     peers: &'a Peers,
     session: &'a Session,

@@ -1,8 +1,8 @@
-//! How many shards a query reads at the same time.
+//! Decides how many shards a query reads at the same time. The shards that are read together form a *round*.
 //!
-//! A query waits for memory only between two rounds, so it reads one shard in each while the results are large. Shards
-//! whose reads mostly wait, for a distant node or for a replica that lags, are read together. Shards whose reads
-//! mostly work are divided among the query's threads, as far as the node has memory for their results.
+//! A query can wait for memory only between two rounds, so it reads one shard per round while the results are large. If
+//! reads spend most of their time waiting, for a distant node or a lagging replica, several run concurrently. If reads
+//! are CPU-bound, they are divided among the query's threads, as far as the node has memory for their results.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -20,17 +20,19 @@ use crate::session::Session;
 
 /// The most shards that one query reads concurrently.
 pub(crate) const SHARDS_AT_A_TIME: usize = 16;
-/// A round has at most this many times the shards of the one before, because a few small shards say little about the
-/// others.
+/// The maximum factor by which the number of shards grows from one round to the next. It is limited because a few small
+/// shards say little about the size of the others.
 const GROWTH: usize = 4;
 /// The results of one round should take no more memory than this.
 const ROUND_BYTES: usize = 8 << 20;
 /// Reading shards together gains little until a round has waited this long.
 const LONG_WAIT: Duration = Duration::from_millis(20);
-/// A shard that takes less work than this is read in less time than it takes to start and join a thread.
+/// The minimum work per shard that justifies threads. Below it, starting and joining a thread takes longer than the
+/// read.
 const WORK_FOR_THREADS: Duration = Duration::from_micros(300);
 
-/// The results of `read` for `shards`, in their order. Those of missing shards are empty. It blocks while it reads.
+/// Calls `read` for each of `shards`, and yields the results in the same order. A shard that turns out to be missing
+/// yields an empty result. The iterator blocks while it reads.
 pub(crate) fn read_shards<T: Default + Send, F: Future<Output = Result<T, ApiError>>>(
     (runtime, threads): (&Handle, usize),
     (memory, session): (&Arc<QueryMemory>, &Session),
@@ -60,7 +62,7 @@ struct Rounds<I> {
     most: usize,
     largest_bytes: usize,
     threads: usize,
-    /// The most shards of the next round on several threads.
+    /// The maximum number of shards in the next round that runs on several threads.
     most_on_threads: usize,
     /// The memory that the results of a round on several threads may take.
     bytes_for_threads: usize,

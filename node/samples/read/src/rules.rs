@@ -111,8 +111,8 @@ fn oldest_ms(query: &ParsedQuery, time_ms: i64, limits: QueryLimits) -> i64 {
     oldest_read_ms(&query.expr, (time_ms, time_ms, 0), limits.lookback_ms)
 }
 
-/// Evaluates the query of one rule. The inner error is the rule's own. The outer one means that the cluster can't
-/// answer.
+/// Evaluates the query of one rule. The inner error means that the rule has failed. The outer error means that the
+/// cluster can't answer.
 fn evaluate(
     rule: &RuleQuery,
     source: &ClusterSource,

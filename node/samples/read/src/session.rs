@@ -16,7 +16,8 @@ use quorate_series::{Matcher, Needs};
 use crate::memory::{QueryMemory, Received};
 use crate::tier::Tier;
 
-/// How long leaders may take for read indexes when it is known that not all of them can answer.
+/// The timeout of the second request for read indexes. A query that accepts partial results makes it after the first
+/// request has failed, to find out which leaders do answer.
 const READ_INDEX_AGAIN: Duration = Duration::from_secs(1);
 
 /// The read level of a query, with its bound.
@@ -192,7 +193,7 @@ impl Session {
     /// The result of reading a shard, or an empty one if the read failed and the query accepts partial results.
     pub fn or_missing<T: Default>(&self, shard: u32, read: Result<T, ApiError>) -> Result<T, ApiError> {
         match read {
-            // The store serves all shards, and leaving them out would hide their local samples too.
+            // All shards use the same store. Omitting the shards that need it would hide their local samples too.
             Err(error) if error.code == ErrorCode::ArchiveUnavailable => Err(error),
             Err(error) if self.partial && error.code.retryable() && self.remaining().is_ok() => {
                 self.missing.lock().entry(shard).or_insert(error.message);
@@ -236,7 +237,8 @@ impl Session {
         Ok(true)
     }
 
-    /// The memory for series from other nodes. Callers share it for as long as one of them holds it.
+    /// Returns the memory account for series from other nodes. Callers share one account for as long as any of them
+    /// holds it.
     pub(crate) fn received(&self, memory: &Arc<QueryMemory>) -> Arc<Received> {
         let mut shared = self.received.lock();
         let new = || Arc::new(Received::new(memory, self.tier, &self.tenant, self.deadline));

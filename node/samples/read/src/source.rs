@@ -117,7 +117,8 @@ impl Changing for ClusterSource {
         let shards = self.session.shards().iter().copied();
         ShardLayout {
             ring_epoch: self.view.ring.epoch(),
-            // Floating-point sums depend on the order of addition, and so on where they are computed.
+            // Floating-point sums depend on the order of addition, so a result depends on which shards are evaluated on
+            // other nodes.
             apart: if self.evaluates_parts() {
                 shards.filter(|shard| !is_here(shard)).collect()
             } else {
@@ -213,7 +214,7 @@ impl Source for ClusterSource {
         let mut bytes = 0;
         for selected in self.select_by_shard(request) {
             let selected = selected.map_err(SourceError::new)?;
-            // The engine accounts for them too, but only when all shards have been read.
+            // The engine accounts for these series too, but only after all shards have been read.
             bytes += cursors_bytes(&selected) as u64;
             self.memory.reserve(bytes)?;
             all.extend(selected);
@@ -259,7 +260,8 @@ impl Source for ClusterSource {
         let evaluated = self.runtime.block_on(unless_aborted(request.abort, evaluated));
         let has_baseline = || query.expr.calls(FunctionSpec::has_baseline);
         match evaluated {
-            // The engine must run into the failure itself to treat it as a gap in the history.
+            // Read the series instead. The engine has to hit the failure itself, so that it can treat it as a gap in
+            // the history.
             Err(error) if error.code == ErrorCode::Execution && has_baseline() => Ok(None),
             other => other.map_err(SourceError::new),
         }

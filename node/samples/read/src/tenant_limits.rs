@@ -74,7 +74,7 @@ impl TenantLimits {
         let Some(max_ms) = self.max_range_ms else {
             return Ok(());
         };
-        // Clients round an end up to a whole second.
+        // The range is rounded down to whole seconds, because clients round the end time up to a whole second.
         let range_ms = u64::try_from(range_ms()).unwrap_or(0) / 1_000 * 1_000;
         if range_ms <= max_ms {
             return Ok(());
@@ -112,8 +112,8 @@ pub(crate) fn longest_range_ms(expr: &Expr, query: DurationContext, lookback_ms:
                 steps_ms =
                     unless_pinned(steps_ms, subquery.at.is_some()).saturating_add(millis(&subquery.range));
             }
-            // Such a function reads two weeks but counts as one, so that limits that were chosen for the one week of
-            // earlier releases still admit it.
+            // Such a function reads two weeks of history, but is counted as one week. Earlier releases read only one
+            // week, and limits that were chosen for them must still admit the function.
             Expr::Call(call) if call.func.has_baseline() => {
                 steps_ms = steps_ms.saturating_add(WEEK as i64 * POINT_MS);
             }

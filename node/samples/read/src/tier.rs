@@ -28,7 +28,7 @@ impl Tier {
         }
     }
 
-    /// Adds the likely reason to the timeout of a query.
+    /// Adds the likely cause to the message of a timeout error, if the query reads the archive.
     pub(crate) fn explain(self, mut error: ApiError) -> ApiError {
         if self == Tier::Archive && error.code == ErrorCode::Timeout {
             error.message +=
@@ -38,13 +38,15 @@ impl Tier {
     }
 }
 
-/// The end of the last day that a `local_retention` lets a backup archive. `None` if it is off.
+/// Returns the end of the last day that backups may archive under this `local_retention`, or `None` if the setting is
+/// off.
 pub(crate) fn due_until_ms(local_retention_ms: u64, now_ms: i64) -> Option<i64> {
     let before_ms = now_ms.saturating_sub_unsigned(local_retention_ms);
     (local_retention_ms > 0).then(|| before_ms.div_euclid(DAY_MS).saturating_mul(DAY_MS))
 }
 
-/// A time before which a query reads no sample. `times` are its start, its end and its step.
+/// Returns a lower bound for the timestamps of the samples that a query reads. `times` are the query's start, end and
+/// step.
 pub(crate) fn oldest_read_ms(expr: &Expr, times: (i64, i64, i64), lookback_ms: i64) -> i64 {
     let (start_ms, end_ms, step_ms) = times;
     let query = DurationContext {

@@ -22,7 +22,7 @@ const MAX_TENANT_BYTES: usize = 2 << 20;
 /// The memory limit for the entries of all tenants.
 const MAX_BYTES: usize = 32 << 20;
 const MAX_TENANTS: usize = 10_000;
-/// One tenant may use the number of entries that [`Usage::limit_entries`] allows, divided by this.
+/// One tenant may use `1 / TENANT_SHARE` of the entries that [`Usage::limit_entries`] allows.
 const TENANT_SHARE: usize = 4;
 /// Stored entries count towards the limits for this long, which bounds the number of series that store them.
 const KEPT_MS: i64 = 24 * 60 * 60 * 1_000;
@@ -51,7 +51,7 @@ impl Read {
             return names.iter().map(|name| Read::Metric(name.to_owned())).collect();
         }
         let narrowing = matchers.iter().filter(|matcher| !passes_all(matcher));
-        // Only matchers of the name and of `job` are kept if there are any, because dashboard variables give other
+        // If there are matchers on the metric name or on `job`, only those are kept. Dashboard variables give the other
         // labels too many values.
         let is_coarse =
             |matcher: &&Matcher| [NAME, "job"].contains(&matcher.name()) && !matcher.matches_empty();
@@ -225,7 +225,7 @@ impl Usage {
         self.tenants.lock().overflow_ms
     }
 
-    /// Waits until something is read that had no entry.
+    /// Waits until a read adds a new entry.
     pub async fn has_new(&self) {
         self.added.notified().await;
     }

@@ -82,8 +82,8 @@ pub(crate) async fn flush_and_purge(
 
 /// Runs [`flush`] for a replica on this node, and subtracts what was flushed from its count of unflushed bytes.
 pub async fn flush_replica(replica: &ShardReplica, log: &RaftLog) -> Result<Option<u64>, StorageError> {
-    // What is applied from here on may be in the flush already; counting it again only makes the next
-    // flush come a little early.
+    // Entries that are applied from now on may be included in this flush, but stay counted as unflushed. That only
+    // makes the next flush come a little early.
     let flushing = replica.unflushed_bytes();
     let index = flush(replica.storage(), log, |_| {}).await?;
     if index.is_some() {

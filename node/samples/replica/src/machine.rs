@@ -165,7 +165,8 @@ impl SnapshotReader for Chunks {
     }
 
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
-        // SCB-1. Refusing to take the snapshot would stop the Raft group, which also takes one to purge its log.
+        // SCB-1: a damaged replica fails here, and not when the snapshot is taken. Failing there would stop the Raft
+        // group, which also takes a snapshot to purge its log.
         if let Some(damage) = self.1.damage() {
             return Err(io(damage));
         }

@@ -16,8 +16,8 @@ use super::pace::Throttle;
 use super::passes::{Backlog, Passes, Step, is_pressing};
 use super::{RaftLog, Resources, ShardReplica, Shards};
 
-/// A flush removes up to a quarter of a million deleted series from the index. A pass has at most this many flushes for a
-/// replica, so that it ends while deletions keep coming.
+/// The maximum number of index flushes per replica in one pass, so that the pass ends even if deletions keep coming.
+/// One flush removes up to a quarter of a million deleted series from the index.
 const INDEX_FLUSHES_MAX: u32 = 1_000;
 /// After an ordinary merge has failed, none begins for this long. It would fail again, and may fill the disk each time.
 const FAILURE_PAUSE: Duration = Duration::from_secs(60);
@@ -162,7 +162,8 @@ impl Merges {
             return;
         }
         self.begin_pass(all);
-        // Every shard may have an ordinary merge between two steps of a pass, and neither kind starves the other.
+        // Between two steps of a pass, there may be as many ordinary merges as there are replicas. So neither kind of
+        // work starves the other.
         let is_their_turn = self.passes.current.is_none() || self.ordinary < all.len();
         if is_their_turn && self.begin_ordinary(all) {
             return;
@@ -256,8 +257,8 @@ impl Merges {
         flushed.is_ok()
     }
 
-    /// Queues the steps of the pass for a replica. The replica is flushed first: that makes deletions durable, and only
-    /// then are series retired and the cuts of tenants moved for a merge.
+    /// Queues the steps of the pass for a replica. The replica is flushed first, which makes its deletions durable.
+    /// Only after a flush are series retired, and the tenants' retention cutoffs advanced for a merge.
     async fn list(&mut self, replica: &ShardReplica) {
         if !self.flush(replica).await {
             return;
@@ -293,7 +294,7 @@ impl Merges {
             pass.steps.push_back(Step::Release);
             self.space.close_segment();
         }
-        // This also deletes the rows that readers held when they were replaced.
+        // The flush also deletes replaced rows that readers were still using at the time of the replacement.
         if !self.flush(&replica).await {
             return;
         }

@@ -72,7 +72,7 @@ pub(crate) struct Passes {
     /// When the last pass ended, and the pause after it.
     ended: Option<(Instant, Duration)>,
     has_failed: bool,
-    /// The most bytes of samples that each replica was seen with since it was last compacted.
+    /// For each replica, the largest size of its samples that was seen since its last compaction.
     fullest: HashMap<ReplicaId, u64>,
 }
 

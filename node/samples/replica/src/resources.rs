@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub trait Resources: Send + Sync {
     /// Whether memory should be given back, by flushing early.
     fn is_memory_tight(&self) -> bool;
-    /// The size of a log at which the disk space calls for a flush.
+    /// Returns the log size at which a shard has to be flushed, given the available disk space.
     fn max_log_bytes(&self) -> u64;
     /// Sets disk space aside for a flush. A flush that runs out of space ends the process, so none begins without this.
     fn claim_disk(&self, bytes: u64) -> Result<DiskClaim, NoSpaceToFlush>;

@@ -28,7 +28,7 @@ pub struct FlushPolicy {
     pub compaction_rate: u64,
 }
 
-/// While memory is tight, a shard is flushed at this interval, if its log has this size.
+/// While memory is tight, a shard is flushed at this interval if it has at least `RELIEF_BYTES` of unflushed entries.
 const RELIEF_INTERVAL: Duration = Duration::from_secs(10);
 const RELIEF_BYTES: u64 = 1 << 20;
 /// The interval between two checks of what is due.
@@ -56,7 +56,7 @@ pub async fn run_flushes(
     );
     let started = Instant::now();
     let mut last: HashMap<ReplicaId, Instant> = HashMap::new();
-    // When a search last found nothing to merge, and the unflushed bytes of all shards then.
+    // The time of the last search that found nothing to merge, and the unflushed bytes of all shards at that time.
     let mut found_nothing: Option<(Instant, u64)> = None;
     loop {
         let mut has_news = tokio::select! {

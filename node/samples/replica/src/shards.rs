@@ -54,7 +54,7 @@ impl ShardReplica {
     pub fn flush_bytes(&self) -> u64 {
         /// What an ended series takes in an index block.
         const INDEXED_SERIES_BYTES: u64 = 128;
-        // Samples and labels take less on disk than in the log, and the states of the series come on top.
+        // Samples and labels take less space on disk than in the log, but a flush also writes the state of each series.
         let of_entries = self.unflushed_bytes().saturating_mul(3) / 2;
         of_entries + self.shard.stats().ended_series * INDEXED_SERIES_BYTES
     }

@@ -19,7 +19,7 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// `enabled` is `enable_admin_api`.
+    /// Creates the service. `enabled` is the value of `enable_admin_api`.
     pub fn new(enabled: bool, view: Arc<CurrentView>, commands: Arc<ShardCommands>) -> Admin {
         Admin {
             enabled,

@@ -8,7 +8,7 @@ use parking_lot::{RwLock, RwLockReadGuard};
 
 /// A family's metadata is looked at again after one to two of these periods.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// The most families remembered in each half.
+/// The maximum number of families in each half of the set, `young` and `old`.
 const MAX_FAMILIES: usize = 100_000;
 
 /// An expiring set of metric families, by hash of tenant and name.

@@ -54,7 +54,7 @@ impl IdleLinger {
                 .find(|period| *period * IDLE_FACTOR <= idle),
             Pace::Background => Some(self.longest * BACKGROUND_FACTOR),
         };
-        // A write keeps nearly all of its time for retries and elections.
+        // Skip a wait that is long compared with the time left. A write needs that time for retries and elections.
         let period = period.filter(|period| *period * IDLE_FACTOR <= left);
         until_multiple(since_epoch + self.lead, period.unwrap_or_default())
     }

@@ -77,7 +77,7 @@ impl Quotas {
         }
     }
 
-    /// A request that only asks a shard what it holds, in the epoch that this node knows.
+    /// Builds a request that only asks a shard how much quota it holds, in the epoch that this node knows.
     pub(super) fn request(&self, tenant: &str) -> Result<QuotaRequest, ApiError> {
         Ok(QuotaRequest {
             tenant: tenant.to_owned(),
@@ -138,7 +138,7 @@ impl Quotas {
         Ok(!view.tenants.is_before(request.epoch) && (request.meta_index == 0 || has_entry()))
     }
 
-    /// Writes the cluster's limits that the shard lacks into its log, and returns the view that they are from.
+    /// Writes the limits that the shard lacks into its log. Returns the view from which the limits were taken.
     async fn enter(&self, replica: &ShardReplica) -> Result<Arc<View>, ApiError> {
         let view = self.view.known()?;
         for entry in missing_limits(replica.storage(), &view, || self.gate.stamp())? {
@@ -169,7 +169,8 @@ impl Quotas {
             let mut held = self.held(replica, tenant, &view).await?;
             let (active, _) = replica.storage().tenant_series(tenant);
             let missing = wanted.saturating_sub(held.max_series().saturating_sub(active));
-            // A tenant that stays at its limit costs the meta group no entries.
+            // Skip the meta group while a tenant stays at its limit, so that its writes add no entries to that group's
+            // log.
             let may_get_more = reclaims > 0
                 || !view.used_up(tenant)
                 || view.tenants.granted(tenant, shard) != held.granted
@@ -194,7 +195,8 @@ impl Quotas {
                 return Ok(true);
             }
             *demand.reserved.lock() = None;
-            // A search that began after this request arrived answers it too.
+            // If a search that began after this request arrived found the limit used up, there is no need to search
+            // again.
             if view.level < level::ACTIVE_SERIES || used_up_at.is_some_and(|at| at > arrived) {
                 return Ok(false);
             }

@@ -38,7 +38,7 @@ const LABEL_ATTEMPTS: u32 = 8;
 /// Batches of at least this size are placed on a thread that may block, because that takes some milliseconds.
 const LARGE_BATCH_SAMPLES: usize = 50_000;
 
-/// New series: position in the request, key in the cache, and what the shard said.
+/// Newly registered series: the position in the request, the key in the cache, and the shard and id.
 type Learnt = Vec<(u32, u128, KnownSeries)>;
 
 /// The receiving side of every write frontend.
@@ -182,8 +182,8 @@ impl WritePath {
             name_label_limit(refused, tenant);
         }
         let queues = queues_of(placed.parts);
-        // The wait comes after the work on the samples. If that work came after the wait, it would delay the parts that
-        // should share a batch by different amounts.
+        // Wait only after the samples have been placed. Placing takes a different time for each request, so doing it
+        // after the wait would separate parts that should share a batch.
         if !queues.is_empty() {
             self.linger.wait(batch.pace(), deadline).await;
         }

@@ -5,7 +5,7 @@
 
 use quorate_storage::PartOutcome;
 
-/// Returns how many samples of a part the shard has not stored, recognized as duplicates or refused.
+/// Returns how many samples of a part have no outcome yet: they are neither stored, nor duplicates, nor refused.
 pub(super) fn undecided(samples: u64, outcome: &PartOutcome) -> u64 {
     let refused: u64 = outcome.rejections.iter().map(|rejection| rejection.samples).sum();
     samples.saturating_sub(outcome.stored + outcome.duplicates + refused)

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use hashbrown::HashTable;
 use parking_lot::{RwLock, RwLockReadGuard};
 
-/// A generation with fewer series is not worth ending before it is full.
+/// A generation with fewer series than this is never ended early: it ends only when it is full.
 const GENERATION_MIN: usize = 1 << 16;
 /// A generation with at least `GENERATION_MIN` series ends after this time, so that series that nobody sends any more
 /// are forgotten.
@@ -216,7 +216,7 @@ pub(super) struct LookUp<'a> {
 }
 
 impl LookUp<'_> {
-    /// The series of this hash.
+    /// Returns the cached series with this key.
     pub(super) fn get(&mut self, key: u128) -> Option<KnownSeries> {
         let young = &self.state.young;
         if let Some(known) = young.at(self.expected, key) {

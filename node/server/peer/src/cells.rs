@@ -47,7 +47,7 @@ pub struct ForPeers {
 pub struct Cells {
     /// The peer table, which also identifies callers.
     pub peers: Arc<Peers>,
-    /// What this node is bound to.
+    /// The data directory, and the cluster that it belongs to.
     pub binding: Arc<Binding>,
     /// Wall clock.
     pub clock: Arc<dyn Clock>,
@@ -57,7 +57,7 @@ pub struct Cells {
     pub node: Arc<OnceLock<Arc<ForPeers>>>,
     /// The public services.
     pub public: Frontend,
-    /// Whether this node may take writes, and entries of its peers.
+    /// Decides whether this node accepts writes from clients and Raft entries from peers.
     pub gate: Arc<Gate>,
     /// Who may call the public services.
     pub access: Arc<AccessControl>,

@@ -35,7 +35,8 @@ use crate::cells::{Cells, ForPeers};
 /// The maximum number of messages of a shard read that wait for a slow peer.
 const READ_QUEUE: usize = 4;
 
-/// Adds the service to `routes`. Its messages are decoded and encoded by code of the crate that adds it.
+/// Adds the service to `routes`. This is done here because the code that decodes and encodes its messages is compiled
+/// in the crate that adds the service.
 pub fn add_peer_service(routes: Routes, cells: Cells) -> Routes {
     let server = PeerServer::new(PeerService { cells })
         .max_decoding_message_size(MAX_MESSAGE_BYTES)

@@ -170,7 +170,7 @@ async fn three_empty_nodes_become_one_cluster_and_remember_it() {
                 && !i.origin.is_empty())
     );
     assert!(formers.iter().all(|f| f.readiness.pending().is_empty()));
-    // The bootstrapping node's work is done and durable: nobody is awaited any more.
+    // The bootstrapping node has finished and has recorded that on disk, so it no longer waits for any peer.
     assert_eq!(formers[0].binding.identity().unwrap().founding, None);
     assert!(!formers[0].binding.hello(&from(3), 0).awaiting_caller);
     for former in &formers {
@@ -253,7 +253,8 @@ async fn an_empty_node_that_meets_a_cluster_never_bootstraps_another() {
         () = asked_to_join => {}
     }
     assert_eq!(empty.binding.identity(), None);
-    // The empty node has that cluster's members by now, so it keeps its peers from a bootstrap too.
+    // The empty node knows the members of that cluster by now, so it also objects if one of its peers tries to
+    // bootstrap.
     let response = quorate_cluster::serve_hello(&empty.binding, &empty.peers, &from(2), 0);
     assert_eq!(
         response.bootstrap.unwrap().objection(),

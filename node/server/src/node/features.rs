@@ -71,7 +71,7 @@ impl Features {
         own_spans::start(&context);
         let scraping = quorate_scrape_service::start(&context);
         let ruler = start_ruler(&context, groups, paths, &scraping, &logs, cells.http_scheme);
-        // Clients choose what an analysis reads, so it counts as their tenant's queries.
+        // Clients choose what an analysis reads, so its reads count as queries of the client's tenant.
         let analysis = Context {
             query: Arc::new(paths.queries.unobserved()),
             ..context.clone()

@@ -58,7 +58,7 @@ impl Groups {
         DocumentStore::new(self.view.clone(), self.peers.clone(), self.meta.clone())
     }
 
-    /// Opens the database, the log and the meta group. The states of that group say which other replicas to open.
+    /// Opens the database, the log and the meta group. The meta group's state says which other replicas to open.
     pub(super) async fn open(
         config: &Arc<Config>,
         identity: &Identity,
@@ -176,7 +176,7 @@ impl Groups {
     }
 }
 
-/// Makes the room take the memory and the other nodes into account from now on.
+/// Connects the `Room` to the memory budget and to the other nodes, so that it considers their shortages from now on.
 fn attach_room(cells: &grpc::Cells, memory: Arc<MemoryBudget>, view: Arc<CurrentView>, replicas: &Replicas) {
     cells.gate.room().attach(RoomContext {
         memory,
@@ -231,7 +231,8 @@ async fn begin_journal(
             .is_some_and(|c| c.level >= cluster::level::JOURNAL)
     };
     if states.wait_for(allows).await.is_ok() {
-        // An older version wouldn't see the journal. The stored level keeps it from starting.
+        // An older version wouldn't read the journal. Flushing stores the format level, which keeps such a version from
+        // starting.
         cluster::flush_meta(&meta).await;
         journal.begin();
     }

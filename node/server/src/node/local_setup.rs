@@ -46,10 +46,11 @@ fn setup(config: &Config) -> LocalSetup {
 
     let store = format!("{:?} {:?}", config.store.url, config.backup);
     setup.insert(quorate_backup::STORE_SETUP.to_owned(), xxh3_64(store.as_bytes()));
-    // A token that anybody can create at one open node counts at all others.
+    // If one node needs no credentials, anybody can create a token there, and all other nodes accept that token.
     let access = [config.admits_everybody(), config.always_needs_credentials()].map(u8::from);
     setup.insert(ACCESS_SETUP.to_owned(), xxh3_64(&access));
-    // Only the names count: target lists change all the time, and a client certificate may be a node's own.
+    // Only file names are compared, not contents: target lists change all the time, and each node may have its own
+    // client certificate.
     let mut names = BTreeSet::new();
     let mut entries = 0;
     for folder in config.scrape.folders() {

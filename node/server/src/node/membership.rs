@@ -204,7 +204,7 @@ async fn refuse_removed(peers: Arc<Peers>, access: Arc<AccessControl>) {
     }
 }
 
-/// Starts the task that keeps the peers equal to the members that the meta group lists.
+/// Starts the task that keeps the peer table in line with the members that the meta group lists.
 pub(super) fn follow(
     meta: &MetaReplica,
     states: watch::Receiver<Arc<MetaState>>,

@@ -1,4 +1,4 @@
-//! Shows the alert `QuorateNodeSilent` which nodes were removed, and so are unreachable on purpose.
+//! Exposes metrics that tell the alert `QuorateNodeSilent` which nodes were removed, and so are unreachable on purpose.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

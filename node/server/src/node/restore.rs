@@ -1,4 +1,4 @@
-//! What the start of a node does for `restore_from`.
+//! The steps of a node's start that implement `restore_from`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,8 +24,8 @@ pub(super) struct Prepared {
     shards: AskedShards,
 }
 
-/// Finds and checks the backup, if this node is empty and is to restore one. So a wrong key, a missing object or a wrong
-/// number of shards stops it before it is bound to a cluster.
+/// Finds and checks the backup, if this node is empty and has to restore one. That way, a wrong key, a missing object
+/// or a wrong number of shards stops the node before it is bound to a cluster.
 pub(super) async fn prepare(
     config: &Config,
     origins: &BTreeMap<String, Origin>,

@@ -7,7 +7,7 @@ use quorate_cluster::{IdentityError, StartError};
 use quorate_config::REMOVED_EXIT_STATUS;
 use quorate_proto::with_causes;
 
-/// The message with which a node ends that was removed from its cluster.
+/// The error with which a node exits after it was removed from its cluster.
 #[derive(Debug)]
 struct Removed(String);
 
@@ -17,8 +17,8 @@ impl std::fmt::Display for Removed {
     }
 }
 
-/// Returns the error with which the server ends after `failure`. If a restart resolves the failure, it replaces this
-/// process by a new one instead.
+/// Returns the error with which the server exits after `failure`. If a restart resolves the failure, this function
+/// restarts the process instead.
 pub(super) fn final_error(failure: &anyhow::Error) -> anyhow::Error {
     if failure.downcast_ref().is_some_and(StartError::needs_restart) {
         restart();
@@ -42,8 +42,8 @@ pub fn exit_status(error: &anyhow::Error) -> u8 {
     }
 }
 
-/// Replaces this process by a new one with the same arguments. To the data, that is like a crash. The process keeps its id,
-/// so it needs no service manager, and none notices.
+/// Replaces this process by a new one with the same arguments. For the data on disk, that is the same as a crash. The
+/// process id stays the same, so the restart needs no service manager, and a service manager doesn't notice it.
 pub fn restart() {
     // The program's file may have been replaced by an upgrade.
     let program = std::env::current_exe().ok().filter(|program| program.exists());
@@ -57,8 +57,8 @@ pub fn restart() {
     exit(1)
 }
 
-/// Ends the process without the destructors of RocksDB's statics. After a start that was given up half way, or a second
-/// signal, threads still use the database, and they would abort the process on a destroyed mutex.
+/// Ends the process without running the destructors of RocksDB's statics. After an aborted start or a second signal,
+/// other threads still use the database. They would lock a destroyed mutex, which aborts the process.
 #[expect(unsafe_code, reason = "std has no way around the handlers of exit")]
 pub fn exit(code: i32) -> ! {
     // SAFETY: _exit takes no pointers and may be called at any time from any thread.

@@ -53,7 +53,7 @@ pub(super) fn init(config: &Config) -> anyhow::Result<()> {
     let result = if min_duration.is_zero() {
         subscriber.with(lines).with(filter).with(shown).try_init()
     } else {
-        // Filters of single layers cost more than those of the whole process.
+        // Per-layer filters are slower than a global filter, so they are used only if spans are collected.
         let collector =
             Collector { min_duration }.with_filter(Targets::new().with_target(OWN_SPANS, Level::INFO));
         subscriber

@@ -200,7 +200,8 @@ fn log_warnings(warnings: &[Diagnostic]) {
 /// Reads the certificates. `origin` is where `certificates_dir` was set.
 fn open_tls(config: &Config, origin: Option<&Origin>) -> anyhow::Result<Tls> {
     match origin {
-        // Commands read the same variable, so an administrator's shell easily overrides the file.
+        // The client commands read the same variable, so an administrator's shell can override the configuration file
+        // by accident.
         Some(Origin::Environment(name)) => {
             Tls::open(config).with_context(|| format!("the variable {name} sets certificates_dir"))
         }
@@ -226,8 +227,8 @@ fn log_start(config: &Config, listeners: &Listeners) {
     }
 }
 
-/// Serves the sockets until the returned guard is dropped. That counts as a running request, so a shutdown waits for
-/// their last writes.
+/// Serves the sockets until the returned guard is dropped. Serving counts as a running request, so a shutdown waits for
+/// the sockets' last writes.
 fn serve_sockets(
     sockets: Sockets,
     core: &dyn Core,

@@ -15,9 +15,11 @@ use crate::monitor;
 use crate::partition::{Partition, Shared};
 use crate::topology::Topic;
 
-/// How often an exceeded `kafka.max_partitions` counts as a failure.
+/// How often the partitions are checked if nothing changes. Each check counts a failure if `kafka.max_partitions` is
+/// exceeded.
 const RECHECK: Duration = Duration::from_secs(30);
-/// With this limit, a backlog in many partitions leaves memory and threads for other writes.
+/// The maximum number of concurrent writes, so that a backlog in many partitions leaves memory and threads for other
+/// writes.
 const MAX_CONCURRENT_WRITES: usize = 8;
 
 /// Starts to read the topics of the configuration, if it has any.

@@ -32,8 +32,10 @@ const UNREACHABLE_AFTER: Duration = Duration::from_millis(3_500);
 /// for unreachable.
 const MAX_METADATA_BYTES: u64 = 64 << 20;
 
-/// The positions of the topics that a broker has refused this node. A topic stays here until a broker allows a fetch,
-/// even while the node owns none of its partitions. Other topics get no such probing fetches, because a quota would
+/// The topics that a broker has denied this node access to, as indexes into the configuration.
+///
+/// The monitor probes each of them with a fetch, even while the node owns none of its partitions, and removes it once a
+/// broker allows the fetch. Other topics are not probed, because fetches count against a quota, and throttling would
 /// delay the metadata.
 pub(crate) type DeniedTopics = Arc<Mutex<BTreeSet<usize>>>;
 

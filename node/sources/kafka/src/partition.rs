@@ -109,7 +109,8 @@ impl Partition {
             let route = topics.borrow()[index].route(number);
             let has_moved = |topics: &Vec<Topic>| topics[index].route(number) != route;
             let mut has_fetched = false;
-            // A former leader may keep responding without an error, so only the metadata shows when to leave it.
+            // A former leader may keep responding without an error, so only the metadata shows when to switch to the
+            // new leader.
             let error = tokio::select! {
                 Err(error) = self.read(route.as_ref(), &mut has_fetched) => error,
                 _ = topics.wait_for(has_moved), if !mutant!("former_kafka_leader_kept") => continue,
@@ -200,7 +201,7 @@ impl Partition {
                 end,
                 charge: _charge,
             } => {
-                // Messages of a new epoch may come before the metadata of their election.
+                // Messages of a new leader epoch may arrive before the metadata shows the election.
                 let mut reset = None;
                 if records.epoch_at(i64::MAX) > self.offset.epoch {
                     reset = position::find_truncation(log, &self.offset).await?;
@@ -276,8 +277,8 @@ impl Partition {
                 reader,
             },
         };
-        // Commit at once, because for the next reader `start: latest` would give a later offset and skip messages. The
-        // commit also keeps a former reader of lines from beginning another write.
+        // Commit at once. Otherwise `start: latest` would give the next reader a later offset, and messages would be
+        // skipped. In a topic with lines, the commit also keeps the former reader from beginning another write.
         self.revision = None;
         self.commit(revision).await?;
         if has_lines && was_read {

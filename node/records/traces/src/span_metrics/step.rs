@@ -16,7 +16,8 @@ use super::settings::Settings;
 /// The maximum number of spans that are counted at a time, which bounds the memory of their counts.
 const RANGE_SPANS: usize = 40_000;
 
-/// How far a pass counts. It is fixed when the pass begins, so that the pass ends while spans keep arriving.
+/// The point up to which a pass counts spans. It is fixed when the pass begins, so that the pass ends even if spans
+/// keep arriving.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Goal {
     /// The index of the last entry with spans.
@@ -36,7 +37,7 @@ pub(super) struct Step {
 }
 
 impl Step {
-    /// The step that has begun and is not done.
+    /// Returns the step that has begun but is not done yet, if the checkpoint has one.
     pub(super) fn pending(checkpoint: Checkpoint) -> Option<Step> {
         checkpoint.pending.map(|(through_index, time_ms)| Step {
             after_index: checkpoint.index,
@@ -57,7 +58,7 @@ impl Step {
         revision: u64,
     ) -> Option<Step> {
         let through_index = store.arrivals(checkpoint.index, RANGE_SPANS);
-        // This node may learn of a level later than the previous leader did.
+        // This node may learn of a new format level later than the previous leader did.
         let is_extended = format_level >= level::SPAN_METRIC_SETTINGS || checkpoint.extension.is_some();
         let known_index = checkpoint
             .extension
@@ -108,7 +109,7 @@ impl Step {
         }
     }
 
-    /// Counts the step's spans by tenant, and blocks meanwhile. The spans of tenants that `is_counted` rejects are not
+    /// Counts the step's spans by tenant. This call blocks. The spans of tenants that `is_counted` rejects are not
     /// read.
     pub(super) fn count(
         self,

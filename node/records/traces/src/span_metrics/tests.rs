@@ -172,7 +172,7 @@ fn answer(trace: u128) -> Span {
 
 #[test]
 fn an_edge_counts_once_whichever_of_its_spans_arrives_first() {
-    // In Zipkin's model, the two share an id.
+    // In Zipkin's model, the client span and the server span share an id.
     for server in [answer(1), span("pay", Kind::Server, (1, 2, 1))].map(failed) {
         for spans in [[call(1), server.clone()], [server, call(1)]] {
             let mut group = Group::new();
@@ -536,7 +536,8 @@ proptest! {
     fn each_call_counts_once_wherever_steps_and_flushes_fall(
         calls in prop::collection::vec((0..20i64, prop::option::of(0..20i64)), 1..12),
         events in prop::collection::vec(0..6u8, 26),
-        // After how many ticks each span is sent again as finished. With 0 it is finished at once, and with 7 never.
+        // For each span, the number of ticks after which it is sent again as finished. 0 means that it is finished at
+        // once, and 7 that it is never finished.
         lengths in prop::collection::vec([0..=7i64, 0..=7i64], 12),
     ) {
         let mut group = Group::new();

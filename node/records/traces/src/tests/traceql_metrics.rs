@@ -111,7 +111,7 @@ fn span() -> impl Strategy<Value = Span> {
     })
 }
 
-/// A condition, and a function with its grouping.
+/// Generates the two parts of a query: a condition, and a function with its grouping.
 fn parts() -> impl Strategy<Value = (&'static str, String)> {
     const CONDITIONS: &[&str] = &[
         "",

@@ -108,8 +108,8 @@ impl Rule {
         self.outputs.iter().map(|(output, _)| *output)
     }
 
-    /// Whether a sample of `metric` at `time_ms` may be a result of this rule whose name differs from that of its
-    /// inputs. The timestamp of a result is always the end of a window.
+    /// Whether this rule may have produced a sample of `metric` at `time_ms` from inputs with another metric name. The
+    /// timestamp of a result is always the end of a window.
     pub(crate) fn may_have_named(&self, metric: &str, time_ms: i64) -> bool {
         let relabels = !self.input_relabelling.is_empty() || !self.output_relabelling.is_empty();
         let has_suffix = |(_, suffix): &(Output, String)| !suffix.is_empty() && metric.ends_with(suffix);

@@ -19,7 +19,8 @@ pub(super) struct Window<'a> {
     /// the rule didn't match before.
     new_from_ms: i64,
     groups: HashMap<Labels, Group>,
-    /// Counters whose sample before the window was not read, each with its group.
+    /// The counters for which no sample before the window was read. Each item has the counter's labels, its group's
+    /// labels and its rise.
     unmatched: Vec<(Labels, Labels, Rise)>,
     pub bytes: usize,
 }

@@ -85,7 +85,7 @@ impl Redaction {
     /// Redacts a line's text, or the value of the field `name`. Returns `None` if there is nothing to hide.
     pub(super) fn apply(&self, name: Option<&str>, value: &str, has_truncated: &mut bool) -> Option<String> {
         let is_hidden = |name: &str| self.names.iter().any(|hidden| has_word(name, hidden));
-        // These two hold the fields beyond the limits, as a JSON object.
+        // These two fields hold a JSON object with the fields that exceeded the limits.
         let is_joined = matches!(name, Some("other_fields" | "other_shared_fields"));
         if name.is_some_and(is_hidden) || is_joined && value.split('"').any(is_hidden) {
             return Some(REDACTED.to_owned());
@@ -109,7 +109,7 @@ impl Redaction {
     }
 }
 
-/// Returns where the first match begins that exceeds the limit of [`MAX_SEARCHED_BYTES`].
+/// Returns the offset of the first match beyond the number that [`MAX_SEARCHED_BYTES`] allows for this text.
 fn start_of_surplus(regex: &Search, text: &str) -> Option<usize> {
     let max_matches = MAX_SEARCHED_BYTES / text.len().max(1);
     let surplus = (max_matches < text.len()).then(|| regex.automaton().find_iter(text).nth(max_matches));
@@ -152,7 +152,7 @@ fn patterns_of(names: &[String]) -> [(String, String, bool); 5] {
     });
     let [any_case, capitalized] =
         [names, &Vec::from_iter(capitalized)].map(|names| names.join("|").replace('_', "[_.-]?"));
-    // A name may follow an escape of JSON, such as that of `&` or of a newline.
+    // A name may follow a JSON escape sequence, such as the one for `&` or for a newline.
     let name = format!(r"(?:(?i:(?:\b|_|\\[nrt]|\\u[0-9a-f]{{4}})(?:{any_case}))|[a-z0-9](?:{capitalized}))");
     let flat = format!(r#"(?:{STRING}|[^"\]}}])*"#);
     // As in logfmt and URLs, in settings, in Ruby's hashes, and in headers and Python's dictionaries.

@@ -40,8 +40,8 @@ impl Selection {
 }
 
 impl Selector<'_> {
-    /// Whether the query selects `line`. Returns `None` if the query yields the line with an error. For example, a
-    /// comparison with a number does so for a line that the parser couldn't read.
+    /// Whether the query selects `line`. Returns `None` if the query marks the line with an error. That happens, for
+    /// example, when a numeric comparison follows a parser that couldn't read the line.
     pub(super) fn selects(&mut self, line: &Line) -> Option<bool> {
         if !matches(self.filter, line) {
             return Some(false);

@@ -8,11 +8,11 @@ use quorate_series::Labels;
 
 use super::ShardLayout;
 
-/// One result may take at most the capacity divided by this.
+/// One result may take at most `1 / SHARE_OF_ONE` of the cache's capacity.
 const SHARE_OF_ONE: u64 = 4;
 /// The largest time that an evaluation accepts, in milliseconds. Within this limit, differences can't overflow.
 const MAX_TIME_MS: i64 = i64::MAX / 4;
-/// About what a response takes besides its series, and a series besides its labels and values.
+/// The estimated overhead of a response (without its series), and of each series (without its labels and values).
 const OVERHEAD_BYTES: usize = 256;
 
 /// The steps of a range query: Unix milliseconds.
@@ -62,7 +62,7 @@ impl Steps {
         (self.last_ms - self.first_ms) / self.step_ms + 1
     }
 
-    /// The number of the step at a time, or of the next one.
+    /// Returns the index of the first step at or after `time_ms`.
     fn number_at(self, time_ms: i64) -> u32 {
         // There are 11,000 steps at most.
         ((time_ms - self.first_ms + self.step_ms - 1) / self.step_ms) as u32

@@ -1,7 +1,8 @@
 //! Restricts an expression to some of its series, so that their history can be read without that of the others.
 //!
-//! What is read for a series depends on its own labels alone, and a batch reads at least that. So an expression that
-//! doesn't fail for a batch wouldn't fail for any of its series, and gaps don't depend on how series are batched.
+//! The data that is read for one series depends only on that series' labels, and a batch reads at least the data of
+//! each of its series. So if an expression succeeds for a batch, it would succeed for each series alone, and gaps don't
+//! depend on how series are batched.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,12 +10,13 @@ use quorate_query::ast::functions::{Results, SelectorUse};
 use quorate_query::ast::{Expr, Grouping};
 use quorate_series::{Labels, MatchOp, Matcher};
 
-/// A longer list of label values is left out, which reads more series than needed and changes no result.
+/// The maximum length of a matcher's list of label values. A longer matcher is omitted, which reads more series than
+/// needed but doesn't change the result.
 const MAX_PATTERN_BYTES: usize = 32 << 10;
 /// The maximum number of labels that distinguish series. Each of them adds a matcher to every selector.
 const MAX_LABELS: usize = 16;
 
-/// Distinguishes the series of an expression by the labels that their inputs have too.
+/// Splits the series of an expression by the labels that they have in common with their input series.
 pub(super) struct Splitter<'a> {
     expr: &'a Expr,
     names: BTreeSet<&'a str>,

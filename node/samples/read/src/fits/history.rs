@@ -220,7 +220,7 @@ fn is_too_large(error: &EvalError) -> bool {
     }
 }
 
-/// The samples that one evaluation of an expression without `@` may look at.
+/// Returns the time range, relative to the evaluation time, that an expression without `@` may read.
 pub(super) fn reach(expr: &Expr, lookback_ms: i64) -> Reach {
     let millis = |duration: Option<&DurationValue>| {
         let context = DurationContext {

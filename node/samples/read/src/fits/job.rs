@@ -32,8 +32,8 @@ const MAX_QUERY_PARTS: u64 = 8;
 const AHEAD_FROM_MS: i64 = 3 * 60_000;
 /// The time over which a rule spreads the fits for the next period. They are done some minutes before they are needed.
 const AHEAD_OVER_MS: i64 = 37 * 60_000;
-/// A short retention shortens a history in steps of this many points, counted from its end. With a retention of whole days,
-/// a fit then has the same history when it is made ahead of time and for all of its period.
+/// If the retention cuts into a history, the history's length is rounded down to a multiple of this many points. With a
+/// retention of whole days, a fit then has the same history when it is made ahead of time as during all of its period.
 const SHORTENING: i64 = DAY as i64 / 2;
 
 /// The fits of a request for one period.
@@ -61,7 +61,7 @@ pub(super) struct Job<'a> {
     text: Arc<str>,
     shards: Vec<u32>,
     reach: Reach,
-    /// The first point of which the retention has removed no samples.
+    /// The first point whose samples are all still within the retention.
     retained: i64,
     is_cached: bool,
 }
@@ -300,7 +300,8 @@ impl<'a> Job<'a> {
         }
     }
 
-    /// Computes the share of the fits for the period `end` that is due by now.
+    /// Fits the period `end` ahead of time. The work is spread over time, so this computes only the share that is due
+    /// by now.
     pub(super) fn fit_ahead(&self, end: i64) -> Result<(), EvalError> {
         let since_ms = self.request.last_ms - end * POINT_MS - AHEAD_FROM_MS;
         if since_ms <= 0 {
@@ -317,7 +318,7 @@ impl<'a> Job<'a> {
         let is_missing = |number: &usize| periods.iter().any(|period| period.fits[*number].is_none());
         let missing: Vec<usize> = (0..series.len()).filter(is_missing).collect();
         let mut due = share * series.len() as f64 - (series.len() - missing.len()) as f64;
-        // If a block is still doubted, there was no time to check it, so there is none to fit either.
+        // If a block is still doubted, there was no time to check it, so there is no time to fit either.
         let mut blocks = periods.iter().flat_map(|period| &period.blocks);
         if due <= 0.0 || blocks.any(|(_, doubted)| doubted.contains(&true)) {
             return Ok(());

@@ -22,7 +22,7 @@ const IDLE: Duration = Duration::from_secs(15 * 60);
 const PINNED_IDLE: Duration = Duration::from_secs(250 * 60);
 /// How often the store looks for idle fits.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
-/// About what a block takes besides its series, and an entry besides its blocks and its expression.
+/// The estimated overhead of a block (without its series), and of an entry (without its blocks and its expression).
 const OVERHEAD_BYTES: usize = 256 + size_of::<Doubted>() + HISTORY / HOUR * size_of::<u64>();
 
 /// Everything that a fit depends on, except for the series and its samples.
@@ -128,7 +128,8 @@ impl Store {
         has_room
     }
 
-    /// Makes the allocations of some keys of one tenant and expression at least this large.
+    /// Grows the allocation of each key to hold at least `bytes`, and returns whether there was room. All keys must
+    /// have the same tenant and expression.
     fn resize(&mut self, keys: &[Key], bytes: u64, is_rule: bool, now: Instant) -> bool {
         if now.duration_since(self.swept) >= SWEEP_INTERVAL {
             let limit = |allocation: &Allocation| if allocation.is_pinned { PINNED_IDLE } else { IDLE };

@@ -130,7 +130,7 @@ struct Seen<'a> {
     is_rule: bool,
     /// How many evaluations of histories succeed before the time is up.
     in_time: AtomicU64,
-    /// The most steps of such an evaluation.
+    /// The maximum number of steps in one evaluation of a history.
     max_steps: u64,
 }
 

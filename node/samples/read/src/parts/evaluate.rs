@@ -60,7 +60,7 @@ impl Source for ReplicaSource {
     }
 }
 
-/// Evaluates a part over one replica. `None` if it can't answer alone.
+/// Evaluates a part over one replica. Returns `None` if the series have to be read instead.
 pub(crate) fn evaluate(
     source: &ReplicaSource,
     query: &ParsedQuery,

@@ -124,7 +124,7 @@ fn pack(packer: &mut Packer, series: PartSeries) -> Sent {
     let mut before = None;
     for (at, histogram) in &series.histograms {
         sent.histogram_at.push(*at);
-        // A sample that is still the latest some steps later is sent once.
+        // A histogram that is the latest sample at several consecutive steps is sent only for the first of them.
         sent.histograms.push(match before {
             Some(before) if Arc::ptr_eq(before, histogram) => bytes::Bytes::new(),
             _ => pack_histogram(histogram),

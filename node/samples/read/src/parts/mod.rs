@@ -20,7 +20,7 @@ use crate::memory::Lease;
 pub(super) use client::at_node;
 pub(super) use evaluate::{ReplicaSource, evaluate, here};
 
-/// The version of how parts are described and answered: the numbering of expressions, the states of aggregations, which
+/// The version of the protocol for parts. It covers the numbering of expressions, the states of aggregations, which
 /// labels remain, and how functions use start timestamps. A node with another version sends samples instead.
 pub(super) const VERSION: u32 = 3;
 /// The version of a query that calls Quorate's own functions, which a node that knows only [`VERSION`] can't parse.
@@ -74,7 +74,7 @@ impl PushDown {
     }
 }
 
-/// The share of one response in the memory for all responses. It is given back if the response fails.
+/// The memory that one response has reserved, out of the limit for all responses. It is released if the response fails.
 struct Room<'p> {
     part: &'p PushDown,
     taken: u64,

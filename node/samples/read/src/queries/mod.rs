@@ -200,7 +200,7 @@ impl Queries {
 
     /// Returns how many threads a query that begins now may use.
     fn threads(&self, tier: Tier) -> usize {
-        // Queries of the archive may only be waiting for the store.
+        // Queries of the archive may be idle while they wait for the store, so they don't reduce a local query's share.
         let ignored = match tier {
             Tier::Local => self.reader.queues().archive_queries.stats().running,
             Tier::Archive => 0,
@@ -454,7 +454,7 @@ impl QueryApi for Queries {
             read,
         } = params;
         let times = (start_ms, end_ms, step_ms);
-        // Which shards are missing from a result is only known after its evaluation.
+        // Partial responses bypass the cache, because the missing shards are only known after the evaluation.
         let cache = self
             .cache
             .clone()

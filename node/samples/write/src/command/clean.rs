@@ -198,7 +198,8 @@ impl ShardCommands {
             if node == self.peers.own() {
                 return self.clean_here(request).await;
             }
-            // The deadline below comes first. A peer that stops responding is noticed by the connection's pings.
+            // This timeout is longer than the caller's deadline, so the deadline expires first. The connection's pings
+            // detect a peer that stops responding.
             let left = deadline.saturating_duration_since(Instant::now()) + ENTRY_WAIT;
             let asked = self.peers.call(
                 node,
@@ -242,7 +243,7 @@ impl ShardCommands {
 fn peer_error(status: &tonic::Status) -> ApiError {
     match (status.code(), quorate_proto::code_of(status)) {
         (tonic::Code::Unimplemented, _) => ApiError::new(ErrorCode::OutdatedNode, OLDER),
-        // This is the code of a connection that failed.
+        // A failed connection is reported with this code.
         (_, code @ ErrorCode::NoLeader) => {
             ApiError::new(code, format!("it does not answer ({})", status.message()))
         }

@@ -1,4 +1,5 @@
-//! Deltas of a request. Each names its series, in which the shard sums them, and the companion of that series.
+//! Places the deltas of a request. Each delta refers to two series: the visible one, in which the shard sums the
+//! deltas, and its hidden companion, which stores the deltas themselves.
 
 use quorate_api::ApiError;
 use quorate_cluster::level;
@@ -23,7 +24,8 @@ pub(crate) fn check_level(batch: &Batch, format_level: u32) -> Result<(), ApiErr
 }
 
 impl Placer<'_> {
-    /// Adds a piece of deltas to a part: by the `ids` of series and companion, or else by their labels.
+    /// Adds a piece of a delta series to a part. The series and its companion are identified by `ids` if they are
+    /// known, and otherwise by their labels.
     pub(super) fn add_deltas(
         &self,
         source: &Source<'_>,

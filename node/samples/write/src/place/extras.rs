@@ -22,7 +22,8 @@ pub struct InvalidExtras {
     pub metadata: u64,
 }
 
-/// Returns the exemplars in the range `these` of a series that can be stored. The others are counted in `invalid`.
+/// Returns the storable exemplars among those of `series` in the index range `these`. The others are counted in
+/// `invalid`.
 pub(super) fn exemplars_of(series: &SeriesRef<'_>, these: Range<usize>, invalid: &mut u64) -> Vec<Exemplar> {
     let mut found = Vec::new();
     for exemplar in series.exemplars().take(these.end).skip(these.start) {

@@ -146,7 +146,7 @@ fn count(sent: WireCount, float: bool) -> Result<f64, BadHistogram> {
     }
 }
 
-/// Counts of buckets from their differences.
+/// Converts delta-encoded bucket counts to absolute counts.
 fn absolute(deltas: &[i64]) -> Result<Vec<f64>, BadHistogram> {
     let mut count = 0i64;
     let add = |delta: &i64| {

@@ -127,7 +127,8 @@ impl Placer<'_> {
     pub fn place(&self, batch: &Batch) -> PlacedRequest {
         let mut request = PlacedRequest::default();
         let mut rounds = Rounds::new(self.tenant, self.ring.epoch());
-        // A shard refuses archived days to a part with deltas, so those of a backfill get parts of their own.
+        // A shard refuses samples for archived days if their part has deltas. So in a backfill, the deltas get separate
+        // parts.
         let mut delta_parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
         let mut cached = self.cache.look_up();
         let salt = self.salt();
@@ -282,7 +283,7 @@ impl Placer<'_> {
     /// Parts that carry the labels of `series`, because the shard does not know their ids.
     pub(super) fn with_labels(&self, batch: &Batch, shard: u32, series: &[Placed]) -> Vec<ShardPart> {
         let mut parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
-        // What is refused was counted when the request was placed.
+        // Refusals are ignored here, because they were counted when the request was first placed.
         let mut canonical = Vec::new();
         let mut uncounted = PlacedRequest::default();
         let salt = self.salt();
@@ -370,7 +371,7 @@ impl Source<'_> {
         }
     }
 
-    /// Fails if a label set is larger than a shard can apply, which holds however high the tenant's limits are.
+    /// Fails if a label set is larger than a shard can apply. This limit holds even if the tenant's limits are higher.
     fn check_labels(&self, bytes: usize) -> Result<(), BadLabels> {
         if bytes <= MAX_LABELS_BYTES {
             return Ok(());
@@ -384,7 +385,7 @@ impl Source<'_> {
     }
 }
 
-/// The bytes of the labels of a companion: the `canonical` ones of its series, and its own short label.
+/// Returns the size of a companion's labels: the `canonical` labels of its series, plus one short label.
 fn companion_bytes(canonical: &[u8], (name, value): (&str, &str)) -> usize {
     canonical.len() + name.len() + value.len() + 2
 }

@@ -48,7 +48,8 @@ impl Placer<'_> {
         parts.all
     }
 
-    /// Start timestamps with the labels of companions, because the shard does not know their ids.
+    /// Builds parts with start timestamps that identify their `companions` by labels, because the shard doesn't know
+    /// their ids.
     pub(crate) fn starts_with_labels(
         &self,
         batch: &Batch,
@@ -67,7 +68,8 @@ impl Placer<'_> {
         parts.all
     }
 
-    /// The labels of a series' companion, and the shard of both. `None` if the series is refused, or a companion itself.
+    /// Returns the shard of a series, and the labels of its companion, which is on the same shard. Returns `None` if
+    /// the series is refused, or is itself a companion.
     fn companion_of(&self, series: &SeriesRef<'_>) -> Option<(u32, Labels)> {
         let mut canonical = Vec::new();
         let labels = series.canonicalize(self.limits, &mut canonical).ok()?;
@@ -82,13 +84,14 @@ impl Placer<'_> {
 /// Returns each series that has start timestamps, together with them.
 fn with_series(batch: &Batch) -> impl Iterator<Item = (SeriesRef<'_>, &[Start])> {
     batch.starts().filter_map(|starts| {
-        // The start of a delta is not that of its sum.
+        // Deltas are skipped: the start timestamp of a delta is not the start timestamp of the summed series.
         let position = Some(starts.first()?.series).filter(|position| !batch.is_delta(*position))?;
         Some((batch.get(position as usize)?, starts))
     })
 }
 
-/// Adds a piece of the `starts` of a series. Its companion has a key in the cache, and an id or else labels.
+/// Adds a piece of a series' `starts` to a part. `key` is the companion's key in the series cache. `companion` is its
+/// id if that is known, and otherwise its labels.
 fn add_starts(
     starts: &[Start],
     piece: Piece,
@@ -126,7 +129,8 @@ mod tests {
     use super::*;
     use crate::place::tests::Bench;
 
-    /// A series `up` with a sample at 9 that counts since 5, one without a name, and one that is a companion.
+    /// Returns a request with three series: `up`, one without a name, and one that is a companion. Each has a sample at
+    /// time 9 with the start timestamp 5.
     fn request() -> Batch {
         let field = |key: u8, payload: &[u8]| [&[key, payload.len() as u8], payload].concat();
         let mut raw = Vec::new();

@@ -55,7 +55,7 @@ impl Connection {
             server_name: Some(config.tls_server_name.clone()),
             ..TlsConfig::default()
         };
-        // Errors name the keys as they are in Prometheus's files.
+        // The TLS errors name the keys of Prometheus's `tls_config`. Replace them with the keys of the section `kafka`.
         let with_our_keys = |error: io::Error| {
             let said = error
                 .to_string()

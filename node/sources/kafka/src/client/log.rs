@@ -28,7 +28,7 @@ struct FetchSize {
     max_bytes: i32,
 }
 
-/// With this size, writes are few and large.
+/// The fetch size for normal reading. It is large, so that the messages are stored in few, large writes.
 const MANY_BATCHES: FetchSize = FetchSize {
     wait_ms: 500,
     min_bytes: 64 << 10,
@@ -172,8 +172,8 @@ impl Log {
         request.put_i32(self.partition);
     }
 
-    /// Reads a list of one topic with one partition, and the error code after it. Returns `None` if the list has no
-    /// topic.
+    /// Reads the start of a response for one topic and one partition, and returns the partition's error code. Returns
+    /// `None` if the response lists no topic.
     fn error_of(&self, response: &mut Reader<'_>) -> io::Result<Option<i16>> {
         if response.i32()? == 0 {
             return Ok(None);

@@ -52,7 +52,8 @@ impl Connection {
             request.put_slice(&TopicId::default());
             put_unsigned(&mut request, topic.len() + 1);
             request.put_slice(topic.as_bytes());
-            // The topic's tagged fields, allow_auto_topic_creation, two include_*_authorized_operations, and tagged fields.
+            // Five zero bytes: the topic's tagged fields, `allow_auto_topic_creation`, the two
+            // `include_*_authorized_operations` flags, and the request's tagged fields.
             request.put_bytes(0, 5);
         } else {
             request.put_i32(1);

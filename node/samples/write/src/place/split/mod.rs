@@ -11,18 +11,19 @@ use quorate_storage::{MAX_EXEMPLAR_LABELS_BYTES, MAX_HISTOGRAM_CELLS, PartBuilde
 use super::ShardPart;
 use super::histogram::cells_of;
 
-/// A part of this estimated size takes no more pieces. Its true size is below three times the estimate, so with its
-/// last piece it stays below the 4 MiB of an entry. So does a piece that is alone with two label sets of 1 MiB.
+/// Once a part reaches this estimated size, no more pieces are added to it.
+///
+/// The true size is less than three times the estimate, so even with its last piece, a part stays below the 4 MiB of a
+/// Raft entry. A part that has only one piece, with two label sets of 1 MiB each, stays below that limit too.
 const PART_BYTES: usize = 1 << 20;
-/// The most that a piece takes without its labels.
+/// The maximum size of a piece, without its labels.
 const PIECE_BYTES: usize = 512 << 10;
-/// The most that a number with its time and series takes in a part, also as a delta.
+/// The maximum size of a float sample or a delta in a part, including its timestamp and its reference to the series.
 const SAMPLE_BYTES: usize = 34;
-/// The most bytes that a histogram takes without its buckets, spans and bounds. The next constant is the most that each
-/// of those takes.
+/// The maximum size of a histogram, without its buckets, spans and bounds. Each of those takes at most `CELL_BYTES`.
 const HISTOGRAM_BYTES: usize = 96;
 const CELL_BYTES: usize = 10;
-/// Most numbers in a piece.
+/// The maximum number of float samples in a piece.
 pub(super) const PIECE_SAMPLES: usize = PIECE_BYTES / SAMPLE_BYTES;
 /// A part's size is checked once per this many single samples.
 const UNCHECKED_SAMPLES: usize = 1_024;
@@ -50,7 +51,7 @@ impl Piece {
     /// The pieces of a series, in order.
     pub(super) fn all<'a>(series: &SeriesRef<'a>) -> impl Iterator<Item = Piece> + use<'a> {
         let numbers = std::iter::repeat_n(SAMPLE_BYTES, series.timestamps().len());
-        // Larger histograms and exemplars are left out of the part.
+        // The sizes are capped, because histograms and exemplars above the limits are left out of the part.
         let histogram_bytes =
             |sent: HistogramRef<'_>| HISTOGRAM_BYTES + CELL_BYTES * cells_of(&sent).min(MAX_HISTOGRAM_CELLS);
         let exemplars = series.exemplars().map(|sent| {

@@ -15,7 +15,7 @@ const LIMITS: DecodeLimits = DecodeLimits {
 };
 const LABELS: [(&str, &str); 2] = [("__name__", "m"), ("job", "j")];
 
-/// Times and values that take as many bytes as any can.
+/// Returns timestamps and values that take the most space when they are encoded.
 fn costly(count: u64) -> impl Iterator<Item = (i64, f64)> {
     (1..=count).map(|at| {
         (
