@@ -53,7 +53,8 @@ fn value(nodes: &Nodes, node: u64, query: &str) -> Option<f64> {
     instant_value(nodes.http(node), query)
 }
 
-/// Asks node 1. Before that, node 2 reads something new, so that it doesn't wait ten minutes to store its reads.
+/// Asks node 1 for advice. First, node 2 reads a new metric, which makes it store its reads now and not after ten
+/// minutes.
 fn advise(nodes: &Nodes, history: &str) -> Option<Report> {
     static ROUND: AtomicU32 = AtomicU32::new(0);
     value(
@@ -95,7 +96,7 @@ fn observed_since(nodes: &Nodes) -> String {
     })
 }
 
-/// Writes what each kind of advice is about, and returns the scrape configuration.
+/// Writes the series that trigger each kind of advice, and returns the scrape configuration.
 fn fill(nodes: &Nodes) -> String {
     let target = target();
     let mut all = many("jobs_total", "pod", 0..150, 100);

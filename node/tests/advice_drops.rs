@@ -211,7 +211,7 @@ fn every_proposed_drop_stops_its_metric_and_spares_what_is_used() {
             .warnings
             .iter()
             .any(|warning| warning.contains("renamed_result"));
-        // A series that is pushed beside its scrapes shows as such only after a scrape and a later push.
+        // A series that is both scraped and pushed is recognized as such only after a scrape and a later push.
         let is_settled = || {
             line(&report, "scraped_and_pushed")
                 .action

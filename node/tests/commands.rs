@@ -17,8 +17,8 @@ const PRODUCT: &[&str] = &[
 ];
 
 /// The commands about certificates, removal, healing and upgrades that messages advise. Each comes with a test file,
-/// and the text in that file that runs the command. [`every_command_that_needs_only_a_node_succeeds`] runs those that
-/// aren't only parsed.
+/// and the text in that file that runs the command. [`every_command_that_needs_only_a_node_succeeds`] runs the commands
+/// that aren't in `ONLY_PARSED`.
 const ADVISED: &[(&str, &str, &str)] = &[
     ("cert client", "node/tests/push/syslog.rs", "cert client"),
     ("cert init", "node/tests/access/new_ca.rs", "run(dir, &replace"),
@@ -250,7 +250,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
-/// Files below these paths that end so, in order of their names.
+/// Returns the files below these paths whose names end in `ending`, with their contents, sorted by path.
 fn files(below: &[&str], ending: &str) -> Vec<(PathBuf, String)> {
     let mut todo: Vec<PathBuf> = below.iter().map(|path| root().join(path)).collect();
     let mut found = Vec::new();
@@ -349,7 +349,7 @@ fn shown_commands() -> Vec<String> {
             }
         }
     }
-    // Messages only name these, and the reader knows the paths.
+    // Messages mention these commands without their arguments, because the reader knows which ones to add.
     let named = [
         "quorate accept-rollback",
         "quorate backup export",
@@ -408,7 +408,7 @@ fn calls(line: &str) -> Vec<Vec<String>> {
     calls
 }
 
-/// Why the command line doesn't take these words.
+/// Returns the error with which the parser of the command line refuses these words, if it does.
 fn complaint(words: &[String]) -> Option<clap::Error> {
     // Building the parser takes far longer than a line does.
     static PARSER: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(command_line::command()));

@@ -121,7 +121,7 @@ fn deleted_samples_leave_an_idle_node_unasked() {
     write_noise(node, SERIES, SAMPLES);
     assert_eq!(tsdb_admin(node, "clean_tombstones", &[]).0, 204);
     cluster.stop();
-    // After a start, no pause between rounds has to be waited for.
+    // After a restart, the first compaction pass doesn't have to wait for the pause that follows a pass.
     let cluster = Cluster::start_with(dir.path(), 1, &[ADMIN]);
     let node = cluster.http(0);
     let before = bytes_in(&folder);

@@ -1,5 +1,7 @@
-//! Exemplars and metadata through a cluster of processes: by remote write into one node, read over HTTP from every node,
-//! also from those that have no replica of some shard; flushed, restarted, read again. And through a real Prometheus.
+//! Exemplars and metadata in a cluster of processes. They are sent to one node by remote write, and read over HTTP from
+//! every node, including nodes that lack a replica of some shard. They are read again after a flush and a restart.
+//!
+//! They are also sent through a real Prometheus.
 
 use std::collections::BTreeSet;
 
@@ -180,7 +182,7 @@ fn check_every_node(cluster: &Cluster, start_ms: i64, when: &str) {
     assert!(elsewhere > 0, "no node had to ask another one, {when}");
 }
 
-/// A counter of all nodes.
+/// Returns the sum of a counter over all nodes.
 fn sum_of(cluster: &Cluster, name: &str) -> u64 {
     let of_node = |node: &DevNode| exposed_metric(&node.http, name) as u64;
     cluster.nodes().iter().map(of_node).sum()

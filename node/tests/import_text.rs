@@ -74,7 +74,7 @@ fn text_is_taken_whole_or_refused_aloud() {
     succeeds(&cluster, &["import", "--openmetrics", "-"], joined.as_bytes());
     assert_eq!((count(&cluster, "first"), count(&cluster, "second")), (1, 1));
 
-    // An import is interrupted, as the file is cut off, and another file lies there later.
+    // An import fails halfway because its file is truncated. Later, a different file has the same path.
     let start = now - 9_000;
     let text = |metric: &str, end: &str| -> String {
         let line = |at: i64| format!("{metric}{{s=\"{}\"}} {at} {}\n", at % 60, start + at / 60);
@@ -98,7 +98,7 @@ fn text_is_taken_whole_or_refused_aloud() {
     );
     assert_eq!(count(&cluster, "yesterday"), 101_000);
 
-    // All of it is too old. Times are dates.
+    // All samples are too old. The error shows times as dates.
     let old = fails(
         &cluster,
         &["import", "--openmetrics", "-"],
@@ -112,8 +112,8 @@ fn text_is_taken_whole_or_refused_aloud() {
     cluster.stop();
 }
 
-/// An inactive series takes its old samples by id, and asks for its labels at the first recent one. The old samples
-/// must not be sent again then, and be reported as duplicates.
+/// An inactive series accepts old samples by its id, but the shard asks for its labels at the first recent sample. The
+/// old samples must not then be resent and reported as duplicates.
 #[test]
 fn samples_that_reactivate_a_series_are_counted_once() {
     let cluster = Cluster::temporary(1, &[]);

@@ -81,7 +81,7 @@ fn what_a_deletion_frees_is_used_at_once_on_any_shard() {
     });
     assert!((990..=1_000).contains(&count(cluster)), "{}", count(cluster));
 
-    // A lowered limit holds although the shards had more.
+    // A lowered limit is enforced, although the shards held more quota before.
     set(cluster, "max_series=300 --for default");
     delete(cluster, "load");
     wait_until("the refusal", || {

@@ -179,8 +179,9 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
     wait_for("later samples", || {
         instant_value(ours, oldest_newest).filter(|time| *time > end as f64)
     });
-    // Prometheus can lose the first sample of a series that begins while it compacts its head, so this one never does.
-    // The test of lost answers has the usual blocks, with which it refuses samples that are an hour behind.
+    // Prometheus can lose the first sample of a series that begins during a head compaction, so the long block duration
+    // keeps this Prometheus from compacting. The test of lost answers uses the default duration, with which Prometheus
+    // refuses samples that are an hour behind.
     let flags = [RECEIVER, KEEPS_ALL, "--storage.tsdb.min-block-duration=100d"];
     let new = Prometheus::start(&desk.dir.path().join("new"), "", &flags);
     desk.ends_with(

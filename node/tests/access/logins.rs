@@ -1,4 +1,4 @@
-//! Which credential commands use, and what they say before and after a node would refuse it.
+//! Tests which credential the commands use, and what they print before and after a node would refuse it.
 
 use std::process::{Command, Stdio};
 

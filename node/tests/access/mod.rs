@@ -339,7 +339,7 @@ fn an_open_cluster_becomes_a_safe_one_without_losing_a_sample() {
     ]));
     let found: Value = serde_json::from_str(&found).unwrap();
     assert_eq!(found["data"]["result"][0]["value"][1], written.to_string());
-    // Each node reports whom the others have refused.
+    // The audit log that one node shows includes the requests that other nodes have refused.
     let stranger = dir.join("certificates/authority");
     let asked = quorate()
         .args(["query", "1", "--endpoint", &nodes[2].grpc, "--certificates-dir"])

@@ -28,7 +28,7 @@ fn install(from: &Path, to: &Path) {
     }
 }
 
-/// Writes the files that a pod would mount of a Secret.
+/// Writes the files that a pod would see if it mounted this Secret.
 fn mount(secret: &str, folder: &Path) {
     let secret: Value = serde_json::from_str(secret).unwrap();
     fs::create_dir_all(folder).unwrap();

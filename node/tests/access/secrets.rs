@@ -118,7 +118,8 @@ fn printed(command: &mut std::process::Command) -> String {
     said(&command.output().unwrap())
 }
 
-/// Every secret of `http_config`, in set-ups that fail at `server` or before.
+/// Returns configurations that together use every secret of `http_config`. Their requests fail at `server`, or before
+/// they reach it.
 fn http_configs(server: &str) -> Vec<Value> {
     let proxy = format!("http://ann:canary@{server}");
     let url = format!("http://{server}/token");
@@ -349,7 +350,7 @@ fn a_mistake_in_a_file_shows_no_secret() {
     }
 }
 
-/// Otherwise a tenant could make a node send out its private key.
+/// Without this restriction, a tenant could make a node send out the node's private key.
 #[test]
 fn only_an_administrator_names_files_of_the_nodes() {
     let tmp = tempfile::tempdir().unwrap();

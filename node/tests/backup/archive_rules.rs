@@ -1,4 +1,4 @@
-//! What an operator does around the archive neither loses nor locks up its only copy.
+//! Checks that an operator's actions never lose the only copy of archived data, or make it unreadable.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -110,7 +110,7 @@ fn a_rehearsal_with_a_new_key_changes_nothing_in_the_store() {
     assert_contains!(rehearsal.run("audit"), "take the store over");
     live.assert_refused("backup create", "belongs to cluster");
 
-    // The rehearsal's key is gone with it, and has wrapped both headers.
+    // The rehearsal has wrapped both headers with its own key, and that key is lost when the rehearsal ends.
     drop(rehearsal);
     live.run("backup take-over --yes");
     live.run(&format!("backup verify {}", store.flag()));
@@ -179,7 +179,7 @@ fn a_lost_day_is_written_back_from_the_backup_that_is_named_and_held() {
     let archiving = store.newest(&nodes);
     nodes.run("backup create");
     let verify = format!("backup verify --at {archiving} {}", store.flag());
-    // Remove the first object without which the backup lacks archived data and nothing else.
+    // Remove the first object whose loss makes `verify` report that only archived data is missing.
     for object in BTreeSet::from_iter(store.objects()) {
         let bytes = fs::read(&object).unwrap();
         fs::remove_file(&object).unwrap();

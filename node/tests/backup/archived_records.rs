@@ -106,7 +106,8 @@ fn archived_spans_and_lines_are_read_deleted_and_restored() {
     assert_eq!((trace(&nodes, 7).0, kept.len()), (404, 491));
     nodes.run("backup create");
     nodes.run("logs deletions --wait 30s");
-    // The backup that has rewritten the items still has the former ones, with the deletions that hide their records.
+    // The backup that has rewritten the archived items still has their old versions, together with the deletions that
+    // hide the deleted records.
     let restore = format!("backup restore {} --kind lines --to-tenant copy", store.flag());
     assert_contains!(nodes.run(&restore), "491 added");
     let backup = store.newest(&nodes);

@@ -38,7 +38,7 @@ fn a_bucket_that_throttles_and_allows_one_write_a_second_works() {
     });
     let nodes = store.nodes(&[]).bootstrapped(1, 1);
     nodes.run("backup create");
-    // The backup before a change doesn't wait for an outage, so only the retries of its requests help it.
+    // The backup before a change doesn't wait for an outage to end, so it succeeds only if its requests are retried.
     bucket.set_rule(outage("backups/", Duration::from_secs(2)));
     nodes.run("cluster limits set retention=1d --yes");
     assert_eq!(store.backups(&nodes).len(), 2);

@@ -46,7 +46,7 @@ fn lines_are_restored_once_and_equal_ones_as_often_as_they_were_stored() {
     assert_eq!(exported(&restored, "default").len(), 19_994);
 }
 
-/// Each line is stored twice, so neither a lost nor a repeated request can hide.
+/// Each line is stored twice on purpose, so that both a lost request and a repeated request change the result.
 #[test]
 #[ignore = "long: make test-long"]
 fn restores_that_overlap_and_are_cut_off_by_kills_add_each_line_once() {

@@ -140,8 +140,8 @@ fn a_backup_in_a_directory_outlasts_a_kill_and_a_move() {
     outlasts_trouble_and_is_restored_into_one_node_and_five(&Store::directory());
 }
 
-/// Checks BAK-1. The test uses a limit in place of the progress that a consumer stores in another group after its
-/// samples are acknowledged.
+/// Checks BAK-1. A consumer stores its progress in another Raft group once its samples are acknowledged. The test
+/// imitates that by storing the number of acknowledged rounds as a tenant's limit.
 #[test]
 #[ignore = "long: make test-long"]
 fn no_group_of_a_backup_is_ahead_of_its_samples() {

@@ -174,7 +174,7 @@ fn a_damaged_backup_is_refused_for_a_recovery_and_an_earlier_one_is_chosen() {
     nodes.run("backup create");
     lose_nodes_2_and_3(&mut nodes, &mut runbook);
     for object in store.objects().iter().filter(|object| !intact.contains(object)) {
-        // Indexes are smaller, so only reading the samples finds this.
+        // Index objects are smaller than this offset, so the damage is found only by reading the samples.
         let mut bytes = std::fs::read(object).unwrap();
         bytes.iter_mut().skip(10_000).take(1).for_each(|byte| *byte ^= 1);
         std::fs::write(object, bytes).unwrap();

@@ -297,7 +297,8 @@ impl Release {
         assert_ne!(claim(), volume);
     }
 
-    /// The last pod stays ready, so the page can be opened. Without its volume, it waits for all others instead of bootstrapping.
+    /// Checks that the last pod stays ready without a majority, so that the web UI can be opened. If it loses its
+    /// volume too, it waits for all other pods instead of bootstrapping.
     fn lose_majority(&self) {
         run(&format!(
             "kubectl annotate namespace {NAMESPACE} quorate/allow-scale-down=quorate"

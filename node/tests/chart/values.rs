@@ -200,7 +200,7 @@ fn check_defaults() {
                 text(&mount["name"]).ends_with("buffer"),
                 "{mount}"
             );
-            // Root could read the Secrets of all pods there.
+            // A container that ran as root could read the Secrets of all pods through the host mount.
             assert!(mount["name"] != "host" || container["securityContext"]["runAsNonRoot"] == true);
         }
     }
@@ -318,8 +318,8 @@ fn check_shards() {
     }
 }
 
-/// Checks that, alongside the stack, the guide's values collect nothing that the stack collects. Without the second
-/// file, they do.
+/// Checks that with the guide's `beside-stack.yaml`, the chart collects nothing that the existing monitoring stack
+/// collects already. Without that file, the chart does collect it.
 fn check_guide() {
     let mut blocks = GUIDE.split("```yaml\n").skip(1);
     for file in ["guide.yaml", "beside-stack.yaml"] {

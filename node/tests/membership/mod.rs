@@ -67,7 +67,7 @@ fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
     nodes.kill(2);
     await_blocked(&nodes, 2, "maintenance");
     nodes.run("cluster maintenance 2 --end");
-    // Three replicas on three nodes leave no target.
+    // With three replicas on three nodes, there is no node to move a replica to.
     await_blocked(&nodes, 2, "add or undrain a node");
     nodes.join(5);
     nodes.await_voters(&[3, 4, 5]);

@@ -142,7 +142,7 @@ fn a_reader_that_is_fenced_goes_on_although_the_metadata_is_behind() {
 #[test]
 #[ignore = "long: make test-long"]
 fn a_recreated_topic_is_read_from_its_beginning() {
-    // Without topic ids, only an epoch that has gone back shows it.
+    // Without topic ids, the only sign of a recreated topic is a leader epoch that has gone back.
     for (protocol, first_epoch) in [(Protocol::Epochs, 3), (Protocol::TopicIds, 0)] {
         let dir = tempfile::tempdir().unwrap();
         let brokers = Brokers::start(1, protocol);

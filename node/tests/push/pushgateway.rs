@@ -39,7 +39,7 @@ fn groups_outlive_a_node_and_end_when_they_should() {
     jobs.ask(&json!(
         ["replaced", "deleted"].map(|job| json!(["PUT", cluster.http(0), job, {"a": 1, "b": 2}]))
     ));
-    // The leader of the meta group writes groups again.
+    // The leader of the meta group is the node that rewrites the pushed groups.
     let leads = |node: &usize| {
         get(cluster.http(*node), "/metrics", &[])
             .1

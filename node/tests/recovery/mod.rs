@@ -24,8 +24,8 @@ use self::site::Site;
 use self::steps::Sequence;
 use crate::support::say;
 
-/// The number of sequences on real processes, unless `QUORATE_TEST_ROUNDS` sets another. Each takes about 20 s of CPU
-/// time. In this many, the model has each event at least three times.
+/// The number of sequences that run on real processes, unless `QUORATE_TEST_ROUNDS` sets another. Each takes about 20 s
+/// of CPU time. With this many sequences, each event happens at least three times in the model.
 const REAL_SEQUENCES: u64 = 40;
 
 /// Plays the seeds below `count`, on this many threads. Returns how often each thing has happened.

@@ -44,7 +44,7 @@ struct Process {
     accepted: Option<u64>,
 }
 
-/// What the members of one founding agree on.
+/// The state that the members of one cluster instance agree on.
 struct Agreed {
     founding: ClusterInstance,
     meta: MetaState,
@@ -142,7 +142,7 @@ impl Model {
             .collect()
     }
 
-    /// The series of a group's running replicas among `voters`, one entry for each.
+    /// Returns the series that each running replica of `group` holds, for the replicas among `voters`.
     fn held(&self, cluster: usize, group: GroupId, voters: &BTreeSet<ReplicaId>) -> Vec<Series> {
         let members = self.members(cluster).into_iter();
         let replicas = members.flat_map(|node| &self.directory(node).unwrap().replicas);

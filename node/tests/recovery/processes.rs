@@ -284,7 +284,8 @@ impl Site for Processes {
         let has_recovered = self.try_recover(node, &others, " --yes --no-backup");
         let is_ready = self.becomes_ready(node);
         let mut series = 0;
-        // A directory that was never filled has nothing to recover. Neither has that of a sole survivor, which is ready.
+        // There is nothing to recover in a directory that was never filled. Nor is there in the directory of a sole
+        // survivor, which becomes ready by itself.
         if has_recovered || is_ready {
             series = wait_for("the series of a disk", || self.query(node));
         }

@@ -5,7 +5,7 @@ use quorate_cluster::ClusterInstance;
 /// A set of series, with one bit for each.
 pub(super) type Series = u128;
 
-/// A data directory, by the order in which they were first mounted.
+/// Identifies a data directory. Directories are numbered in the order in which they were first mounted.
 pub(super) type Disk = usize;
 
 /// The configuration of a node.

@@ -101,7 +101,8 @@ pub(crate) async fn bring_into_range(log: &mut Log, offset: &Offset) -> io::Resu
     Ok((next < offset.next).then_some(Reset { cause, next }))
 }
 
-/// Returns the first offset that was written after `epoch`, or `end` if that is less or there are no epochs.
+/// Returns the offset at which the first leader epoch after `epoch` begins, capped at `end`. Returns `end` if `epoch`
+/// is `None`.
 async fn common_end(log: &mut Log, epoch: Option<i32>, end: i64) -> io::Result<i64> {
     if epoch.is_none() || end <= 0 || mutant!("kafka_divergence_ignored") {
         return Ok(end);

@@ -8,7 +8,7 @@ pub(crate) const UNCHECKED_WRITE: Duration = Duration::from_secs(4);
 /// How long after its deadline an unchecked write may still be committed or lost.
 const SETTLING: Duration = Duration::from_secs(1);
 
-/// Where earlier writes, of this reader or of another, may have stored messages that are read now.
+/// Tracks which messages an earlier write, by this reader or by another, may have stored already.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Repeats {
     /// No message from this offset on is stored.
@@ -37,7 +37,7 @@ impl Repeats {
             .map_or(Duration::ZERO, |until| until.saturating_duration_since(now))
     }
 
-    /// Records where a fetch has shown the partition to end.
+    /// Records the end of the partition, as a fetch has reported it.
     pub(crate) fn fetched(&mut self, end: i64) {
         if std::mem::take(&mut self.is_end_unknown) {
             self.end = end;

@@ -72,7 +72,8 @@ impl Topic {
         let reported = reports.iter().filter(|report| brokers.contains(report.broker));
         let is_confirmed = reported.count() >= brokers.len().min(KafkaConfig::MAX_DISCOVERED_BROKERS);
         let mut leaders = newest_leaders(&reports);
-        // Epochs begin again if a topic is recreated. Without topic ids, that shows only when all brokers agree.
+        // Leader epochs restart if a topic is recreated. Without topic ids, a recreation can be detected only once all
+        // brokers have reported.
         let is_same_topic = known_id.map_or(is_same_cluster && !is_confirmed, |id| Some(id) == topic_id);
         if is_same_topic {
             for (partition, leader) in &known.leaders {

@@ -155,8 +155,8 @@ struct Controller {
     fragments: Copies<Fragments>,
     dashboards: Copies<Dashboards>,
     states: States,
-    /// Whether the states of Nodes and pods are shown. Whoever stores events or scrapes kubelets monitors the cluster,
-    /// and not only applications in it.
+    /// Whether the states of Nodes and pods are exposed as metrics. They are if events are stored, or if monitors need
+    /// the Nodes, as for scraping kubelets. Such a setup monitors Kubernetes itself, and not only applications in it.
     shows_states: bool,
     reporter: Reporter,
     updates: mpsc::Receiver<(Scope, Update)>,

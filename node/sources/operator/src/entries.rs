@@ -148,8 +148,8 @@ pub(crate) struct Demand<'a> {
     is_refused: &'a mut bool,
 }
 
-/// Makes `secrets` follow the sources of all objects. The oldest come first, so that a new object can't push another one
-/// over the limit.
+/// Makes `secrets` follow the sources of all objects. The oldest objects come first, so that a new object can't push an
+/// existing one over the limit.
 pub(crate) fn follow_sources<'a>(demands: impl Iterator<Item = Demand<'a>>, secrets: &mut Secrets) {
     let mut demands = Vec::from_iter(demands);
     demands.order_by_key(|demand| demand.created);

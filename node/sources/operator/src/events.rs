@@ -27,20 +27,20 @@ use crate::object::{collection_path, text};
 use crate::report::Report;
 
 const JOB: &str = "kubernetes-events";
-/// Each write reads too, so events are collected for this long.
+/// How long events are collected before they are written. Each write is costly, because it also reads the stored lines.
 const PAUSE: Duration = Duration::from_secs(1);
 const BACKOFF: Backoff = Backoff::new(PAUSE, RETRY);
 /// The most updates that wait. Beyond that, the watches wait.
 const MAX_UPDATES: usize = 1_024;
 const LINES_PER_WRITE: usize = 500;
-/// The size limits for an event's texts, which anybody who may create events chooses.
+/// The size limits for an event's texts. Anybody who may create events controls these texts.
 const MAX_MESSAGE_BYTES: usize = 8 << 10;
 const MAX_VALUE_BYTES: usize = 253;
 /// How far an event's own time may lie in the future, or before its creation.
 const MAX_AHEAD: SignedDuration = SignedDuration::from_mins(10);
 const MAX_BEFORE: SignedDuration = SignedDuration::from_hours(24);
-/// The modulus for the resource version that is added to an event's time as nanoseconds. The order is wrong only in the
-/// second in which the versions pass a multiple of it.
+/// An event's resource version, modulo this number, is added to its time as nanoseconds. Events are out of order only
+/// in a second in which the versions pass a multiple of this number.
 const ORDERED_VERSIONS: u64 = 100_000_000;
 
 /// The current problems with watching and storing events.

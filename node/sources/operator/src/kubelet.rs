@@ -17,9 +17,9 @@ const PORTS: [(&str, u16); 3] = [
     ("cadvisor", 4194),
 ];
 
-/// Whether an object of the API server is replaced by `service`, because it has the same name or the operator has
-/// written it. The operator leaves its Service behind when it is removed, and each kubelet would otherwise be scraped
-/// twice.
+/// Whether the in-memory `service` replaces this object of the API server, because the object has the same name or was
+/// written by the Prometheus operator. The Prometheus operator leaves its Service behind when it is uninstalled, and
+/// each kubelet would otherwise be scraped twice.
 pub(crate) fn is_replaced(service: &Name, kind: Kind, name: &Name, object: &Object) -> bool {
     let has = |(key, value): (&str, &str)| object.labels.get(key).is_some_and(|own| own == value);
     matches!(

@@ -56,8 +56,8 @@ impl Kind {
         Kind::CUSTOM.into_iter().chain([Kind::ConfigMap])
     }
 
-    /// Whether many clusters lack this kind's definition, and many roles the right to list it. Neither counts as a
-    /// failure for such a kind.
+    /// Whether it is normal for this kind that its CRD, or the permission to list it, is missing. Neither counts as a
+    /// failure then.
     pub(crate) fn is_optional(self) -> bool {
         matches!(self, Kind::Probe | Kind::ScrapeConfig | Kind::AlertmanagerConfig)
     }
@@ -71,7 +71,7 @@ impl Kind {
         }
     }
 
-    /// The `apiVersion` of a kind that belongs to tenants.
+    /// Returns the kind's `apiVersion`. The result is not valid for `Core`.
     pub(crate) fn api_version(self) -> String {
         match self {
             Kind::ConfigMap | Kind::PersistentVolumeClaim => "v1".into(),
@@ -146,10 +146,10 @@ impl fmt::Display for Name {
     }
 }
 
-/// The labels of an object. Unlike those of a series, they may be empty.
+/// The labels of an object. Unlike in a series, a label's value may be empty.
 pub(crate) type ObjectLabels = BTreeMap<String, String>;
 
-/// An object, reduced to what affects targets or rules. So an equal one is no change.
+/// The parts of an object that Quorate uses. An update that leaves them equal can be ignored.
 #[derive(PartialEq)]
 pub(crate) struct Object {
     pub labels: ObjectLabels,
@@ -236,7 +236,7 @@ impl Object {
     }
 }
 
-/// Returns the value as YAML, which is its JSON with escapes for some characters that YAML allows only in that form.
+/// Returns JSON that is also valid YAML, by escaping the characters that YAML doesn't allow literally.
 pub(crate) fn to_yaml(value: &Value) -> String {
     let mut yaml = String::new();
     for character in format!("{value:#}").chars() {
@@ -250,7 +250,7 @@ pub(crate) fn to_yaml(value: &Value) -> String {
     yaml
 }
 
-/// Orders things so that their namespaces take turns, and many of one namespace don't push back those of the others.
+/// Orders items round-robin by namespace, so that a namespace with many items doesn't push the others to the end.
 pub(crate) fn in_turns<T>(all: impl IntoIterator<Item = T>, namespace: impl Fn(&T) -> &str) -> Vec<T> {
     let mut counts = BTreeMap::<String, usize>::new();
     let mut ranked = Vec::new();

@@ -48,7 +48,7 @@ pub(crate) struct Report<'a> {
     missing_kinds: BTreeSet<Kind>,
     unmapped_namespaces: BTreeSet<String>,
     failures: i64,
-    /// For each object that is decided on, why it is refused.
+    /// For each object whose outcome is known, the reason why it is refused, or `None` if it is accepted.
     pub refusals: BTreeMap<Key, Option<String>>,
 }
 
@@ -181,7 +181,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// Reports to the tenant of a namespace, or to all tenants if that is empty. The default tenant stands in for a missing one.
+    /// Reports a problem to the tenant of `namespace`, or to all tenants if `namespace` is empty. If the namespace has
+    /// no tenant, the default tenant gets the problem.
     fn add_problem(&mut self, namespace: &str, problem: String) {
         let own = self
             .config

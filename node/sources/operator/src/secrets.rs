@@ -230,7 +230,7 @@ impl Secrets {
         })
     }
 
-    /// Reports the reads that fail, unless they are errors of their monitors.
+    /// Reports the reads that fail, except for the failures that are already shown as errors of the monitors.
     pub(crate) fn report(&self, report: &mut Report<'_>) {
         for (source, entry) in &self.entries {
             let what = match (&entry.data, &entry.error) {

@@ -80,7 +80,7 @@ pub(crate) struct States(Arc<Mutex<Series>>);
 #[derive(Debug, Default)]
 struct Series {
     by_metric: BTreeMap<Metric, Vec<Labels>>,
-    /// The metrics that have left series out.
+    /// The metrics whose series were truncated to `MAX_SERIES`.
     cut: BTreeSet<Metric>,
     /// Whether it is known which pods a Node has.
     knows_pods: bool,
@@ -183,8 +183,8 @@ impl Collector for States {
 fn find(store: &Store, knows_pods: bool) -> BTreeMap<Metric, Vec<(&Name, Labels)>> {
     let mut found: BTreeMap<Metric, Vec<_>> = BTreeMap::new();
     let mut add = |metric, name, labels| found.entry(metric).or_default().push((name, labels));
-    // For the hash of each Node that is not ready: its name, the intent, and whether its state is planned. A pod is related
-    // only to its Node.
+    // Maps the hash of each Node that is not ready to its name, its intent, and whether its outage is planned. A pod's
+    // only `related` hash is that of its Node.
     let mut not_ready = BTreeMap::new();
     for (name, node) in store.all(NODE) {
         if let Condition::NotReady(intent) = node.condition {
@@ -198,8 +198,9 @@ fn find(store: &Store, knows_pods: bool) -> BTreeMap<Metric, Vec<(&Name, Labels)
         }
         let node = pod.related.first().and_then(|node| not_ready.get_mut(node));
         if let Some((node, intent, is_planned)) = node {
-            // A cordon is no drain. If the Node goes down with an application's pod, that pod is down too. A spot instance is
-            // taken away without a drain, which is routine unless a pod waits for it.
+            // A cordon alone doesn't make an outage planned: an application pod that is still on the Node goes down
+            // with it. A spot instance is removed without a drain, which counts as planned unless one of its pods waits
+            // for the Node.
             let is_replaced = *intent == Intent::Remove && pod.condition == Condition::Replaceable;
             *is_planned &= is_replaced || pod.condition == Condition::StaysInDrain;
             add(Metric::PodOnNodeNotReady, name, of_pod_on(name, node));

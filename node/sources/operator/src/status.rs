@@ -48,7 +48,7 @@ pub(crate) fn verdicts(refusals: BTreeMap<Key, Option<String>>, store: &Store) -
 pub(crate) struct StatusWriter {
     pub connection: Arc<Connection>,
     pub verdicts: watch::Receiver<Arc<Verdicts>>,
-    /// Why the last pass has left something out.
+    /// The reason why the last pass couldn't write everything.
     pub failure: watch::Sender<Option<String>>,
 }
 
@@ -102,7 +102,7 @@ impl StatusWriter {
         }
         if key.0 != Kind::ConfigMap {
             match self.bind(&api, key, verdict, &now).await {
-                // The object is gone, or its definition is older than statuses.
+                // The object is gone, or its CRD is too old to have a status.
                 Ok(()) | Err(ApiError::NotFound) => {}
                 Err(error) => return Err(error.into()),
             }

@@ -38,9 +38,9 @@ pub(crate) struct Store {
     objects: BTreeMap<Kind, BTreeMap<Name, Object>>,
     changes: Changes,
     health: DiscoveryHealth,
-    /// Placeholders that count as unread until the monitors are listed, because until then it is unknown which watches
-    /// they need. Otherwise this node would seem better than one that knows the monitors and fails at some of those
-    /// watches.
+    /// Placeholder providers that count as unread until the monitors are listed. Before that, it is unknown which
+    /// watches the monitors need. Without the placeholders, this node would seem healthier than a node that knows the
+    /// monitors but fails at some of their watches.
     unknown_watches: Vec<ProviderHealth>,
     /// The name of the kubelets' Service, if there is one.
     pub kubelets: Option<Name>,
@@ -48,8 +48,8 @@ pub(crate) struct Store {
 
 /// The state of a reflector.
 pub(crate) struct Watch {
-    /// Whether the objects were listed or are forbidden. What is forbidden is forbidden for every node, and counts as
-    /// empty.
+    /// Whether the objects were listed, or listing them is forbidden. A forbidden list is forbidden for every node, so
+    /// it counts as empty.
     pub has_responded: bool,
     /// Whether the objects were listed, and are still kept.
     pub is_listed: bool,
@@ -114,7 +114,8 @@ impl Store {
         store
     }
 
-    /// Watches the kinds of tenants, those that targets are made of, and those whose states are shown. Forgets the others.
+    /// Watches the kinds that belong to tenants, the `resources` that targets are made of, and the kinds in
+    /// `with_states`. Stops all other watches.
     pub(crate) fn watch(&mut self, resources: &BTreeSet<Resource>, with_states: &[Kind]) {
         let mut scopes = BTreeSet::new();
         let config = &self.config.operator;
@@ -212,7 +213,7 @@ impl Store {
                 watch.has_responded |= is_forbidden;
                 watch.is_current = false;
                 watch.error = Some(error);
-                // No alert reports the failure of such a watch, so its stale states must not be kept.
+                // This watch only provides states. No alert reports its failure, so its stale states must not be kept.
                 if is_forbidden && watch.health.is_none() {
                     watch.is_listed = false;
                     self.replace(scope, Vec::new());
@@ -304,8 +305,8 @@ impl Store {
         own.map(|(scope, watch)| (scope.namespace.as_str(), watch))
     }
 
-    /// Whether the objects of a watch are those that the API server has now. A missing definition shows that there are none,
-    /// if the kind is optional and the server is known to be the right one.
+    /// Whether a watch has the objects that the API server has now. For an optional kind, a missing CRD proves that
+    /// there are no objects, provided that another watch works and so shows that this is the right server.
     pub(crate) fn is_certain(&self, kind: Kind, watch: &Watch) -> bool {
         let is_undefined = matches!(watch.error, Some(RequestError::Api(ApiError::NotFound)));
         watch.is_current

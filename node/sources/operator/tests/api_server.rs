@@ -17,7 +17,7 @@ struct State {
     objects: BTreeMap<Key, Arc<str>>,
     /// All events, with `true` for a deletion. A resource version is a count of these events.
     events: Vec<(Key, bool, Arc<str>)>,
-    /// The status of all requests for a plural, in place of 200.
+    /// For each plural, the HTTP status with which all its requests fail.
     failures: BTreeMap<String, u16>,
     /// The code of the error event with which all watches of a plural end.
     errors: BTreeMap<String, u16>,

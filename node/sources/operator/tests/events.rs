@@ -76,7 +76,7 @@ fn each_occurrence_is_stored_once_through_an_outage_and_a_change_of_the_leader()
 fn the_events_of_one_second_are_in_the_order_of_their_versions() {
     let server = ApiServer::start();
     for count in 1..=20 {
-        // Neither their names nor their own fractions of a second are in that order.
+        // Neither the events' names nor the fractional seconds of their times are in the order of their versions.
         let time = format!("2020-01-01T00:00:01.{:06}Z", count * 7 % 20);
         server.put(&back_off(&format!("e{}", count * 7 % 20), count, &time));
     }

@@ -23,7 +23,7 @@ fn name(app: usize) -> String {
     format!("team-{}/app-{app}", app % NAMESPACES)
 }
 
-/// A pod with the usual labels, and a kilobyte that no label is made of.
+/// Returns a pod with the usual labels, and with a kilobyte of data that doesn't end up in any label.
 fn replica(app: usize, at: usize) -> Value {
     let labels = json!({
         "app": format!("app-{app}"), "app.kubernetes.io/name": "application", "app.kubernetes.io/version": "1.2.3",

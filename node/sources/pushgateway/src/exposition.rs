@@ -34,7 +34,7 @@ struct Description {
 impl Exposition {
     /// Parses the body of a push. Fails with [`ErrorCode::Rejected`] if it is well-formed, but not allowed in a group.
     pub(crate) fn read(push: &GroupPush<'_>, key: &GroupingKey) -> Result<Exposition, ApiError> {
-        // The whole body would be one comment, and a PUT would empty the group.
+        // With CR as the only line ending, the whole body would parse as one comment, and a PUT would empty the group.
         if push.format == ExpositionFormat::Text && push.body.contains(&b'\r') && !push.body.contains(&b'\n')
         {
             return Err(ApiError::new(

@@ -103,7 +103,7 @@ impl Pushgateway {
             .as_ref()
             .is_err_and(|error| error.code == ErrorCode::Rejected)
         {
-            // What is wrong with the push matters more to its sender than whether this worked.
+            // An error in recording the failure is ignored, because the sender needs to see why the push was rejected.
             let _ = self
                 .apply(caller, &key, Change::Failure, &Exposition::default())
                 .await;
@@ -136,12 +136,13 @@ impl Pushgateway {
             else {
                 continue;
             };
-            // The change was slow, so a rewrite may have stored the old group at a later time.
+            // If the change was slow, a rewrite may have stored the old group at a later timestamp. Then repeat the
+            // change.
             if self.schedule.due_ms(self.clock.now_ms()) >= group.time_ms {
                 continue;
             }
             let report = self.store(caller, &batch).await?;
-            // If this fails, the next rewrite does it.
+            // If this fails, the next rewrite removes the ended series.
             let _ = self.forget_ended(caller, group, revision).await;
             return Ok(report);
         }
@@ -176,7 +177,8 @@ impl Pushgateway {
         let group = old.after(change, self.clock.now_ms())?;
         let limits = self.write.decode_limits(&caller.tenant);
         group.fill(batch, group.time_ms, &limits)?;
-        // The stale markers may be beyond `limits` already, and a body has its own limit.
+        // `limits` don't apply here, because the stale markers may have taken the batch beyond them already. The
+        // metadata is bounded by the size limit of the body.
         exposition.describe(batch, &WIDEST_LIMITS)?;
         // Ended series are not checked: a lowered limit must not keep a group from being replaced.
         let mut canonical = Vec::new();

@@ -16,7 +16,8 @@ const MAGIC: &[u8; 4] = b"QPGR";
 const VERSION: u8 = 1;
 /// The metrics that every group gets.
 pub(crate) const PUSH_TIMES: [&str; 2] = ["push_time_seconds", "push_failure_time_seconds"];
-/// The limits for what was accepted before: a lowered limit must not keep a series from ending.
+/// The limits for data that was accepted earlier. A limit that has been lowered since must not keep a series from
+/// getting its stale marker.
 pub(crate) const WIDEST_LIMITS: DecodeLimits = DecodeLimits {
     max_decompressed_bytes: MAX_REQUEST_BYTES,
     ..DecodeLimits::DEFAULT

@@ -80,7 +80,8 @@ impl Rewriter {
             .of_kind(KIND)
             .map(|(tenant, all)| (tenant.clone(), all.clone()))
             .collect();
-        // With more tenants, some would wait for the delays of others.
+        // Writes may be delayed only if all tenants run concurrently. Otherwise the delays of some would hold up
+        // others.
         let pace = if tenants.len() <= MAX_CONCURRENT_TENANTS {
             Pace::Background
         } else {
@@ -155,7 +156,8 @@ impl Rewriter {
     async fn finish(&self, caller: &Caller, document: &Document, batch: &mut Batch) -> Result<(), ApiError> {
         let mut group = Group::decode(&document.body)?;
         if group.families.is_empty() {
-            // The deleted group was kept until now, so that a push right after the deletion got a later time.
+            // The deleted group was kept until now, so that a push right after the deletion would get a later
+            // timestamp.
             self.gateway
                 .documents
                 .compare_and_set(removal(caller, &group, document.revision), None)

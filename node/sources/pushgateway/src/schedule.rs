@@ -1,8 +1,8 @@
 //! The timestamps at which groups are rewritten.
 //!
-//! Timestamps are multiples of the interval, so two nodes that both believe that they own the work write the same samples. Each is
-//! written half an interval late, from documents that are read after that. So a change that the rewrite misses has a later
-//! timestamp, and no old value comes back.
+//! Timestamps are multiples of the interval, so two nodes that both believe that they own the work write the same
+//! samples. The samples of a timestamp are written half an interval after it, from documents that are read only then.
+//! So a change that the rewrite misses has a later timestamp, and no old value comes back.
 
 /// The schedule of rewrites.
 #[derive(Clone, Copy)]

@@ -43,7 +43,7 @@ pub(crate) async fn fetch(
         ("x-prometheus-scrape-timeout-seconds", &seconds),
     ];
     let response = match job.http.get(&target.url, &headers, timeout, max_bytes).await {
-        // The limit is compared, because a request to the token server has a limit of its own.
+        // Compare the limit, because the error may instead come from the request for a token, which has its own limit.
         Err(HttpError::Client(Error::TooLong { max_bytes: limit, .. })) if limit == max_bytes => {
             return Err(ScrapeError::BodyTooLarge { max_bytes });
         }

@@ -85,7 +85,8 @@ impl Layout {
     }
 }
 
-/// Holds what is left of a [`Layout`], and stops at the first sample that differs from it.
+/// Reads the values of an exposition against the unread rest of a [`Layout`]. It stops at the first sample that differs
+/// from the layout.
 struct ValueReader<'a> {
     texts: &'a str,
     samples: &'a [(usize, bool)],

@@ -54,7 +54,8 @@ struct Members {
     problems: Vec<String>,
 }
 
-/// What relabelling has made of each discovered target. Most changes concern few targets, and a job may drop most.
+/// Caches the result of relabelling each discovered target. That pays off because most changes affect few targets, and
+/// a job may drop most of its targets.
 #[derive(Default)]
 struct Relabelled {
     job: Option<Arc<Job>>,
@@ -272,7 +273,7 @@ mod tests {
         };
         let same = job();
         let found = Labels::from_pairs([("__address__", "a:1")]).unwrap();
-        // The job would keep the target, so it stays dropped only as long as that is remembered.
+        // Relabelling would keep this target, so it stays dropped only while the cached result is used.
         let mut old = Relabelled {
             job: Some(same.clone()),
             targets: [(found.clone(), None)].into_iter().collect(),

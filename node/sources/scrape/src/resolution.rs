@@ -60,7 +60,7 @@ pub(crate) fn with_value<T>(
     let span = |&Span { offset, length }: &Span| BucketSpan { offset, length };
     let negative_spans: Vec<_> = histogram.negative_spans.iter().map(span).collect();
     let positive_spans: Vec<_> = histogram.positive_spans.iter().map(span).collect();
-    // Nodes store whole counts alike, whether they come as integers or as floats.
+    // Nodes store a whole-numbered count in the same way, whether it is sent as an integer or as a float.
     take(ExpositionValue::Histogram(&HistogramRef {
         timestamp_ms: 0,
         schema: histogram.schema,

@@ -166,7 +166,7 @@ impl Scraper {
         &self.shared.metrics
     }
 
-    /// Stores the scrapes whose writes wait to be aligned with others, and lets no later one wait. This takes at most a
+    /// Stores the scrapes that are waiting for an aligned write, and turns that waiting off. This takes at most a
     /// second.
     pub async fn end_waits(&self) {
         self.shared.aligner.end().await;

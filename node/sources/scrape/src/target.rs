@@ -33,8 +33,8 @@ pub(crate) struct Target {
     pub is_moved: bool,
 }
 
-/// The histogram settings by which a target's labels override its job's keys. Each label is named like the key, with
-/// `__` on both sides.
+/// The histogram settings from a target's labels, which override the keys of its job. Each label is named like the key,
+/// with `__` on both sides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct HistogramLabels {
     pub native: Option<bool>,
@@ -161,7 +161,8 @@ impl Target {
         time_ms - (time_ms - offset_ms).rem_euclid(self.interval_ms)
     }
 
-    /// Returns the target with cycles that also depend on its job if `is_moved`, and otherwise with the usual cycles.
+    /// Returns the target with `is_moved` set. The cycle times of a moved target also depend on its job, so they differ
+    /// from those of an equal target in another job.
     pub(crate) fn moved(self: &Arc<Self>, is_moved: bool) -> Arc<Target> {
         if is_moved == self.is_moved {
             return self.clone();

@@ -10,16 +10,16 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// The periods that writes are aligned to. Each divides a second, because rules are evaluated on whole seconds, and
-/// would miss the scrapes that wait across one.
+/// The periods that writes are aligned to. Each divides a second evenly, because rules are evaluated on whole seconds
+/// and would miss a scrape whose write waits past a whole second.
 const PERIODS_MS: [i64; 2] = [1_000, 500];
 /// A period is used only if the scrape interval is at least this many periods long.
 const PERIODS_PER_INTERVAL: i64 = 7;
 /// The wait ends this long before a multiple of the period. By default, the write path then releases the decoded
 /// requests 52 ms before the multiple, which leaves time to commit them.
 const LEAD_MS: i64 = 80;
-/// How many bytes may wait. With more, a round is cheap for its size, and decoding it all at once would delay other
-/// work.
+/// The maximum number of bytes that may wait. A larger round of replication would save little per byte, and decoding
+/// all of it at once would delay other work.
 const WAITING_BYTES: u32 = 8 << 20;
 /// How long a shutdown waits for the writes, which may have no majority.
 const END_TIMEOUT: Duration = Duration::from_secs(1);

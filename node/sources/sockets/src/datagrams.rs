@@ -96,7 +96,8 @@ async fn receive(
         messages.shrink_to_fit();
         let bytes = match protocol {
             SocketProtocol::Syslog => messages.memory_bytes() + BATCH_OVERHEAD_BYTES,
-            // Samples are soon outdated, so only a hundred batches wait, which cover at least 10 s.
+            // Samples soon become outdated, so each batch counts with the full size. At most a hundred batches then
+            // wait, which cover at least 10 s.
             _ => BATCH_BYTES,
         };
         match room.clone().try_acquire_many_owned(bytes as u32) {

@@ -44,8 +44,8 @@ pub(crate) async fn flush_until(intake: &Intake, readers: impl Future) {
     }
 }
 
-/// Returns the latest time up to `now_ms` that falls on this node's own millisecond of a second. If two nodes used the
-/// same time, their deltas would be mistaken for one that was sent twice.
+/// Returns the latest time up to `now_ms` whose millisecond within the second is assigned to this node. If two nodes
+/// used the same timestamp, their deltas would be mistaken for one delta that was sent twice.
 fn own_time_ms(node_id: u64, now_ms: i64) -> i64 {
     // 337 and 1,000 have no common factor, and the first node ids get milliseconds that are far apart.
     let own_ms = (node_id % 1_000 * 337).cast_signed();

@@ -1,4 +1,4 @@
-//! Syslog over TCP and TLS, and the store of its messages.
+//! Receives syslog over TCP and TLS, and stores syslog messages.
 
 use std::io;
 use std::net::IpAddr;
@@ -22,8 +22,8 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const LAST_READS: Duration = Duration::from_millis(1_500);
 /// A stopping node ends its last reads sooner if nothing arrives for this long.
 const LAST_SILENCE: Duration = Duration::from_millis(250);
-/// How long messages are held, which in effect is until they are stored. Dropping them would only make room for others
-/// that are dropped too.
+/// How long storing a message is retried: in effect, until it succeeds. Dropping messages would only make room for
+/// later ones, which would be dropped too.
 const HOLD: Duration = Duration::from_secs(10 * 365 * 86_400);
 
 /// Serves a connection of the port for TLS.

@@ -1,6 +1,6 @@
 //! Decides whether a pod starts with `peers` or with `join`.
 //!
-//! No choice made here can found a second cluster. A node with `join` never bootstraps. `peers` names all pods, and
+//! No choice made here can bootstrap a second cluster. A node with `join` never bootstraps. `peers` names all pods, and
 //! they bootstrap only if every one of them has responded and is empty.
 
 use std::path::Path;
@@ -35,7 +35,7 @@ enum Greeting {
     /// The other pod belongs to no cluster, or doesn't respond.
     Nothing,
     Member,
-    /// The other pod is founding a cluster, and has yet to bind this node to it.
+    /// The other pod is bootstrapping a cluster, and has yet to bind this node to it.
     AwaitsUs,
     RemovedUs,
 }
@@ -82,7 +82,7 @@ impl Plan {
             Plan::Join(pods) => {
                 let others = (1..=*pods).filter(|other| *other != pod.number);
                 let addresses: Vec<_> = others.map(|other| pod.grpc_of(other)).collect();
-                // Only the founders restore a backup.
+                // Only the nodes that bootstrap the cluster restore a backup.
                 let unset = ["restore_from", "restore_at"].map(|key| (key, String::new()));
                 unset.into_iter().chain([("join", addresses.join(","))]).collect()
             }

@@ -111,7 +111,7 @@ impl Site {
             machines,
             release: Release::start(),
         };
-        // Each of the real kubelets has three paths. The others are CoreDNS and the pods of `shop`.
+        // Each real kubelet has three targets, one for each path. The other targets are CoreDNS and the pods of `shop`.
         wait_until("the first scrapes", || site.count("up == 1") == 48 * 3 + 2 + 12);
         site
     }

@@ -77,7 +77,8 @@ fn child_changes_the_cluster_under_load() {
     quorate.await_members(&[1, 2, 3]);
     quorate.done("replaced a volume");
 
-    // A survivor can lack what the others acknowledged in their last moment, so the load ends before they do.
+    // The survivor may lack the last writes that the other nodes acknowledged, so the load ends before those nodes are
+    // deleted.
     let acknowledged = load.finish();
     exec("cluster checksums");
     run("kubectl delete statefulset/quorate --cascade=orphan");

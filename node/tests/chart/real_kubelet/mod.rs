@@ -64,8 +64,8 @@ fn build_image(program: &Path, archive: &Path) -> String {
     name.to_owned()
 }
 
-/// Runs another test in a new cluster. `RELEASED_TAG` gives that test the tag of the image to upgrade from, which has
-/// the program in `QUORATE_RELEASED_BIN`, or else the current one.
+/// Runs the test `child` in a new cluster. The child finds the tag of the image to upgrade from in `RELEASED_TAG`. That
+/// image has the binary that `QUORATE_RELEASED_BIN` names, or the current binary if the variable isn't set.
 fn in_cluster(flags: &[&str], child: &str) {
     let dir = tempfile::tempdir().unwrap();
     let mut script = Command::new(format!("{ROOT}/scripts/test-cluster.sh"));

@@ -120,7 +120,8 @@ impl Reader<'_> {
         let mut route = Keys::new();
         fields.rename(&OF_ROUTE, &mut route);
         if is_top {
-            // No object may keep alerts from the other objects and from the configuration.
+            // One object's route must not stop alerts from reaching the routes of other objects or of the main
+            // configuration.
             route.insert("continue".into(), true.into());
         }
         // A child route also inherits the receiver if its own is empty.

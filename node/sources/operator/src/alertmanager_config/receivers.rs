@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::spec::{Fields, Keys, References, put, snake_case};
 
-/// The kind of integration, a field of it that names a Secret, and the key for the Secret's value.
+/// The fields that name a Secret, as (kind of integration, field, Alertmanager's key for the Secret's value).
 const SECRETS: [(&str, &str, &str); 17] = [
     ("discord", "apiURL", "webhook_url"),
     ("email", "authPassword", "auth_password"),

@@ -116,8 +116,8 @@ impl<D: Destination> Copier<D> {
         Ok(problems)
     }
 
-    /// Drops the changes whose objects the API server has in another version. They come up again when the watch catches
-    /// up.
+    /// Drops a change if the API server has another version of its object. The change is found again once the watch has
+    /// caught up.
     async fn keep_confirmed(
         &self,
         tenant: &str,
@@ -129,8 +129,8 @@ impl<D: Destination> Copier<D> {
         let watched = &config.watched_namespaces.0;
         let mut namespaces: BTreeSet<String> =
             changes.iter().map(|(name, _)| name.namespace.clone()).collect();
-        // The copies from other namespaces are deleted because of the configuration, whatever Kubernetes has, so they
-        // need no confirmation.
+        // If a namespace isn't watched or isn't mapped to this tenant, its copies are deleted whatever Kubernetes has.
+        // So those deletions need no confirmation.
         namespaces.retain(|namespace| {
             config.tenant_of(namespace) == Some(tenant) && (watched.is_empty() || watched.contains(namespace))
         });

@@ -18,7 +18,7 @@ use crate::report::Findings;
 /// The Helm chart applies the dashboards whose uids begin with this, and would fail at a read-only one.
 const STANDARD: &str = "quorate-";
 
-/// The ConfigMap that a stored dashboard is a copy from.
+/// Returns the ConfigMap from which a stored dashboard was copied, if any.
 pub(crate) fn config_map_of(summary: &Summary) -> Option<Name> {
     Name::parse(summary.updated_by.strip_prefix(CONFIG_MAP_EDITOR)?)
 }
@@ -165,7 +165,7 @@ impl Destination for Dashboards {
             let by = editor(tenant, name);
             for (uid, (json, _)) in files.iter().flat_map(|files| &files.valid) {
                 let why = match stored.get(uid) {
-                    // What somebody has stored by hand may exist nowhere else.
+                    // Don't overwrite a dashboard that somebody else has stored, because it may be the only copy.
                     Some(other) if *other.updated_by != *by.who => Some(format!(
                         "{} has stored a dashboard with the uid {uid}; delete that one, or set another uid, since a missing one is made of the title",
                         other.updated_by

@@ -23,11 +23,11 @@ use crate::object::{Kind, Name};
 use crate::report::{Findings, Report};
 use crate::store::Store;
 
-/// The objects of a tenant. One without content has errors or isn't read yet, so its copy stays as it is.
+/// The objects of a tenant. `None` means that the object has errors or isn't read yet, so its copy stays as it is.
 pub(crate) type Contents<C> = BTreeMap<Name, Option<Arc<C>>>;
-/// The objects whose copies differ. One without content is deleted.
+/// The objects whose copies have to change. `None` means that the copy is deleted.
 pub(crate) type Differences<C> = Vec<(Name, Option<Arc<C>>)>;
-/// Why copies are refused, or don't work in full.
+/// For each object, why its copy is refused or works only in part.
 pub(crate) type Problems = BTreeMap<Name, Findings>;
 
 /// Where the objects of one kind are copied to.
@@ -49,8 +49,8 @@ pub(crate) trait Destination {
     async fn apply(&self, tenant: &str, changes: Differences<Self::Content>) -> Result<Problems, ApiError>;
 }
 
-/// Returns the deletions of the copies that have no object, followed by the objects whose copies are missing or not
-/// `is_equal`.
+/// Returns the changes that make `copies` match `wanted`. The deletions of copies without an object come first, and
+/// then the objects whose copies are missing or fail `is_equal`.
 fn differences<C, S>(
     wanted: &Contents<C>,
     copies: &BTreeMap<Name, S>,
@@ -80,7 +80,8 @@ pub(crate) struct Outcome {
     problems: Problems,
     /// The tenants whose copies couldn't be compared or written, with the reasons.
     failed: BTreeMap<String, String>,
-    /// The objects whose copies were compared. Any other may look right, and yet be refused by its destination.
+    /// The objects whose copies were compared. Any other object may look valid, and still be refused by its
+    /// destination.
     tried: BTreeSet<Name>,
 }
 
@@ -114,7 +115,7 @@ impl<D: Destination> Copies<D> {
             .watches(D::KIND)
             .filter(|(_, watch)| !store.is_certain(D::KIND, watch));
         let mut uncertain = BTreeSet::from_iter(stale.map(|(namespace, _)| namespace.to_owned()));
-        // Without any response, even the copies of namespaces that are no longer watched stay.
+        // If no watch is certain, all copies are kept, even those of namespaces that are no longer watched.
         if store
             .watches(D::KIND)
             .all(|(_, watch)| !store.is_certain(D::KIND, watch))

@@ -14,9 +14,10 @@ use crate::entries::{Inputs, Parsed};
 use crate::object::{Kind, Name, text, to_yaml};
 use crate::report::Findings;
 
-/// The critical alerts of kube-prometheus that fire falsely while a job is missing. The monitors of those jobs send the
-/// pod's token, so they are refused in a namespace that isn't trusted, as when somebody tries Quorate beside that
-/// stack.
+/// The critical alerts of kube-prometheus that fire falsely while a job is missing.
+///
+/// The monitors of those jobs send the pod's token, so they are refused in an untrusted namespace. That happens, for
+/// example, when somebody tries Quorate beside kube-prometheus.
 const NEED_TRUSTED_MONITORS: [&str; 5] = [
     "KubeControllerManagerDown",
     "KubePersistentVolumeFillingUp",
@@ -148,8 +149,8 @@ fn require_scraped_jobs(spec: &mut Value) {
     }
 }
 
-/// Returns the series without which an expression fires falsely: the job whose absence it reports, or the metric from
-/// which it takes its exceptions for claims.
+/// Returns a selector for the series that an alert needs in order not to fire falsely. That is the `up` series of the
+/// job whose absence it reports, or the metric by which it exempts some volume claims.
 fn needed_series(expr: &str) -> Option<&str> {
     const ACCESS_MODES: &str = "kube_persistentvolumeclaim_access_mode";
     match expr.strip_prefix("absent(") {

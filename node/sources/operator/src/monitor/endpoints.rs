@@ -9,7 +9,7 @@ use crate::spec::Fields;
 /// The most endpoints of one monitor.
 const MAX_ENDPOINTS: usize = 256;
 
-/// Fields of an endpoint that its job has, under another name.
+/// The fields of an endpoint that are copied to its job, each with its key in the job.
 const OF_ENDPOINT: [(&str, &str); 8] = [
     ("interval", "scrape_interval"),
     ("scrapeTimeout", "scrape_timeout"),

@@ -22,7 +22,7 @@ use crate::secrets::Secrets;
 use crate::selection::Selection;
 use crate::spec::{Fields, Keys, References};
 
-/// Fields of the spec that each of its jobs has, under another name.
+/// The fields of the spec that are copied to each of the monitor's jobs, each with its key in the job.
 const OF_SPEC: [(&str, &str); 13] = [
     ("sampleLimit", "sample_limit"),
     ("targetLimit", "target_limit"),
@@ -165,7 +165,7 @@ impl Draft {
     /// Rewrites the job's errors to use the paths and the names of the monitor's fields.
     fn locate(&self, mut errors: Vec<String>, config: &Config) -> Vec<String> {
         let mut located = Vec::new();
-        // Errors have no positions, so each rule is read alone.
+        // Errors have no positions, so each rule is parsed alone to find out which errors belong to it.
         for (path, rule) in &self.rules {
             let mut alone = Keys::new();
             alone.insert("job_name".into(), "rule".into());

@@ -135,7 +135,8 @@ fn names_file(entry: &Value) -> bool {
     file_key(&to_yaml(&entry)) != Ok(None)
 }
 
-/// Whether a discovery is allowed. With the node's account, it may see no more than a monitor of its namespace.
+/// Whether a Kubernetes discovery is allowed. If it uses this node's service account, it must not see more than a
+/// monitor in the same namespace could.
 fn may_discover(entry: &Value, Context { owner, config, .. }: &Context<'_>) -> bool {
     let is_own = |namespace: &str| config.tenant_of(namespace) == Some(owner.tenant);
     let names = items(&entry["namespaces"]["names"]);

@@ -57,7 +57,7 @@ pub(super) fn of_endpoints(spec: &mut Fields<'_>, kind: Kind, context: &Context<
     selection
 }
 
-/// Whether a field has the second of two values.
+/// Reads a field that must be `first` or `second`, and returns whether it is `second`.
 fn choice(fields: &mut Fields<'_>, key: &str, [first, second]: [&str; 2]) -> Option<bool> {
     let value = fields.text(key)?;
     if value != first && value != second {

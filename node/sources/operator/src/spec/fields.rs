@@ -122,8 +122,8 @@ impl<'a> Fields<'a> {
         keys.extend(with_snake_case_keys(std::mem::take(&mut self.entries)));
     }
 
-    /// Refuses the fields that weren't read. No definition checks child routes, and one whose mistyped matchers were
-    /// ignored would match all alerts.
+    /// Reports the fields that weren't read as errors. The CRD doesn't validate child routes, and if a route's mistyped
+    /// matchers were ignored, the route would match all alerts.
     pub(crate) fn finish_strictly(self) {
         for key in self.entries.keys() {
             self.error(key, "this field is unknown");

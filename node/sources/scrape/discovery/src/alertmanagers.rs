@@ -55,7 +55,8 @@ impl AlertmanagerDiscovery {
             |source: &Arc<_>| Discovery::start(Arc::clone(source), options.clone(), failures.clone(), health);
         let running: Vec<_> = set.sources.iter().map(start).collect();
         let mut updates: Vec<_> = running.iter().map(|discovery| discovery.updates()).collect();
-        // A source may have responded already on another thread, and a static one never does again.
+        // A source may have published its targets already, on another thread, and a static source never publishes
+        // again.
         for answered in updates.iter_mut().filter(|source| source.borrow().is_some()) {
             answered.mark_changed();
         }

@@ -28,7 +28,8 @@ impl FedJob {
     }
 }
 
-/// The targets of any number of [`FedJob`]s. Until the first are published, a changed job keeps those that it had.
+/// Supplies the targets of any number of [`FedJob`]s. Until the feed publishes for the first time, a job that has
+/// changed keeps its previous targets.
 #[derive(Clone)]
 pub struct TargetFeed {
     updates: watch::Sender<Option<Arc<Discovered>>>,

@@ -1,4 +1,5 @@
-//! The cluster as the scraper's backend. A target belongs to the node that owns the series which claims its cycles.
+//! The cluster as the scraper's backend. Each target is scraped by the node that owns its `scrape_duration_seconds`
+//! series.
 
 use std::time::{Duration, Instant};
 

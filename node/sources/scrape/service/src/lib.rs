@@ -102,8 +102,8 @@ impl Scraping {
         self.scraper.clone()
     }
 
-    /// Stores the scrapes whose writes wait to be aligned with others, and lets no more wait. A shutdown does this
-    /// while the node still leads.
+    /// Stores the scrapes that are waiting for an aligned write, and turns that waiting off. A shutdown calls this
+    /// while the node still leads its groups.
     pub async fn end_waits(&self) {
         self.scraper.end_waits().await;
     }

@@ -51,7 +51,7 @@ impl Sampler {
         if self.report.contains(&all) {
             return Ok(None);
         }
-        // Limits were chosen for Prometheus, which adds external labels only when it sends.
+        // The limits are checked without the external labels, because Prometheus adds those only when it sends samples.
         self.check(&own).map_err(refused)?;
         Ok(Some(all))
     }

@@ -96,7 +96,8 @@ pub(crate) struct Sampler {
     pub report: Vec<Labels>,
     known: HashMap<Box<str>, CachedSeries>,
     scrapes: u64,
-    /// The layout of the last scrape. It costs memory, so only a small scrape of cached series leaves one.
+    /// The layout of the last scrape. It costs memory, so it is kept only after a small scrape whose series were all
+    /// cached.
     layout: Option<Layout>,
     /// How often parsing has begun. A scrape may take two passes.
     passes: u64,

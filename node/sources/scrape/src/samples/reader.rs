@@ -88,7 +88,8 @@ struct Reader<'a> {
     before: &'a HashSet<Labels>,
     scrape: Scrape,
     live: HashSet<Labels>,
-    /// At first the layout of the last scrape, then that of this one as long as it can have one.
+    /// Initially the layout of the last scrape. While the body is parsed, it is the layout of the current scrape, or
+    /// `None` once that scrape can't have one.
     layout: Option<Layout>,
     /// The metadata of the current family. It is stored with the first sample that is kept.
     family: Option<MetricMetadata>,
@@ -138,7 +139,7 @@ impl Reader<'_> {
     /// Reads a body that differs from the last one only in its values. Returns `None` if the body has to be read in
     /// full.
     fn read_values(&self, last: &Layout, body: &[u8], format: ExpositionFormat) -> Option<Scrape> {
-        // If the last scrape wasn't stored, other series than its own may need stale markers.
+        // If the last scrape wasn't stored, series that it didn't have may need stale markers.
         if self.sampler.reads_metadata || !std::ptr::eq(self.before, Arc::as_ptr(&last.live)) {
             return None;
         }

@@ -11,8 +11,8 @@ use super::retry::{StoreError, retry};
 use crate::backend::Stored;
 use crate::samples::{KEPT, Sampler, UP};
 
-/// How far back the last cycle is searched for, in addition to some intervals. Queries look back no further for a
-/// sample.
+/// How far back the last cycle is searched for, in addition to four intervals. This equals the default lookback of
+/// queries.
 const LOOKBACK_MS: i64 = 300_000;
 
 impl ScrapeLoop {
@@ -43,8 +43,8 @@ impl ScrapeLoop {
         Ok(())
     }
 
-    /// Returns the series of the last cycle up to `until_ms`, without the report series. In doubt it returns none,
-    /// because a series without its stale marker only ends some minutes late, but a wrong marker cuts a graph.
+    /// Returns the series of the last cycle up to `until_ms`, without the report series. If in doubt, it returns none.
+    /// A missing stale marker only ends a series some minutes late, but a wrong marker leaves a gap in a graph.
     pub(super) async fn live_series(
         &self,
         sampler: &Sampler,

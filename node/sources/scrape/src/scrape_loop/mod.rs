@@ -7,8 +7,9 @@
 //! share `up`, and are distinguished by the times of their cycles.
 //!
 //! Once an owner has stored some cycles in a row, it stores the claim and the samples in one write, which succeeds only
-//! in its term. That write precedes whatever a later owner stores, so it can't come between that one's claim and samples.
-//! A target that replaces this one in a reload has the same term, so the two steps decide between those.
+//! in its term. That write precedes whatever a later owner stores, so it can't come between the later owner's claim and
+//! samples. A target that replaces this one in a reload has the same term, so those two targets still store the claim
+//! and the samples in separate steps.
 
 mod history;
 mod retry;
@@ -58,7 +59,7 @@ pub(crate) struct ScrapeLoop {
     last_ms: Option<i64>,
     /// The series of the cycle `last_ms`, if this node knows them.
     live: Option<Arc<HashSet<Labels>>>,
-    /// The cycle that a previous owner had claimed when this owner began, and when this owner began.
+    /// The cycle that a previous owner had already claimed when this node took over, and the time of the takeover.
     inherited: Option<(i64, Instant)>,
     /// How many scrapes in a row this node has stored in its term.
     stored_in_a_row: u32,
@@ -145,8 +146,9 @@ impl ScrapeLoop {
         self.stored_in_a_row = 0;
         let interval_ms = self.target.interval_ms;
         let current_ms = self.target.cycle_ms(self.shared.backend.now_ms());
-        // A late sample is better than a gap, but a new target can wait for its first cycle. The previous cycle may
-        // still be under way. If the last cycle is unknown, the claim decides.
+        // If one of the last two cycles is stored, fill the current one, because a late sample is better than a gap.
+        // (The previous cycle may still be under way.) A new target waits for its first cycle instead. If the last
+        // cycle can't be read, try the current one too, and let the claim decide.
         let is_in_doubt = self.load_last_cycle(self.grace()).await.is_err();
         let is_open = [1, 2]
             .map(|cycles| Some(current_ms - cycles * interval_ms))
@@ -195,7 +197,8 @@ impl ScrapeLoop {
         let key = self.key.clone();
         let end_ms = cycle_ms + self.target.interval_ms;
         let taken_over = watch::Sender::new(false);
-        // The next owner fills only the cycle that is open when it begins. One that is over by then has to be finished here.
+        // The next owner fills only the cycle that is open when it takes over. If this cycle is over by then, this node
+        // has to finish it.
         let watching = async {
             shared.term_other_than(&key, term).await;
             taken_over.send_replace(shared.backend.now_ms() < end_ms);
@@ -243,7 +246,8 @@ impl ScrapeLoop {
             .take()
             .filter(|sampler| Arc::ptr_eq(&sampler.job, &job));
         let mut sampler = sampler.unwrap_or_else(|| Sampler::new(job.clone(), self.target.clone()));
-        // Otherwise a target that uses all of its interval would fall further behind with each cycle.
+        // A scrape that starts late gets a shorter timeout. Otherwise a target that uses all of its interval would fall
+        // further behind with each cycle.
         let left_ms = cycle_ms + self.target.interval_ms - self.shared.backend.now_ms();
         let timeout_ms = self.target.timeout_ms;
         let timeout_ms = if left_ms < timeout_ms * 9 / 10 {
@@ -296,8 +300,8 @@ impl ScrapeLoop {
         scrape
     }
 
-    /// Returns how long the owner waits for another node that has claimed a cycle. That node gives up in half of this
-    /// time.
+    /// Returns how long the owner waits for another node that has claimed a cycle. The other node gives up after half
+    /// of this time.
     fn grace(&self) -> Duration {
         duration((self.target.interval_ms / 2).clamp(500, 4_000))
     }

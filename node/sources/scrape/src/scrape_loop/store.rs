@@ -42,7 +42,7 @@ impl From<Option<Refusal>> for Written {
 
 impl ScrapeLoop {
     /// Scrapes the target and stores the cycle. Returns `false` if another node has stored the cycle, or will.
-    /// `taken_over` says whether the next owner fills it.
+    /// `taken_over` becomes `true` if a new owner is going to fill the cycle.
     pub(super) async fn scrape_and_store(
         &mut self,
         outcome: &mut LastScrape,
@@ -53,7 +53,8 @@ impl ScrapeLoop {
         self.shared.backend.admit().map_err(StoreError::Backend)?;
         let cycle_ms = outcome.time_ms;
         let began = Instant::now();
-        // The previous owner may still be finishing the cycle before, whose series decide which ones end in this cycle.
+        // The previous owner may still be storing the previous cycle. That cycle's series determine which series need a
+        // stale marker in this one.
         let follows_late_cycle =
             self.live.is_none() && self.last_ms == Some(cycle_ms - 2 * self.target.interval_ms);
         let mut scrape = self.scrape(cycle_ms).await;
@@ -216,7 +217,7 @@ impl ScrapeLoop {
             sleep(POLL_INTERVAL).await;
             let is_over = Instant::now() >= given_up;
             self.load_last_cycle(STORE_TIMEOUT).await?;
-            // A later cycle, of the next owner, says nothing about this one.
+            // If the next owner has stored a later cycle, that doesn't show whether this one is stored.
             let is_stored = match self.last_ms.cmp(&Some(cycle_ms)) {
                 Ordering::Greater => self.has(&self.target.series(UP), cycle_ms, STORE_TIMEOUT).await?,
                 ordering => ordering.is_eq(),

@@ -174,7 +174,8 @@ fn converted_histograms_have_exemplars_stale_markers_and_a_limit() {
 #[test]
 fn protobuf_is_converted_unless_its_native_histogram_is_read() {
     let sized = |head: &[u8], bytes: &[u8]| [head, &[bytes.len() as u8][..], bytes].concat();
-    // Count 3, of which 2 are up to 1. The native part has all 3 in its zero bucket.
+    // The histogram has 3 observations, of which 2 are in the bucket `le="1"`. The native part has all 3 in its zero
+    // bucket.
     let bucket = [&b"\x08\x02\x11"[..], &1_f64.to_le_bytes()].concat();
     let metric = sized(b"\x3a", &sized(b"\x08\x03\x38\x03\x1a", &bucket));
     let page = |kind: u8| [sized(b"", &sized(&[0x0a, 1, b'h', 0x18, kind, 0x22], &metric))];

@@ -90,7 +90,8 @@ proptest! {
                 lines[position] = line;
             }
             let page = lines.join("\n").replace('$', &number.to_string()) + end;
-            // A layout is used only with the very set of series that its scrape has returned.
+            // A layout is used only if `before` is the same allocation that its scrape returned, so the clone forces a
+            // full read.
             let expected = scrape(&mut cold, &page, time_ms, &HashSet::clone(&before));
             let mut found = scrape(&mut warm, &page, time_ms, &before);
             found.encode();

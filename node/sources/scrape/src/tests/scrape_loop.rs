@@ -272,7 +272,7 @@ async fn a_target_that_is_replaced_while_it_waits_claims_its_cycle_at_once() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cycle_that_waits_for_its_round_is_stored_once_in_a_failover() {
-    // The first owner learns that it was replaced, or doesn't, or can't store its samples.
+    // Three cases: the first owner learns that it was replaced, it doesn't learn that, or it can't store its samples.
     for (owners, stuck) in [("b", None), ("ba", None), ("b", Some('a'))] {
         let world = settled().await;
         world.0.lock().stuck = stuck;

@@ -39,7 +39,7 @@ const SECRET_KEYS: [&str; 13] = [
     "api_key",
     "apikey",
 ];
-/// Sections that aren't about scraping, and what takes their place.
+/// The sections that aren't about scraping, each with a hint on what replaces it in Quorate.
 const OTHER_SECTIONS: [(&str, &str); 7] = [
     ("rule_files", "`quorate rules apply FILE` takes these files"),
     ("remote_write", "samples go to the cluster"),
@@ -49,7 +49,7 @@ const OTHER_SECTIONS: [(&str, &str); 7] = [
     ("runtime", "nodes have their own configuration"),
     ("otlp", "nodes have their own configuration"),
 ];
-/// Keys of `global` that aren't about scraping, and what takes their place.
+/// The keys of `global` that aren't about scraping, each with a hint on what replaces it in Quorate.
 const OTHER_GLOBALS: [(&str, &str); 3] = [
     (
         "evaluation_interval",

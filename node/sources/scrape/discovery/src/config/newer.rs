@@ -1,5 +1,5 @@
-//! What the releases before format level 6 can't read of a configuration. During an upgrade such a node would refuse
-//! the whole file, and its targets wouldn't be scraped.
+//! Finds the parts of a configuration that releases before format level 6 can't read. During an upgrade, a node with
+//! such a release would refuse the whole file, and its targets wouldn't be scraped.
 
 use quorate_yaml::{Diagnostics, Fields};
 

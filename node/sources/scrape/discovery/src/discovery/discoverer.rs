@@ -21,8 +21,9 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest wait after a failure. A node that has just started has no targets until an attempt succeeds.
 pub(super) const RETRY: Duration = Duration::from_secs(5);
 
-/// How long a new source may fail before the targets of the source that it replaces are removed. By then a node that can read
-/// it has taken them over, so this one writes no stale markers for targets that still exist.
+/// How long a new source may keep failing before the targets of the source that it replaces are removed. By then, a
+/// node that can read the new source has taken the targets over, so this node writes no stale markers for targets that
+/// still exist.
 pub(super) const HANDOVER: Duration = Duration::from_secs(10);
 
 /// The targets of a source. After a failure, they are those of the last success.

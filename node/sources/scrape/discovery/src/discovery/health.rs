@@ -135,8 +135,8 @@ impl ProviderHealth {
 
     /// Notes a failed read.
     pub fn note_failure(&mut self) {
-        // A provider that fails again at once hasn't recovered. Otherwise a list that works and a watch that doesn't would
-        // move leadership at every attempt.
+        // A provider that fails again soon after a success hasn't recovered. Otherwise, if lists succeed and watches
+        // fail, leadership would move at every attempt.
         if self
             .recovered_at
             .take()

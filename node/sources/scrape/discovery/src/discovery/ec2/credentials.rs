@@ -28,7 +28,7 @@ const MAX_RESPONSE_BYTES: usize = 64 << 10;
 /// The timeout for the metadata service, which is on the machine itself.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The variables of AWS's tools. `None` if the configuration may not use what belongs to the node.
+/// The environment variables of AWS's tools. `None` if the configuration may not use the node's own credentials.
 pub(super) struct Environment(pub Option<BTreeMap<String, String>>);
 
 impl Environment {
@@ -181,7 +181,8 @@ impl Identity {
                 .get("AWS_WEB_IDENTITY_TOKEN_FILE")
                 .zip(environment.get("AWS_ROLE_ARN"))
             {
-                // The token is a secret that is sent as it is, so no key of the configuration may say where or how.
+                // The token is a secret that is sent unchanged, so the scrape configuration must not control where or
+                // how it is sent.
                 let client = HttpClient::new(HttpConfig {
                     follow_redirects: false,
                     proxy_from_environment: Some(true),

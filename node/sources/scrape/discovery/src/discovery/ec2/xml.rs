@@ -23,7 +23,7 @@ pub(super) fn parse(xml: &str, root: &'static str) -> Result<Value, Ec2Error> {
 }
 
 fn content(reader: &mut Reader<&[u8]>, root: &str) -> Option<Value> {
-    // Each element that is open has a text until its first child ends.
+    // The stack of open elements. Each starts as a string, and becomes a list or a mapping when its first child ends.
     let mut open: Vec<Value> = Vec::new();
     loop {
         let event = reader.read_event().ok()?;

@@ -21,8 +21,8 @@ pub const MAX_OBJECT_BYTES: usize = 4 << 20;
 /// The parameters of a request that select objects.
 pub type Selector = Vec<(&'static str, String)>;
 
-/// Why a request failed. Only the error of a change quotes the response, which is safe because no tenant chooses the
-/// server of a change.
+/// Why a request failed. Only the errors of writes quote the response. That is safe because tenants can't choose the
+/// server that a write goes to.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// There is no response, or it has a status that no other variant stands for.
@@ -212,7 +212,7 @@ impl Api {
         loop {
             let path = collection.path_with(&[("limit", &limit.to_string()), ("continue", &next)]);
             let mut page = match self.get(&path, collection.max_bytes).await {
-                // A few large objects must not keep all others from being listed.
+                // Retry with smaller pages, so that a few large objects don't keep all others from being listed.
                 Err(ApiError::Http(HttpError::Client(Error::TooLong { .. }))) if limit > 1 => {
                     limit = limit.div_ceil(10);
                     continue;

@@ -174,7 +174,7 @@ impl Kubeconfig {
             .reading
             .locate(name)
             .map_err(|error| section.error(key, KeyProblem::Forbidden(error)))?;
-        // The client's error would show the name.
+        // The file is checked here, because the HTTP client's error would show its name.
         if path.is_file() {
             Ok(Some(path))
         } else {

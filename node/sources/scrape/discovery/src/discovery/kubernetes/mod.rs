@@ -31,8 +31,8 @@ pub use super::meta::sanitized;
 use crate::http_client::{HttpClient, blocking};
 use crate::keys::{Keys as _, Reading, named};
 
-/// Changes are collected for this multiple of the time that the targets last took to compute, because a rollout changes
-/// many objects at once.
+/// Changes are collected for `COLLECT_FACTOR` times as long as the last computation of the targets took, because a
+/// rollout changes many objects at once.
 const COLLECT_FACTOR: u32 = 20;
 const MIN_COLLECT: Duration = Duration::from_millis(250);
 /// The longest time for which changes are collected. Prometheus collects them for this long.
@@ -259,7 +259,8 @@ impl Kubernetes {
     }
 }
 
-/// Waits for an update until `deadline`, and applies it and those of the next `collect_for`. Returns whether objects have changed.
+/// Waits until `deadline` for an update. If one arrives, applies it and all updates that follow within `collect_for`.
+/// Returns whether any object has changed.
 async fn collect(
     reflectors: &mut Reflectors,
     caches: &mut [Cache],

@@ -125,8 +125,9 @@ pub fn trim(resource: Resource, object: &mut Value) {
     }
 }
 
-/// The keys of the objects whose labels the targets of this one take: its service, its pods, and their nodes. Pods of
-/// other namespaces are left out, because whoever writes Endpoints could read their labels that way.
+/// Returns the keys of the objects from which this object's targets take labels: its service, its pods, and their
+/// nodes. Pods of other namespaces are left out, because anybody who may write Endpoints could otherwise read their
+/// labels.
 pub fn related(resource: Resource, object: &Value) -> BTreeSet<(Resource, String, String)> {
     let namespace = text(object, "/metadata/namespace");
     let mut keys = BTreeSet::new();

@@ -18,12 +18,13 @@ const WATCH_FOR: Duration = Duration::from_secs(30);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1_600), Duration::from_secs(30));
 /// The longest `Retry-After` that is honoured.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
-/// A watch that ends sooner, and without an event, hasn't worked. No two watches begin within this time.
+/// A watch that ends within this time without any event counts as failed. This is also the minimum time between the
+/// starts of two watches.
 const MIN_WATCH: Duration = Duration::from_secs(1);
 /// After this many short watches in a row the objects are listed, since a proxy may let no watch through.
 const MAX_SHORT_WATCHES: u32 = 3;
-/// How often a watch is resumed after a server error with a `Retry-After`. "Too large resource version" is such an error, and
-/// only a list ends it.
+/// How many times a watch is resumed after a server error with a `Retry-After`. "Too large resource version" is such an
+/// error, and it persists until the objects are listed again.
 const MAX_RETRIES_AFTER: u32 = 10;
 /// A watch that has lasted this long resets the back-off, however it ends.
 const STABLE: Duration = Duration::from_secs(10);
@@ -158,9 +159,11 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
     }
 }
 
-/// Returns the pause after an error. A server that has restarted accepts a resumed watch, and then says that its
-/// version has expired. The outage is over by then, and the objects count as current, so the new list doesn't wait for
-/// the back-off that the outage has built up.
+/// Returns the pause after an error.
+///
+/// An API server that has restarted accepts a resumed watch, and then reports that the watch's resource version has
+/// expired. By then the outage is over and the objects count as current. So the new list gets only the initial pause,
+/// and not the back-off that has built up during the outage.
 fn pause_after(error: &ApiError, is_resumed: bool, retries: &mut Retries) -> Duration {
     let pause = retries.next_pause();
     if is_resumed && matches!(error, ApiError::Expired) {
