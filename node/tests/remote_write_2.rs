@@ -1,5 +1,5 @@
-//! Remote write 2.0 into a cluster of processes: all that a request can bring is read from every node, what is refused
-//! costs nothing else, and each answer says what was written.
+//! Tests remote write 2.0 against a real cluster. Every node returns all data of a request, refused data doesn't affect
+//! the rest, and each response reports what was written.
 
 use crate::support::{Cluster, agent, assert_contains, compressed, data, float_series, now_ms, remote_write};
 use quorate_proto::v1::{Histogram, histogram};
@@ -64,7 +64,7 @@ pub(crate) struct Metadata {
     unit_ref: u32,
 }
 
-/// Status, text, and samples, histograms and exemplars written.
+/// Sends a request. Returns the status, the body, and the numbers of samples, histograms and exemplars written.
 fn send(address: &str, request: &Request) -> (u16, String, [u64; 3]) {
     let body = compressed(&prost::Message::encode_to_vec(request));
     let mut response = agent()
@@ -142,7 +142,7 @@ fn request(at_ms: i64) -> Request {
 #[test]
 fn all_of_a_request_is_read_from_every_node() {
     let at_ms = now_ms() - 60_000;
-    // Three replicas of each shard: every node lacks some.
+    // Each shard has three replicas, so each of the four nodes lacks some shards.
     let cluster = Cluster::temporary(4, &[]);
     let sent = request(at_ms);
     assert_eq!(send(cluster.http(0), &sent), (204, String::new(), [1, 1, 1]));

@@ -34,7 +34,7 @@ pub(crate) fn send(
     })
 }
 
-/// Creates, changes and deletes an object, each on another node. `body` gives a version of it by its number.
+/// Creates, changes and deletes an object, each on a different node. `body(n)` returns version `n` of the object.
 fn follows_its_revision(nodes: &Nodes, post_path: &str, path: &str, body: impl Fn(u32) -> String) {
     let [post, get, delete] = [("POST", post_path), ("GET", path), ("DELETE", path)]
         .map(|(method, path)| format!("{method} {path}"));

@@ -1,4 +1,4 @@
-//! The commands for rules from git, for trying a configuration, and for rules over the past.
+//! Tests the commands that apply rules from git, try out a configuration, and evaluate rules over past data.
 
 use std::process::Output;
 
@@ -102,7 +102,7 @@ fn a_folder_is_applied_as_a_whole_or_not_at_all() {
         desk.fails("rules apply git/db/alerts.yml git/web/alerts.yml"),
         "--root"
     );
-    // The command finds the first mistake, and only the node knows of the second.
+    // The command itself finds the first mistake. Only the node can detect the second.
     for (expr, place) in [("up ==", "git/z.yml:1:"), ("info(up)", "z.yml:1:")] {
         desk.put("git/z.yml", &rules("z", expr));
         assert!(desk.fails("rules apply git --prune").contains(place));

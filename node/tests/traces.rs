@@ -259,7 +259,8 @@ fn rot(dir: &Path) {
     std::fs::write(path, bytes).unwrap();
 }
 
-/// Keeps the replica of the only span group from being opened on a node that doesn't run. Returns its directory.
+/// Corrupts the manifest of a stopped node's replica of the only span group, so that the replica can't be opened.
+/// Returns its directory.
 pub(crate) fn destroy_manifest(nodes: &Nodes, node: u64) -> PathBuf {
     let dir = replica_dir(nodes, node);
     std::fs::write(dir.join("MANIFEST"), "rot").unwrap();
@@ -354,7 +355,7 @@ fn damaged_span_replicas_are_reported_and_repaired_and_their_nodes_are_ready() {
     nodes.assert_refused("cluster checksums", "were not compared");
     nodes.assert_refused("cluster scrub", "damage remains in 3 replicas");
 
-    // Only the operator gives the spans up.
+    // The spans are discarded only if the operator asks for that explicitly.
     nodes.assert_refused("cluster recover --yes", "--no-backup");
     assert!(
         nodes
@@ -439,7 +440,8 @@ fn span_groups_move_by_snapshots_and_are_erased() {
         assert_eq!(search(&nodes, node, "{}"), Vec::from_iter(1..=1_901));
     }
 
-    // Only the purged logs tell that the spans are lost, before and after a start has made empty stores.
+    // Only the purged Raft logs show that the spans are lost. That holds both before and after a start has created
+    // empty stores.
     nodes.stop(2);
     assert!(verify(&nodes, 2).0);
     std::fs::remove_dir_all(nodes.data_dir(2).join("db/records")).unwrap();

@@ -1,4 +1,4 @@
-//! A command that doesn't exist is never taken for a name in silence.
+//! Checks that an unknown subcommand is never silently treated as a name.
 
 use quorate_node::command_line;
 

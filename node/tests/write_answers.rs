@@ -1,5 +1,5 @@
-//! What a real node answers to every kind of write that can go wrong. Senders drop a batch on 4xx, so that is for
-//! what no node could ever store; all else is 503.
+//! Tests a real node's response to every way in which a write can fail. Senders drop a batch on 4xx, so 4xx is only for
+//! data that no node could ever store. Every other failure is 503.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};
@@ -159,7 +159,7 @@ fn only_what_can_never_be_stored_is_4xx() {
         expect_503(says, sent.to(http));
     }
 
-    // Others have all the memory that writes may use.
+    // Use up the memory for writes with other requests.
     let mut others: Vec<TcpStream> = Vec::new();
     wait_for("the memory for writes to be used up", || {
         let head =
@@ -199,7 +199,7 @@ fn a_rate_used_up_is_503_over_http_and_unavailable_over_grpc_with_the_real_wait(
         timestamp: first_ms + at,
         ..Histogram::default()
     };
-    // Ten seconds' worth may come at once, and what goes beyond has to be waited for: 130 of 100.
+    // The burst is ten seconds' worth, which is 100 samples. After 130 samples, the sender has to wait for the excess.
     let histograms = series(&[("__name__", "h")], vec![], (0..130).map(histogram).collect());
     for (tenant, many) in [("floats", samples("f", 130)), ("histograms", histograms)] {
         let send = |timeseries| {
@@ -280,7 +280,7 @@ async fn a_stream_of_writes_hears_that_its_node_stops() {
     let mut answers = client.write_stream(stream).await.unwrap().into_inner();
     let first = answers.message().await.unwrap().unwrap();
     assert_eq!((first.sequence, first.samples_stored), (7, 1));
-    // It is idle, and holds nobody up.
+    // The idle stream must not delay the shutdown.
     let stopped = tokio::task::spawn_blocking(move || cluster.stop());
     let end = answers.message().await.unwrap_err();
     let code = end.metadata().get(ERROR_CODE_HEADER).unwrap();
@@ -291,7 +291,7 @@ async fn a_stream_of_writes_hears_that_its_node_stops() {
     stopped.await.unwrap();
 }
 
-/// The entry that first gives a shard its retention must not move the cut by the default of 15 days.
+/// The entry that first sets a shard's retention must not advance the retention watermark by the default of 15 days.
 #[test]
 fn a_new_cluster_takes_samples_as_old_as_its_retention() {
     let cluster = Cluster::temporary(1, &[("QUORATE_LIMITS_RETENTION", "45d")]);

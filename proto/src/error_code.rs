@@ -132,7 +132,8 @@ mod tests {
         }
     }
 
-    /// What remains to be stored after a write fails with a code, and so how its sender must treat the response.
+    /// Whether a write that fails with a code has samples left to store. This decides how its sender must treat the
+    /// response.
     #[derive(Debug, PartialEq)]
     enum Left {
         /// Samples that can still be stored: the sender has to keep and resend them.

@@ -58,7 +58,6 @@ pub const ERROR_CODE_HEADER: &str = "quorate-error";
 /// Metadata key with the milliseconds to wait before a retry on a failed call.
 pub const RETRY_AFTER_MS_HEADER: &str = "quorate-retry-after-ms";
 
-/// The weight that a source has in a node's report if the node has read nothing from it, such as Kafka or an unread
-/// discovery provider. A stale provider weighs only 1, because a node with old targets scrapes more than a node without
-/// any.
+/// The weight of a source, such as Kafka or a discovery provider, in a node's report if the node has read nothing from
+/// it. A stale provider weighs only 1, because a node with old targets scrapes more than a node without any.
 pub const UNREAD_SOURCE_WEIGHT: u32 = 1_000;

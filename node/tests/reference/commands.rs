@@ -1,4 +1,4 @@
-//! The reference of the commands, from their definitions for clap.
+//! Generates the command reference from the commands' clap definitions.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ fn full_name(command: &Command) -> &str {
     command.get_bin_name().unwrap()
 }
 
-/// Returns the arguments and flags to list. The server's are in the reference of the configuration instead.
+/// Returns the arguments and flags to list. The flags of `quorate server` are left to the configuration reference.
 fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     let is_server = full_name(command) == "quorate server";
     command

@@ -24,7 +24,7 @@ impl Metric {
     }
 }
 
-/// The metrics that have a sample, by name. The labels of the others are unknown.
+/// Returns the metrics that have a sample, by name. Metrics without a sample are skipped, as their labels are unknown.
 pub(super) fn read(text: &str) -> BTreeMap<String, Metric> {
     let mut found: BTreeMap<String, Metric> = BTreeMap::new();
     let mut name = "";

@@ -39,7 +39,8 @@ const AGENT_INTRODUCTION: &str = "\
 the machine have the names that node_exporter gives them.
 ";
 
-/// The sections of the page, each with how the names of its metrics begin after `quorate_`. The first match counts.
+/// The sections of the page: a title, and the prefixes of its metrics' names after `quorate_`. A metric goes into the
+/// first section that matches.
 const SECTIONS: &[(&str, &[&str])] = &[
     (
         "Process",
@@ -145,7 +146,7 @@ fn add_names_in_code(folder: &Path, names: &mut BTreeSet<String>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let stem = path.file_stem().unwrap().to_string_lossy();
-        // The targets of the log are names of crates.
+        // `targets.rs` lists logging targets. Those are crate names, which look like metric names.
         if stem.ends_with("tests") || path.ends_with("server/targets.rs") {
             continue;
         }

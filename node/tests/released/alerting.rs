@@ -68,7 +68,7 @@ fn answers(cluster: &Cluster) -> Value {
     })
 }
 
-/// Has a released program write the files of its folder.
+/// Runs a released binary to create the fixtures in `release`.
 pub(crate) fn record(program: Command, release: &Path) {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_by(program, dir.path(), 1, &[]);

@@ -24,11 +24,12 @@ pub(crate) struct Answers {
     limits: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
-/// The samples of each series by its labels: the times with the bits of their values, and the encoded native
+/// Maps the labels of each series to its samples: the floats as (time, bits of the value), and the encoded native
 /// histograms.
 type Stored = BTreeMap<String, (Vec<(i64, String)>, Vec<String>)>;
 
-/// Selectors for every series, including those that hold start timestamps, which only their own label selects.
+/// Selectors that together match every series. Series of start timestamps match only a selector with their special
+/// label.
 const EVERYTHING: [&str; 2] = ["{__name__!=\"\"}", "{__start_timestamp__=\"ms\"}"];
 
 /// A question to the HTTP API.
@@ -99,7 +100,7 @@ impl Answers {
         answers
     }
 
-    /// Fails if `found` has different answers. It may know more limits.
+    /// Fails if `found` has different answers. `found` may have additional limits.
     pub(crate) fn compare(&self, found: &Answers, place: &str) {
         for (tenant, stored) in &self.stored {
             let names = |stored: &Stored| stored.keys().cloned().collect::<Vec<_>>();

@@ -59,7 +59,8 @@ fn old_samples(now_s: i64) -> String {
     samples.collect::<String>() + "# EOF\n"
 }
 
-/// Has a released program write the files of its folder. The last lines are only in the log: the node is killed.
+/// Runs a released binary to create the fixtures in `release`. The node is killed, so the last lines are only in the
+/// Raft log.
 pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     let dir = tempfile::tempdir().unwrap();
     let store = Store::new();

@@ -7,9 +7,10 @@ fn output(mut command: Command, arguments: &[&str]) -> String {
     crate::support::commands::output(command.args(arguments))
 }
 
-/// Every command with its arguments and flags, and of each flag its default, variable and fixed values, a line each.
+/// Returns one line for each command, argument and flag, and for each flag's default, environment variable and possible
+/// values.
 ///
-/// Help doesn't list old spellings, so the commands among the `promised` lines are asked for theirs too.
+/// The help doesn't list old spellings of commands, so `--help` is also run for each command in `promised`.
 pub(crate) fn commands(program: &dyn Fn() -> Command, promised: &str) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     let mut asked = BTreeSet::new();

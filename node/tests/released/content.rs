@@ -1,4 +1,4 @@
-//! What is stored in the directories of a release: a little of all that there is.
+//! The data in a release's directories: a small amount of every kind.
 
 use std::net::TcpStream;
 use std::path::Path;
@@ -36,8 +36,8 @@ struct RemoteWrite {
     families: Vec<MetricMetadata>,
 }
 
-/// Fills a new cluster in `dir` by a released program, and returns what that answers. The last part is in the log only:
-/// the nodes are killed.
+/// Runs a released binary to fill a new cluster in `dir`, and returns the cluster's answers. The nodes are killed, so
+/// the last writes are only in the Raft log.
 pub(crate) async fn record(program: &dyn Fn() -> Command, dir: &Path) -> Answers {
     let first_ms = (now_ms() / DAY_MS - 3) * DAY_MS;
     let busy = [&LASTING[..], &[("QUORATE_FLUSH_INTERVAL", "1s")]].concat();
@@ -56,7 +56,7 @@ pub(crate) async fn record(program: &dyn Fn() -> Command, dir: &Path) -> Answers
             days.iter().all(|days| *days <= 2.0)
         };
         let has_compacted = |node| figures(&cluster, node, "quorate_compactions_total")[0] > 0.0;
-        // A replica that flushed a few samples after its merge keeps them apart for a while.
+        // A replica that flushed a few samples after its compaction keeps them in a separate block for a while.
         ((0..NODES).all(has_compacted) && (0..NODES).any(merged)).then_some(())
     });
     let recent_ms = now_ms() / MINUTE_MS * MINUTE_MS - 20 * MINUTE_MS;
@@ -91,7 +91,7 @@ pub(crate) async fn record(program: &dyn Fn() -> Command, dir: &Path) -> Answers
     answers
 }
 
-/// Uses data of an earlier release, without a change to what it answers.
+/// Writes and deletes in a cluster that an earlier release created, without changing the recorded answers.
 pub(crate) async fn go_on(cluster: &Cluster) {
     let at_ms = now_ms();
     let number = |value: f64| {
@@ -106,7 +106,7 @@ pub(crate) async fn go_on(cluster: &Cluster) {
     delete(cluster, "requests_total{job=\"nowhere\"}", 0, at_ms);
 }
 
-/// Writes a sample or more of everything for each of the times, and returns how many that were.
+/// Writes at least one sample of every kind for each of the times, and returns the number of samples.
 async fn write_all(cluster: &Cluster, times: impl Iterator<Item = i64>) -> u64 {
     let times: Vec<i64> = times.collect();
     let last_ms = times[times.len() - 1];
@@ -124,7 +124,7 @@ async fn write_all(cluster: &Cluster, times: impl Iterator<Item = i64>) -> u64 {
     };
     let (status, text) = cluster.write(0, &request);
     assert_eq!(status, 204, "{text}");
-    // Within the window for late samples, and between two that are there.
+    // This sample is within the out-of-order window, and between two stored samples.
     let late: Vec<i64> = vec![last_ms - MINUTE_MS / 2];
     for (tenant, times) in [
         ("default", &late),
@@ -259,7 +259,7 @@ fn flushed(cluster: &Cluster, samples: u64) {
     });
 }
 
-/// Each of the ways to ask, about each kind of content.
+/// Returns the questions to ask: every kind of request, about every kind of stored data.
 fn questions(first_ms: i64, recent_ms: i64) -> Vec<Asked> {
     let first = seconds(first_ms);
     let recent = seconds(recent_ms + 12 * MINUTE_MS);

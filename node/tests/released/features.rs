@@ -95,7 +95,8 @@ fn without_report(mut dashboard: Value) -> Value {
     dashboard
 }
 
-/// Has a released program write the files of its folder. The last spans are only in the log: the node is killed.
+/// Runs a released binary to create the fixtures in `release`. The node is killed, so the last spans are only in the
+/// Raft log.
 pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     let dir = tempfile::tempdir().unwrap();
     let store = Store::new();
@@ -181,7 +182,8 @@ pub(crate) fn check(release: &Path, is_below_level_7: bool) {
     restored.run(&format!("backup verify --read {in_store}"));
 }
 
-/// Routes are found although the cluster has no fragments yet, and the chart's rules in LogQL can wait.
+/// Checks that alert routing works before finalization, and that LogQL rules are refused, or skipped with
+/// `--if-finalized`.
 fn check_before_finalization(cluster: &Cluster) {
     assert_contains!(output(&mut cluster.command("alerts route a=b")), "team");
     assert_contains!(

@@ -1,8 +1,9 @@
-//! What a release has stored and promised is there in every later version.
+//! Checks that every later version reads a release's data, and keeps its interfaces.
 //!
-//! Each folder beside this file is named after the commit of a release and was written by that release's own program:
-//! directories of a cluster with what it answered, and lists of what people and programs build on. Its data must open
-//! and be answered alike, and every line of the lists must still be true. More is always allowed.
+//! Each folder beside this file is named after the commit of a release, and was written by that release's binary. It
+//! holds a cluster's data directories, the cluster's answers, and lists of the interfaces that users depend on. The
+//! data must open and give the same answers, and every line of the lists must still be true. Additions are always
+//! allowed.
 //!
 //! To add a release, build its program and have it write its folder:
 //!

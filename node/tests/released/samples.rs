@@ -7,7 +7,7 @@ use crate::support::series;
 
 pub(crate) const MINUTE_MS: i64 = 60_000;
 pub(crate) const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
-/// Values whose bits careless code alters; the first one is the stale marker.
+/// Special float values whose bits are easily altered by accident. The first one is the stale marker.
 const ODD_BITS: [u64; 8] = [
     0x7ff0_0000_0000_0002,
     0x7ff8_0000_0000_0001,
@@ -54,7 +54,8 @@ pub(crate) fn numbers(times: &[i64]) -> Vec<TimeSeries> {
     all
 }
 
-/// A counter with exponential buckets, a gauge of floats, and one with buckets of its own.
+/// Returns three native histogram series: a counter with exponential buckets, a gauge with float counts, and one with
+/// custom buckets.
 pub(crate) fn histograms(times: &[i64]) -> Vec<TimeSeries> {
     let spans = vec![
         BucketSpan {

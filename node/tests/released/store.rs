@@ -15,7 +15,7 @@ const KEY: &str = "only for tests: 0123456789abcdefghij\n";
 pub(super) struct Store(TempDir);
 
 impl Store {
-    /// Creates an empty one.
+    /// Creates an empty store.
     pub(super) fn new() -> Store {
         let store = Store(tempfile::tempdir().unwrap());
         std::fs::create_dir_all(store.url()).unwrap();
@@ -23,7 +23,7 @@ impl Store {
         store
     }
 
-    /// Unpacks one that was recorded.
+    /// Unpacks a recorded store.
     pub(super) fn unpack(file: &Path) -> Store {
         let store = Store::new();
         archive::unpack(file, store.directory());
@@ -34,7 +34,7 @@ impl Store {
         self.0.path()
     }
 
-    /// The store lies in a folder `data`, because [`archive::pack`] takes only those.
+    /// Returns the store's path. It ends in `data`, because [`archive::pack`] packs only folders of that name.
     pub(super) fn url(&self) -> String {
         self.directory().join("backup/data").display().to_string()
     }

@@ -24,13 +24,13 @@ took_count 2
 const OPENMETRICS: &str = "# TYPE sent_bytes counter\n# UNIT sent_bytes bytes\n# HELP sent_bytes Sent.\n\
                            sent_bytes_total 7 # {trace_id=\"abc\"} 2\nsent_bytes_created 1.5\n# EOF\n";
 
-/// What both have to agree on, line by line.
+/// Returns the series and targets of a server, one per line. The node and Prometheus must agree on these lines.
 fn shown(address: &str) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     let series = r#"{__name__=~".+", __name__!~"ALERTS.*|scrape_(duration_seconds|series_added)"}"#;
     for mut sample in query(address, series) {
         let labels = &mut sample["metric"];
-        // Prometheus's page grows.
+        // The number of Prometheus's own metrics grows between scrapes.
         if labels["job"] == "real" && labels["__name__"] == "scrape_samples_scraped" {
             continue;
         }
@@ -131,7 +131,7 @@ fn the_same_file_gives_the_same_targets_and_series() {
     agree("sum(up) == 7 and absent(passing)");
 }
 
-/// A node's own federation is the one source of native histograms here.
+/// The target is the node's own federation endpoint, because no other target here exposes native histograms.
 #[test]
 fn native_histograms_are_scraped() {
     use quorate_proto::v1::{BucketSpan, Histogram, histogram::Count};

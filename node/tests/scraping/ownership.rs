@@ -49,7 +49,7 @@ fn a_node_that_restarts_while_discovery_is_down_owns_no_targets() {
     IS_DOWN.store(true, Ordering::SeqCst);
     nodes.stop(3);
     nodes.restart(3);
-    // Leadership would return to the restarted node long before the last of these.
+    // Twenty scrapes take much longer than leadership would need to return to the restarted node.
     await_scrapes(20);
 
     IS_DOWN.store(false, Ordering::SeqCst);

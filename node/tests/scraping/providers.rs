@@ -6,7 +6,7 @@ use super::discovery::found;
 use super::*;
 use crate::support::{assert_contains, wait_until};
 
-/// `mock` gives the status and the body for the text of a whole request.
+/// Responds to a request. `mock` takes the text of the whole request, and returns the status and the body.
 fn respond(incoming: Incoming, mock: impl Fn(&str) -> (u16, String)) -> Response {
     let Some(request) = incoming.blocking_read() else {
         return Response::hang_up();
@@ -28,7 +28,8 @@ fn job(source: &str) -> String {
     format!("scrape_configs: [{{job_name: j, relabel_configs: [{{action: drop}}], {source}}}]")
 }
 
-/// Each target's address and labels with this prefix, when there are `count`.
+/// Waits until there are `count` targets. Returns a line for each, with its address and the labels that begin with
+/// `prefix`.
 fn lines(node: &Node, prefix: &str, count: usize) -> Vec<String> {
     let targets = wait_for("the targets", || {
         Some(found(node)).filter(|all| all.len() == count)
@@ -259,7 +260,7 @@ fn instances_are_listed_in_pages_with_their_labels() {
 
 const PROFILES: &str = "[default]\naws_access_key_id=usual\naws_secret_access_key=s\n[b]\naws_access_key_id=bob\naws_secret_access_key=s\n";
 
-/// A node that sees no variable or file of AWS's tools but those of the test.
+/// Starts a node that sees only the test's AWS variables and credential files.
 fn start_with_environment(server: &str, settings: &[(&str, &str)]) -> Node {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).display().to_string();

@@ -61,7 +61,8 @@ pub(crate) fn say(line: impl std::fmt::Display) {
     let _unprinted = writeln!(std::io::stdout().lock(), "{line}");
 }
 
-/// Says that a test did not run for want of a program. With `QUORATE_TEST_REQUIRE=1` that is a failure instead.
+/// Returns whether any of `programs` is missing, and if so reports the test as skipped. With `QUORATE_TEST_REQUIRE=1`,
+/// the test fails instead.
 pub(crate) fn is_missing(test: &str, programs: &[&str]) -> bool {
     let missing: Vec<&str> = programs
         .iter()
@@ -328,7 +329,7 @@ impl Cluster {
         commands::output(&mut self.command(line))
     }
 
-    /// Sends a `prometheus.WriteRequest` by remote write 1.0. Status and text of the answer.
+    /// Sends a `prometheus.WriteRequest` by remote write 1.0. Returns the status and the body of the response.
     pub(crate) fn write(&self, node: usize, request: &impl prost::Message) -> (u16, String) {
         send(self.http(node), request)
     }
@@ -408,7 +409,8 @@ impl Prometheus {
     }
 }
 
-/// Whether two answers are equal, the numbers in their texts up to the last bits: sums are added in another order.
+/// Whether two responses are equal. Numbers in strings may differ in their last bits, because servers add up sums in
+/// different orders.
 pub(crate) fn alike(one: &serde_json::Value, other: &serde_json::Value) -> bool {
     use serde_json::Value::{Array, Object, String};
     match (one, other) {

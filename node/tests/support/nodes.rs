@@ -174,7 +174,7 @@ impl Nodes {
         self.running.contains_key(&id)
     }
 
-    /// Has a node flush and end.
+    /// Stops a node gracefully, so that it flushes.
     pub(crate) fn stop(&mut self, id: u64) {
         self.running.remove(&id).unwrap().terminate(TIMEOUT).unwrap();
     }

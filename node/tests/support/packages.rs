@@ -1,4 +1,5 @@
-//! The packages that tests of the node need. A test is skipped where they can't be installed and needn't be.
+//! Installs the packages that the node's tests need. If that fails, the test is skipped, or fails if
+//! `QUORATE_TEST_REQUIRE=1` is set.
 
 use std::path::{Path, PathBuf};
 
@@ -6,7 +7,7 @@ use quorate_test_support::packages;
 
 use super::not_run;
 
-/// Where the Python packages of a file below `node/tests` are.
+/// Returns the directory with the Python packages of a requirements file. `requirements` is relative to `node/tests`.
 pub(crate) fn python(requirements: &str) -> Option<PathBuf> {
     let requirements = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests")

@@ -87,7 +87,7 @@ pub(crate) fn certificates(dir: &Path) {
     );
 }
 
-/// The times at which a series has samples, by a response to a range selector.
+/// Returns the timestamps of the first series in the response to a range selector, in milliseconds.
 pub(crate) fn times(data: &Value) -> BTreeSet<i64> {
     let values = data["result"][0]["values"].as_array().into_iter().flatten();
     values
@@ -95,7 +95,7 @@ pub(crate) fn times(data: &Value) -> BTreeSet<i64> {
         .collect()
 }
 
-/// Ends a writer also when the test fails: a scope waits for its threads.
+/// Stops a writer when dropped. Otherwise a failing test would hang, because a scope waits for its threads.
 pub(crate) struct Stop<'a>(pub(crate) &'a AtomicBool);
 
 impl Drop for Stop<'_> {
@@ -104,7 +104,8 @@ impl Drop for Stop<'_> {
     }
 }
 
-/// Writes a sample with each value from `written` on until `stop` is set, each acknowledged before the next.
+/// Writes one sample at a time until `stop` is set. The values count up from `written`, which is advanced after each
+/// acknowledgement.
 pub(crate) fn write_until(stop: &AtomicBool, written: &AtomicU64, mut command: impl FnMut() -> Command) {
     while !stop.load(Ordering::Relaxed) {
         let next = written.load(Ordering::Relaxed);

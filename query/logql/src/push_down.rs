@@ -37,8 +37,8 @@ fn anchored(pattern: &str) -> Result<GoRegex, QueryError> {
     GoRegex::new_anchored(pattern).map_err(|error| QueryError::Invalid(error.to_string()))
 }
 
-/// Translates a matcher. `test` builds the filter that the value exists and passes a test. A matcher treats a missing
-/// value as empty, so a matcher that accepts the empty value becomes the negation of its opposite.
+/// Translates a matcher. `test` builds a filter that requires the value to exist and to pass a test. A matcher treats a
+/// missing value as empty, so a matcher that accepts the empty value becomes the negation of its opposite.
 fn of_matcher(matcher: &Matcher, test: impl Fn(Test) -> LineFilter) -> Result<LineFilter, QueryError> {
     let listed = matcher
         .positive_values()
@@ -217,7 +217,8 @@ fn of_anywhere(Anywhere { is_negated, text }: &Anywhere) -> Result<LineFilter, Q
     Ok(negated_if(*is_negated, Filter::any(tests)))
 }
 
-/// Returns a filter that every stored line passes if it meets `condition` before any stage has made labels.
+/// Returns a filter that passes every stored line that meets `condition`. It is valid only for a condition that comes
+/// before any stage that creates labels.
 fn of_condition(condition: &Condition) -> Result<LineFilter, QueryError> {
     Ok(match condition {
         Condition::Text(matcher)

@@ -230,7 +230,7 @@ pub struct MatrixSeries {
     pub timestamps_ms: Vec<i64>,
     /// One value for each timestamp. For a histogram, this is its sum.
     pub values: Vec<f64>,
-    /// The samples that are histograms, each with its index in the other two, ascending.
+    /// The samples that are histograms, each with its index in `timestamps_ms` and `values`, in ascending order.
     pub histograms: Vec<(usize, Arc<Histogram>)>,
 }
 

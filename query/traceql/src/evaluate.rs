@@ -23,8 +23,8 @@ pub(crate) struct Set {
     pub(crate) attributes: Vec<Attribute>,
 }
 
-/// A span, and optionally the one event or link of it that is looked at. If none is set, a value comes from the first
-/// event or link that has one.
+/// A span, and optionally one of its events or links. If no event or link is set, a property is read from the first one
+/// that has a value for it.
 #[derive(Clone, Copy)]
 pub(crate) struct Place {
     span: usize,
@@ -250,7 +250,8 @@ impl<'a> Trace<'a> {
         places.find(|place| self.holds(condition, *place))
     }
 
-    /// Returns the span with its first event and link that meet a condition of the stage. A result shows their values.
+    /// Returns the span, together with its first event and first link that meet a condition of the stage. The search
+    /// result shows the values of that event and link.
     pub(crate) fn matched_place(&self, stage: &Stage, at: impl Into<Place>) -> Place {
         let at: Place = at.into();
         match stage {

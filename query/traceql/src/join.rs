@@ -1,4 +1,4 @@
-//! Makes the conditions on events that `&&` joins apply to one event, and likewise those on links.
+//! Makes conditions on events that are joined by `&&` apply to the same event, and likewise for links.
 
 use quorate_attribute::Test;
 use quorate_span::{Field, Scope};
@@ -56,8 +56,8 @@ impl Items {
     }
 }
 
-/// Puts [`Condition::OneItem`] around the smallest parts that have to hold for the same item. The rest is then tested
-/// once for each span, and a single test stays one that the store can evaluate.
+/// Wraps the smallest subconditions that must hold for the same event or link in [`Condition::OneItem`]. The rest is
+/// then tested once per span, and a single test keeps a form that the store can evaluate.
 pub(crate) fn joined(condition: Condition) -> Condition {
     match (Items::of(&condition), condition) {
         (Items::None, condition) => condition,

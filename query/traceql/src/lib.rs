@@ -1,7 +1,7 @@
 //! Searches for traces: TraceQL, and the simple search of Jaeger's API.
 //!
-//! A [`Plan`] is a checked query. [`run`] asks a [`Source`] for the traces that the plan's filter finds,
-//! newest first, rules out those that it can by their columns, and evaluates the query on each other one as a whole.
+//! A [`Plan`] is a checked query. [`run`] asks a [`Source`] for the traces that the plan's filter finds, newest first.
+//! It rules out as many as possible by their columns, and evaluates the query on all spans of each remaining trace.
 //! Nothing here reads a clock.
 
 mod error;

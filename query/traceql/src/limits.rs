@@ -24,11 +24,11 @@ pub const MAX_RESULT_BYTES: usize = 16 << 20;
 pub const MAX_STEPS: usize = 10_000;
 /// The most attributes by which a metrics function groups.
 pub const MAX_GROUPINGS: usize = 5;
-/// The most of `topk`, `bottomk` and comparisons after a metrics function.
+/// The maximum number of `topk`, `bottomk` and comparison stages after a metrics function.
 pub const MAX_SAMPLE_FILTERS: usize = 16;
 /// The most values of each attribute that `compare()` returns.
 pub const MAX_COMPARED_VALUES: usize = 1_000;
-/// The memory that the series of a metrics query may take while they are computed, in each place.
+/// The memory that the series of a metrics query may take while they are computed, for each source.
 pub const MAX_METRICS_BYTES: usize = 64 << 20;
 /// The most series of a result.
 pub const MAX_SERIES: usize = 50_000;
@@ -36,13 +36,15 @@ pub const MAX_SERIES: usize = 50_000;
 pub const MAX_SAMPLES: usize = 500_000;
 /// The most exemplars of all series of a result.
 pub const MAX_EXEMPLARS: usize = 100;
-/// A query reads the spans of a trace at least this far, one hour, from the span by which it found the trace.
+/// When a query finds a trace by one span, it reads at least the trace's spans within this distance: one hour.
 pub const TRACE_REACH_NS: u64 = 3_600_000_000_000;
 /// The most traces whose spans are looked for together.
 pub(crate) const MAX_TRACES_AT_ONCE: usize = 1 << 17;
-/// On each side of its time range, a search looks at this many traces that may reach into the range.
+/// On each side of its time range, a search inspects at most this many traces that may overlap the range.
 pub const MAX_OUTSIDE_TRACES: usize = 1 << 16;
-/// A search looks at this many traces of its time range that may match by spans beyond [`TRACE_REACH_NS`].
+/// A search inspects at most this many traces in its time range that may match only by spans further away than
+/// [`TRACE_REACH_NS`].
 pub const MAX_LONG_TRACES: usize = 1 << 12;
-/// After this many traces of one source, whose ids it has to remember, a search ends and says how far back it got.
+/// A search ends after this many traces of one source, and reports how far back it got. The limit bounds the trace ids
+/// that the search has to remember.
 pub const MAX_SEARCHED_TRACES: usize = 2_000_000;

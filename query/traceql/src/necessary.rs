@@ -10,7 +10,8 @@ pub(crate) fn filter(stage: &Stage) -> Filter {
     bounds(stage).some
 }
 
-/// A filter for each span that the first stage selects, if that is one `{ … }`.
+/// Returns a filter that matches every span that the first stage selects. Unless that stage is a single `{ … }`, the
+/// filter matches all spans.
 pub(crate) fn of_first_stage(stage: &Stage) -> Filter {
     match stage {
         Stage::Spans(condition) => of_span(condition, Subject::Span),
@@ -123,7 +124,8 @@ fn of_trace(condition: &Condition) -> Filter {
 enum Subject {
     /// The span for which a condition holds.
     Span,
-    /// The span for one of whose events or links a condition holds. What that item lacks, another may have.
+    /// The span that has an event or link for which a condition holds. An attribute that this item lacks may still
+    /// exist on another item of the span.
     SpanOfItem,
     /// The root of the span's trace.
     Root,
@@ -175,7 +177,7 @@ fn passing(expression: &Expression, test: &Test) -> Filter {
     }
 }
 
-/// A filter for each span that a stage returns.
+/// Returns a filter that matches every span that a stage returns.
 pub(crate) fn each(stage: &Stage) -> Filter {
     bounds(stage).each
 }

@@ -16,7 +16,7 @@ use crate::{necessary, simple, traceql};
 pub struct Plan {
     pub(crate) program: Program,
     filter: Filter,
-    /// A filter for the spans that the query returns, unless that is `filter`.
+    /// A filter that matches the spans that the query returns. `None` if it would be the same as `filter`.
     pub(crate) returned: Option<Filter>,
     /// Whether each trace that the filter finds matches.
     pub(crate) is_exact: bool,
@@ -55,8 +55,8 @@ impl Plan {
         &self.filter
     }
 
-    /// The keys of the attributes of spans and resources that a search reads. `None` if it may read other ones, or a scope,
-    /// events, links or a status message.
+    /// Returns the keys of the span and resource attributes that a search reads. Returns `None` if the search may read
+    /// other attributes too, or a scope, events, links or a status message.
     pub fn attribute_keys(&self, search: &Search) -> Option<Vec<&str>> {
         if self.needs_evaluation(search) {
             named_keys(&self.program)
@@ -65,9 +65,9 @@ impl Plan {
         }
     }
 
-    /// Whether the query has to be evaluated on the traces that the store finds. Jaeger's search only summarizes them,
-    /// unless it has a maximum duration. That condition also finds the copies of a span that were sent before the span
-    /// ended.
+    /// Whether the query has to be evaluated on the traces that the store finds. Jaeger's search normally only
+    /// summarizes them. With a maximum duration it needs evaluation, because the store also matches early copies of a
+    /// span, which were sent before the span ended.
     pub(crate) fn needs_evaluation(&self, search: &Search) -> bool {
         let is_plain = matches!(&search.query, Query::Simple(query) if query.max_duration_ns.is_none());
         !(self.is_exact && search.spans_per_set == 0 && is_plain)
@@ -109,8 +109,8 @@ pub fn span_filter(traceql: &str) -> Result<Filter, QueryError> {
     exact_filter(&traceql::compile(traceql)?).map_err(|reason| QueryError::NotASpanFilter { reason })
 }
 
-/// The filter for the spans whose tags are suggested for a query. As in Tempo, only a `{ … }` that begins the pipeline
-/// narrows them down. Each span that it selects matches the filter.
+/// Returns the filter for the spans whose tags are suggested for a query. As in Tempo, only a `{ … }` at the start of
+/// the pipeline narrows the suggestions. The filter matches every span that this `{ … }` selects.
 pub fn tag_filter(traceql: &str) -> Result<Filter, QueryError> {
     Ok(necessary::of_first_stage(&traceql::compile(traceql)?.stage))
 }

@@ -26,7 +26,7 @@ pub(crate) enum Stage {
     Structural(Box<Stage>, Relation, Form, Box<Stage>),
     By(Label, Expression),
     Coalesce,
-    /// Keeps the sets for whose aggregate the comparison with the value holds.
+    /// Computes an aggregate for each set, and keeps the sets for which it passes the comparison with the value.
     Having(Label, Aggregate, Comparison, Value),
 }
 

@@ -22,17 +22,17 @@ use crate::summary::{Found, MatchedSpan, SearchResult, ServiceSummary, SpanSet, 
 /// Each time that a batch of traces has not filled the result, the next batch is this many times larger.
 const GROWTH: usize = 8;
 
-/// Finds the newest traces that match. `plan` is that of the search's query.
+/// Finds the newest traces that match. `plan` must be the plan of `search.query`.
 ///
 /// After a timeout, or at [`MAX_RESULT_BYTES`] or [`MAX_SEARCHED_TRACES`], it returns what it has and sets
-/// [`SearchResult::searched_back_to_ns`]. Each trace that it has not looked at has begun by that time. So a search
-/// whose window ends at that time misses nothing.
+/// [`SearchResult::searched_back_to_ns`]. Every trace that was not inspected began at or before that time. So a
+/// follow-up search whose window ends at that time misses nothing.
 pub fn run<S: Source>(search: &Search, plan: &Plan, source: &S) -> Result<SearchResult, S::Error> {
     run_from(search, plan, source, Start::Whole)
 }
 
-/// Like [`run`], for one page of a search. `after` is the last candidate of the earlier pages. Only spans in the window find
-/// traces, because the others come in no order that a page could continue.
+/// Like [`run`], for one page of a search. `after` is the last candidate of the earlier pages. Traces are found only by
+/// spans inside the window, because spans outside it have no order in which a next page could continue.
 pub fn run_page<S: Source>(
     search: &Search,
     plan: &Plan,
@@ -119,9 +119,9 @@ struct Run<'a, S> {
 }
 
 impl<S: Source> Run<'_, S> {
-    /// Walks the window and its surroundings. As in Tempo, TraceQL also finds a trace that overlaps the window by spans
-    /// outside of it. The spans after the window come first, because a later search that ends at an earlier time would
-    /// not find their traces.
+    /// Searches the window and its surroundings. As in Tempo, TraceQL also finds a trace that overlaps the window if
+    /// its matching spans are outside. The spans after the window are searched first, because a follow-up search that
+    /// ends earlier would not find their traces.
     fn search(&mut self) -> Result<(), End<S::Error>> {
         let window = self.search.window;
         let takes_overlaps = self.start == Start::Whole
@@ -165,9 +165,8 @@ impl<S: Source> Run<'_, S> {
         self.walk_long_traces()
     }
 
-    /// Finds the traces that the plan's filter misses because their matching span lies further from the window than
-    /// [`TRACE_REACH_NS`]. They are found as a metrics query finds them: by the spans in the window that the query
-    /// returns.
+    /// Finds the traces that the plan's filter misses because their matching span is further from the window than
+    /// [`TRACE_REACH_NS`]. Like a metrics query, it looks in the window for spans that the query could return.
     fn walk_long_traces(&mut self) -> Result<(), End<S::Error>> {
         let window = self.search.window;
         let Some(returned) = self.plan.returned.as_ref().filter(|_| window != Window::ALL) else {
@@ -221,8 +220,9 @@ impl<S: Source> Run<'_, S> {
         Ok(taken)
     }
 
-    /// Inspects at most `max_traces` of the traces with a span in `starts` that matches `instead`, or else the plan's filter.
-    /// Returns their number, and the start of the span by which it has found the last.
+    /// Inspects at most `max_traces` traces that have a matching span in `starts`. The filter is `instead` if that is
+    /// set, and otherwise the plan's. Returns the number of traces, and the start of the span by which the last trace
+    /// was found.
     fn walk(
         &mut self,
         instead: Option<&Filter>,
@@ -381,7 +381,8 @@ impl<S: Source> Run<'_, S> {
                     State::Inspected
                 };
                 let time_ns = self.time_ns(chunk.candidates[place].0);
-                // The span by which an exact filter has found a trace may lie beyond the source's bound.
+                // A trace that an exact filter has found matches, even if the matching span is among those that the
+                // source omitted.
                 let is_certain = self.plan.is_exact && omitted > 0 && chunk.is_by_filter;
                 if place < end
                     && let Some(found) = inspect(self.search, self.plan, time_ns, spans, is_certain)
@@ -416,10 +417,10 @@ fn distances() -> impl Iterator<Item = (u64, u64)> {
     })
 }
 
-/// The newest `limit` traces of results that have no trace in common.
+/// Merges results that have no trace in common, and keeps the newest `limit` traces.
 ///
-/// If one of them is incomplete, traces from before the time that it reached are left out, since newer ones may
-/// be missing. If `limit` traces are newer than that time, the merged result is complete.
+/// If a result is incomplete, all traces older than the time that it reached are left out, because newer traces may be
+/// missing. If `limit` traces are newer than that time, the merged result is complete.
 pub fn merge(results: Vec<SearchResult>, limit: usize) -> SearchResult {
     let inspected = results.iter().map(|result| result.inspected_traces);
     let inspected_traces = inspected.fold(0, u64::saturating_add);

@@ -11,7 +11,7 @@ use crate::source::Outline;
 /// Spans are counted for at most this many filters, since each takes memory for every trace.
 const MAX_FILTERS: usize = 8;
 
-/// What holds for the outline of each trace that a query matches.
+/// A condition that the outline of every matching trace meets.
 #[derive(Debug, Default)]
 pub(crate) struct Screen {
     pub(crate) filters: Vec<Filter>,
@@ -24,8 +24,8 @@ pub(crate) struct Screen {
 enum Need {
     All(Vec<Need>),
     Any(Vec<Need>),
-    /// At least this many spans match the filter with this number. There is no such need for an upper bound, because
-    /// copies of spans make counts too high.
+    /// At least this many spans match the filter with this index. Upper bounds can't be checked here, because copies of
+    /// spans make the counts too high.
     Spans(usize, f64),
     /// A span has at least this many children.
     Children(f64),

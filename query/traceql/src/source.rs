@@ -46,8 +46,8 @@ pub trait Source {
     /// Why a read fails.
     type Error;
 
-    /// Yields each trace that has a matching span in the window once, with the start of its newest such span, by
-    /// descending (start, id). That span may be a copy that is not final.
+    /// Yields each trace that has a matching span in the window, once, with the start of its newest such span. The
+    /// order is by descending (start, id). The span may be a copy that is not final.
     fn candidates<'a>(
         &'a self,
         filter: &'a Filter,
@@ -148,8 +148,8 @@ pub trait Source {
         })
     }
 
-    /// Visits each trace that has a matching span in the window once, as [`Source::traces`] does. A trace has at least its
-    /// spans within [`TRACE_REACH_NS`] of all such spans, and is given with the number of omitted spans.
+    /// Like [`Source::traces`], visits each trace that has a matching span in the window, once. A visit gets at least
+    /// the trace's spans within [`TRACE_REACH_NS`] of those matching spans, and the number of omitted spans.
     fn each_trace(
         &self,
         filter: &Filter,

@@ -1,4 +1,4 @@
-//! Decides which traces have the spans whose tags are suggested, if no filter on single spans can.
+//! Decides which traces to suggest tags from, for queries that a filter on single spans can't express.
 
 use quorate_span::{Filter, Span};
 

@@ -69,8 +69,8 @@ fn trace_ids(result: &SearchResult) -> Vec<TraceId> {
     result.traces.iter().map(|found| found.summary.trace_id).collect()
 }
 
-/// Returns the spans that a query matches in one trace. An operand is put in front that neither a filter nor an outline
-/// can rule out, so the trace is always evaluated.
+/// Returns the spans that a query matches in one trace. The query gets an extra leading operand that neither a filter
+/// nor an outline can rule out, so the trace is always evaluated.
 fn plainly(query: &str, spans: &[Span]) -> BTreeSet<u64> {
     evaluated(&format!("(count() < 0) || ({query})"), spans)
         .into_iter()
@@ -206,7 +206,7 @@ fn condition() -> impl Strategy<Value = String> {
     })
 }
 
-/// Generates a condition on events. It has no `!`, because conditions below that apply to all events.
+/// Generates a condition on events. It has no `!`, because a negated condition applies to all events.
 fn event_condition() -> impl Strategy<Value = String> {
     let leaf = (
         select(&["event.a", "event.b", ".a"][..]),

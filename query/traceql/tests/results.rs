@@ -23,8 +23,8 @@ fn outcome(result: &SearchResult) -> (Vec<u64>, Option<u64>) {
     (times_ns.collect(), result.searched_back_to_ns)
 }
 
-/// A source that fails after a number of candidates if the window includes time 0, and when the trace `unreadable` is
-/// read.
+/// A source that fails in two cases: after a number of candidates if the window includes time 0, and when the trace
+/// `unreadable` is read.
 struct Failing<'a> {
     memory: Memory<'a>,
     candidates: usize,
@@ -223,7 +223,8 @@ fn a_search_says_so_if_it_has_not_looked_at_all_traces_that_may_be_long() {
 fn a_search_says_how_far_it_got_if_too_many_traces_lie_outside_of_the_window() {
     const SECOND_NS: u64 = 1_000_000_000;
     const EDGE_NS: u64 = 10_000 * SECOND_NS;
-    /// A source with this many candidates, a nanosecond apart from this time on, and none of their spans.
+    /// A source that yields candidates but has no spans. The fields are the number of candidates, and the time of the
+    /// earliest. Candidates are one nanosecond apart.
     struct Crowd(usize, u64);
 
     impl Source for Crowd {

@@ -1,4 +1,5 @@
-//! What a metric query needs of PromQL's engine. Crates that only read LogQL, such as `alerting`, need none.
+//! The interface through which a metric query uses PromQL's engine. Crates that only parse LogQL, such as `alerting`,
+//! don't need an engine.
 
 use quorate_promql::ast::Expr;
 use quorate_promql::value::{EvalError, EvalOptions, MatrixSeries, SourceError, Value};

@@ -1,4 +1,4 @@
-//! Vector operators. PromQL's engine evaluates each, with the results of its operands as the source.
+//! Vector operators. PromQL's engine evaluates them, and reads the results of their operands as its data source.
 
 use quorate_promql::ast::BinaryOp;
 use quorate_promql::value::{EvalOptions, MatrixSeries, Value};

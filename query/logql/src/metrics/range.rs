@@ -117,7 +117,7 @@ impl RangePlan {
         Ok(matrix)
     }
 
-    /// The labels that the selector fixes with one `=`, and doesn't name again.
+    /// Returns the labels of the result of `absent_over_time`: those whose only matcher in the selector is an `=`.
     fn absent_labels(&self) -> Labels {
         let matchers = &self.range.selection.matchers;
         let mut labels = LabelsBuilder::new();

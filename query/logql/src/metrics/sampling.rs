@@ -26,7 +26,8 @@ pub(super) struct Sampling {
 }
 
 impl Sampling {
-    /// `stages` are those that the store doesn't replace. `sum` is the grouping of a sum that is computed here too.
+    /// Plans the sampling. `stages` are the stages that the store's filter doesn't cover. `sum` is the grouping of an
+    /// enclosing `sum` that is computed together with the range aggregation.
     pub(super) fn new(range: &Range, mut stages: Vec<Stage>, sum: Option<&Grouping>) -> Sampling {
         let mut grouping = sum.or(range.grouping.as_ref()).cloned().unwrap_or(Grouping {
             is_without: range.op != RangeOp::Absent,

@@ -21,7 +21,7 @@ pub struct LineSource {
 struct Above<'a> {
     /// Whether the operators may have removed labels.
     has_removed: bool,
-    /// The labels that the result is grouped by. If its series lacks one, so do the lines.
+    /// The labels that the result is grouped by. If the result's series lacks such a label, its lines lack it too.
     grouped: &'a [String],
     /// The labels that don't come from the lines.
     added: Vec<&'a str>,
@@ -36,7 +36,7 @@ impl<'a> Above<'a> {
     }
 }
 
-/// The sources of a series of the result at `time_ms`, in the order of the text.
+/// Returns the sources of one result series at `time_ms`, in the order in which the query names them.
 pub(super) fn sources(expr: &Expr, series: &Labels, time_ms: i64) -> Vec<LineSource> {
     let mut ranges = Vec::new();
     find(expr, Above::default(), &mut ranges);
@@ -79,8 +79,8 @@ fn find<'a>(expr: &'a Expr, mut above: Above<'a>, found: &mut Vec<(&'a Range, Ab
             }
             let before = found.len();
             find(first, above.clone(), found);
-            // The second side of a ratio or a comparison only serves as a reference for the first, so its lines are no
-            // source unless the first has none.
+            // The second side of a ratio or a comparison is only a reference for the first. So its lines count as a
+            // source only if the first side has no source.
             if matches!(it.op, BinaryOp::Or | BinaryOp::Add) || found.len() == before {
                 find(second, above, found);
             }

@@ -63,10 +63,12 @@ impl Steps {
     }
 }
 
-/// Cuts time wherever the range of a step begins or ends, so that a line is in one slice however the ranges overlap.
+/// Divides time into slices at every start and end of a step's range. So each line is in exactly one slice, even if
+/// ranges overlap.
 ///
 /// A *position* is a time in nanoseconds from the beginning of the first range. The range of step `k` begins with slice
-/// `2k`, and ends with slice `2(k + whole_steps)`, which is as long as what is left of the range after whole steps.
+/// `2k`, and ends with slice `2(k + whole_steps)`. That last slice is `remainder_ns` long: the length of the range
+/// modulo the step.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Slices {
     first_ns: i128,

@@ -1,4 +1,4 @@
-//! Tracks the bytes that a hole has contained, as far as is needed to prove that the filter `|>` finds the hole's end.
+//! Tracks which bytes a hole has contained. That is used to prove that the filter `|>` finds the end of the hole.
 
 use serde::{Deserialize, Serialize};
 
@@ -48,10 +48,12 @@ impl ByteSet {
         ByteSet(self.0 | other.0)
     }
 
-    /// Whether `literal`, if it follows one of these texts, is sure not to occur any earlier.
+    /// Whether the first occurrence of `literal` is sure to be at the end of the text, when it is appended to any of
+    /// these texts.
     ///
-    /// An occurrence that began k bytes early would put the first k bytes of the literal into the text, and k would be a
-    /// period of the literal, or longer than it. So the text would contain the shortest period.
+    /// Suppose that an occurrence began k bytes earlier. Then the text would contain the first k bytes of the literal,
+    /// and k would be a period of the literal, or at least its length. So the text would contain all bytes of the
+    /// literal's shortest period.
     pub(super) fn ends_at(self, literal: &[u8]) -> bool {
         let period = (1..literal.len()).find(|shift| literal.starts_with(&literal[*shift..]));
         ByteSet::within(&literal[..period.unwrap_or(literal.len())]).0 & !self.0 != 0

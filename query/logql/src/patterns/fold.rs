@@ -22,7 +22,8 @@ const LARGE_FAMILY: usize = 16;
 /// matches all other lines.
 const MIN_SHARE: usize = 4;
 
-/// Reduces `variants` to at most `max` that still count all the lines. Also returns whether any had to be folded.
+/// Reduces `variants` to at most `max` variants, which together still count every line. Also returns whether any had to
+/// be folded.
 pub(super) fn at_most(variants: Vec<Variant>, max: usize) -> (Vec<Variant>, bool) {
     let mut variants = merge_similar(variants);
     if variants.len() <= max {
@@ -113,7 +114,8 @@ fn fold_families(class: &mut Vec<Variant>, words: usize, min_family: usize, shar
     join_equal(class);
 }
 
-/// The length of the key before the word that follows the first `words`, if there is one.
+/// Returns the offset in the key at which a word or value begins after the first `words` of them, or `None` if there
+/// are no more.
 fn start_length(shape: &Shape, words: usize) -> Option<usize> {
     let starts = shape.tokens().scan(0, |end, token| {
         let start = std::mem::replace(end, *end + 1 + token.text.len());

@@ -123,7 +123,7 @@ fn ends_request(before: &[u8]) -> bool {
 pub(super) struct ShapeReader {
     shape: Shape,
     is_in_fixed: bool,
-    /// Where the last word that is only a hole ends in the key.
+    /// The offset in the key just after the last word that consists only of a hole.
     hole_end: Option<usize>,
 }
 

@@ -1,8 +1,8 @@
-//! Merges the shapes that one statement of a program has made.
+//! Merges shapes that come from the same logging statement of a program.
 //!
-//! Shapes with the same punctuation are the rows of a table, and their tokens its columns. The table is divided by the
-//! column with the fewest values, until only columns with many values vary. These become holes. So `connection refused`
-//! stays apart from `connection accepted`, however rare it is, while the names of users are merged.
+//! Shapes with the same punctuation form the rows of a table, with one column per token. The table is repeatedly split
+//! by the column with the fewest values, until only columns with many values vary. Those columns become holes. So
+//! `connection refused` stays apart from `connection accepted`, however rare it is, while user names are merged.
 
 use std::collections::BTreeMap;
 

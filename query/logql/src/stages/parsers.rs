@@ -226,7 +226,8 @@ impl Parsers {
         }
     }
 
-    /// The packed text, if the line has one. Only then are its other strings labels.
+    /// Runs `unpack`, and returns the packed text if the line has one. Only in that case do the line's other string
+    /// fields become labels.
     pub(super) fn unpack(&mut self, text: &str, row: &mut Row) -> Option<String> {
         match self.unpacked(text, row) {
             // Loki doesn't parse a line whose labels are complete, so it finds no error there.

@@ -10,11 +10,12 @@ use quorate_line::{EXTRACTED, Entry, Label, LineBatch, LineStream};
 
 use crate::syntax::tree::{ERROR, ERROR_DETAILS};
 
-/// The most that stages may add to the labels of one line. Flattened JSON repeats its keys, so it can outgrow its line.
+/// The maximum number of bytes that stages may add to the labels of one line. Flattened JSON repeats its keys, so the
+/// labels can be larger than the line.
 const MAX_LABEL_BYTES: usize = 8 << 20;
 /// The details of an error quote a value, which may be as long as the line.
 const MAX_DETAILS_BYTES: usize = 1024;
-/// The names of earlier lines are forgotten when they take this much.
+/// The label names of earlier lines are forgotten once they take this many bytes.
 const KEPT_NAME_BYTES: usize = 1 << 20;
 /// The indexes of the slots of [`ERROR`] and [`ERROR_DETAILS`].
 const ERROR_PLACES: [usize; 2] = [0, 1];
@@ -202,7 +203,7 @@ impl Row {
         }
     }
 
-    /// Counts bytes against the limit of the line. Beyond it, the line has an error.
+    /// Counts bytes against the line's limit, and returns whether they fit. If they don't, the line gets an error.
     pub(crate) fn has_room_for(&mut self, bytes: usize) -> bool {
         let had_room = self.added_bytes <= MAX_LABEL_BYTES;
         self.added_bytes = self.added_bytes.saturating_add(bytes);

@@ -73,9 +73,10 @@ impl Stage {
     }
 }
 
-/// Moves comparisons with quantities before the other filters that follow a parser without a list of names.
+/// Reorders the filters after a parser that has no list of names, so that comparisons with quantities come first.
 ///
-/// Loki compares while it parses, so that `| json | __error__="" | took > 1s` also skips lines whose `took` is no duration.
+/// Loki evaluates these comparisons while it parses. So `| json | __error__="" | took > 1s` also skips lines whose
+/// `took` is not a duration.
 pub(crate) fn compare_first(stages: &mut [Stage]) {
     let is_filter = |stage: &Stage| matches!(stage, Stage::LabelFilter(_) | Stage::TextFilter(_));
     for run in stages.chunk_by_mut(|_, next| is_filter(next)) {

@@ -70,7 +70,8 @@ impl Functions for LineFunctions<'_> {
                 return replace(pattern, &new.replace('$', "$$"), text);
             }
             ("count", [Text(pattern), Text(text)]) => {
-                // Each match makes the first result one byte longer than the second.
+                // Replacing each match with `-` gives a text that is one byte longer per match than removing the
+                // matches does.
                 let mut length =
                     |new| replace(pattern, new, text).map(|text| text.as_text().map_or(0, str::len));
                 return Ok(Value::Int((length("-")? - length("")?) as i64));

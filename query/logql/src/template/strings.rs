@@ -14,7 +14,8 @@ fn size(number: i64) -> usize {
     usize::try_from(number).unwrap_or(0)
 }
 
-/// The most that a call adds to its text, for the functions whose result may be much longer than their arguments.
+/// Returns an upper bound of the bytes that a call adds to its text. It covers the functions whose result may be much
+/// longer than their arguments.
 pub(super) fn growth_bytes(name: &str, arguments: &[Value]) -> usize {
     match (name, arguments) {
         ("repeat", [Int(count), Text(text)]) => size(*count).saturating_mul(text.len()),

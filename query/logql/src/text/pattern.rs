@@ -19,14 +19,15 @@ pub(crate) enum PatternError {
     Named(String),
 }
 
-/// A text, and then captures, each with the text that ends it. Only the first and the last text may be empty.
+/// A pattern: a leading literal, and then captures that are each followed by a literal. Only the first and the last
+/// literal may be empty.
 #[derive(Debug, Clone)]
 pub(crate) struct Pattern {
     start: String,
     captures: Vec<(String, Finder<'static>)>,
 }
 
-/// The text before the first capture, its name, and the text after it.
+/// Splits a text at its first capture. Returns the text before the capture, the capture's name, and the text after it.
 pub(crate) fn split_at_capture(text: &str) -> Option<(&str, &str, &str)> {
     text.match_indices('<').find_map(|(at, _)| {
         let rest = &text[at + 1..];

@@ -1,10 +1,12 @@
-//! Parts of a query that are evaluated where their series are.
+//! Parts of a query that are pushed down to the shards that hold their series.
 //!
-//! A part is an expression over one selector whose series can be worked on one by one (`rate(x[5m]) > 0`), or an
-//! aggregation over one whose results of several places can be added up (`sum by (job) (rate(x[5m]))`). If each target
-//! is in one place, such an aggregation may also be over a join within targets (`sum(x / y)`). A [`Source`] that holds
-//! series in several places may have parts evaluated at each by [`eval_part`]; the engine puts the answers together, so
-//! that the result is the same as if it had read all series itself.
+//! There are two kinds of parts. One is an expression over a single selector that processes each series independently
+//! (`rate(x[5m]) > 0`). The other is an aggregation of such an expression, if the results of several shards can be
+//! merged (`sum by (job) (rate(x[5m]))`). If each target is on one shard, the aggregation may also be over a join
+//! within targets (`sum(x / y)`).
+//!
+//! A [`Source`] with several shards may evaluate a part on each of them with [`eval_part`]. The engine merges the
+//! answers, and the result is the same as if it had read all series itself.
 //!
 //! [`Source`]: crate::Source
 //! [`eval_part`]: crate::eval_part
@@ -41,7 +43,7 @@ impl fmt::Debug for PartRequest<'_> {
     }
 }
 
-/// Which part of a query is wanted, when, and with which of the settings of the whole evaluation.
+/// Identifies a part of a query, its steps, and the settings that it inherits from the whole evaluation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PartSpec {
     /// The number of the part's expression, counted from 0 in the order of [`Expr::children`], parents first.
@@ -73,7 +75,7 @@ pub struct PartSpec {
     pub max_steps: u64,
 }
 
-/// A series of a part's result, or one place's partial state of a group.
+/// A series of a part's result, or one shard's partial state of a group.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PartSeries {
     /// The labels of the series or the group.
@@ -94,7 +96,7 @@ pub struct PartSeries {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PartEnd {
     /// The metric name, type and unit of the series that were read, if there were any and if the part drops them. They
-    /// must be the same in all places.
+    /// must be the same on all shards.
     pub metadata: Option<Labels>,
     /// As [`Evaluated::warnings`](crate::Evaluated::warnings).
     pub warnings: Vec<Annotation>,
@@ -104,7 +106,7 @@ pub struct PartEnd {
     pub stats: EvalStats,
 }
 
-/// A part's result in one place.
+/// A part's result on one shard.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PartAnswer {
     /// The series, in any order.

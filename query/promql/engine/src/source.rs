@@ -85,21 +85,21 @@ pub trait Source: Send + Sync {
         false
     }
 
-    /// Whether all series with the same `job` and `instance` are in one place, unless they have neither label.
+    /// Whether all series with the same `job` and `instance` are on one shard, unless they have neither label.
     fn keeps_targets_together(&self) -> bool {
         false
     }
 
-    /// Evaluates a part of the query with [`eval_part`](crate::eval_part) in every place that holds series of it. The
-    /// answers come in the order of the places, which decides the last bits of sums. `None` if the series are to be
-    /// selected instead.
+    /// Evaluates a part of the query with [`eval_part`](crate::eval_part) on every shard that holds series for it. The
+    /// answers are in shard order, which determines the last bits of sums. Returns `None` if the engine should select
+    /// the series instead.
     fn evaluate(&self, request: &PartRequest<'_>) -> Result<Option<Vec<PartAnswer>>, SourceError> {
         let _ = request;
         Ok(None)
     }
 
-    /// Fits series to their history, evaluated with [`EvalOptions::fixed_order`]. `None` if the engine is to do that, all
-    /// at once.
+    /// Fits series to their history, which is evaluated with [`EvalOptions::fixed_order`]. Returns `None` if the engine
+    /// should compute the fits itself, for all series at once.
     fn fits(&self, request: &FitRequest<'_>) -> Result<Option<Fits>, EvalError> {
         let _ = request;
         Ok(None)
@@ -111,7 +111,7 @@ pub trait Source: Send + Sync {
     }
 }
 
-/// The share of one query in the memory of all.
+/// One query's share of the memory that all queries use.
 pub trait Reservation: Send + Sync + Debug {
     /// Makes the share at least `bytes` large. It may block until there is room, and is called often.
     fn reserve(&self, bytes: u64) -> Result<(), SourceError>;
@@ -141,8 +141,8 @@ pub trait SeriesCursor: Send {
     }
 
     /// Appends the samples to `out`, which the caller has cleared, in strictly ascending time. Stale markers stay in
-    /// with their exact bits. The hints of histograms are ignored, except that for gauges. The method is called at most
-    /// once, so it may free what the cursor holds.
+    /// with their exact bits. The engine ignores the reset hints of histograms, except the gauge hint. The method is
+    /// called at most once, so it may free what the cursor holds.
     fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError>;
 }
 

@@ -39,7 +39,7 @@ impl Reach {
         }
     }
 
-    /// Returns the reach of an expression that has this reach and is evaluated at all times that `outer` reaches.
+    /// Returns the combined reach when an expression with this reach is evaluated at every time within `outer`.
     fn within(self, outer: Reach) -> Reach {
         Reach {
             oldest_ms: self.oldest_ms.saturating_add(outer.oldest_ms),
@@ -48,12 +48,14 @@ impl Reach {
     }
 }
 
-/// Returns which samples each step of a range query reads, if every step has the same result, to the bit, whatever
-/// other steps the query has. Returns `None` if that isn't known for the expression, or if it reads nothing.
-/// Prometheus's experimental functions and `@` are not analyzed.
+/// Returns which samples each step of a range query reads, provided that the steps are independent: each has the same
+/// result, bit for bit, whichever other steps the query has.
 ///
-/// The result holds only for evaluations that read no native histograms, whose hints about resets depend on the samples
-/// before, and that have no annotations, because those apply to all steps together.
+/// Returns `None` if the expression isn't known to have independent steps, or if it reads nothing. Prometheus's
+/// experimental functions and `@` are not analyzed.
+///
+/// The result doesn't hold for an evaluation that reads native histograms, because their reset hints depend on earlier
+/// samples. Nor does it hold for an evaluation with annotations, because they apply to all steps together.
 pub fn reach(expr: &Expr, lookback_ms: i64) -> Option<Reach> {
     looks(expr, lookback_ms)?.reach
 }

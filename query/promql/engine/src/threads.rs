@@ -2,8 +2,8 @@
 
 use std::thread;
 
-/// Calls `work` for each item on a thread of its own, and blocks until all have ended. This thread takes the first
-/// item, and those for which no other can be started.
+/// Calls `work` for each item on a separate thread, and blocks until all calls have ended. The calling thread handles
+/// the first item, and any item for which no thread can be started.
 pub fn each_on_a_thread<T: Send>(items: &mut [T], work: impl Fn(&mut T) + Sync) {
     let Some((own, others)) = items.split_first_mut() else {
         return;

@@ -334,7 +334,7 @@ fn an_expression_of_the_greatest_height_fits_a_small_stack() {
             let expr = parse(&query).unwrap();
             eval_instant(&expr, &Generated::new(1), 1_000_000, &EvalOptions::default()).unwrap();
         };
-        // If it overflows, the process ends with the thread's name.
+        // A stack overflow aborts the process and prints the thread's name, which identifies the query.
         let thread = std::thread::Builder::new()
             .name(name.to_owned())
             .stack_size(1280 << 10)

@@ -3,7 +3,7 @@
 use quorate_query::Features;
 use quorate_query::promqltest::{Memory, Places, Settings, TestStorage, run_script};
 
-/// Runs a script without features that change results, in one place and in parts.
+/// Runs a script with the result-changing features off, both on one shard and with push-down to several.
 fn passes(script: &str) {
     let features = Features {
         delayed_name_removal: false,

@@ -144,7 +144,7 @@ fn time_matters_where_the_table_says_so() {
             call(func, "-m{a=\"8\"} @ 600", range, true),
             call(func, "m{a=\"8\"} @ 600", range, false),
         ];
-        // No part of these two dates is the same.
+        // The two times differ in every part of their dates, so that each date function gives a different result.
         let changes_by_step = queries.iter().any(|query| {
             let early = ask(&source, query, 1_000_000);
             assert!(early.is_ok(), "{query}: {early:?}");
@@ -167,7 +167,7 @@ fn time_matters_where_the_table_says_so() {
 fn functions_of_each_series_give_the_same_series_by_series() {
     let whole = memory(&SERIES);
     let mut apart: Vec<Memory> = SERIES.iter().map(|series| memory(&[series])).collect();
-    // Add a place that has none of the series.
+    // Add a shard that has none of the series.
     apart.push(memory(&[]));
     for func in FUNCTIONS {
         let mut is_same = true;

@@ -10,8 +10,8 @@ use quorate_query::{SampleColumns, SelectRequest, SeriesCursor, Source, SourceEr
 use quorate_query::{eval_instant, eval_range, parse};
 use quorate_series::{Histogram, Labels};
 
-/// Queries in which `$` stands for a selector. The numbers say how often series are read if all selectors are equal:
-/// first with one place, and then with several that evaluate parts.
+/// Queries in which `$` stands for a selector. The two numbers are how often series are read if all selectors are
+/// equal: with one shard, and with several shards that evaluate parts.
 const QUERIES: [(&str, usize, usize); 17] = [
     ("$ + $", 1, 1),
     ("rate($[1m]) / (rate($[1m]) + rate($[2m]))", 2, 2),
@@ -66,7 +66,7 @@ impl Source for Counting<'_> {
 
     fn evaluate(&self, request: &PartRequest<'_>) -> Result<Option<Vec<PartAnswer>>, SourceError> {
         let answers = self.source.evaluate(request)?;
-        // Otherwise the series are read.
+        // Without answers, the engine selects the series, and that read is counted instead.
         self.reads.fetch_add(usize::from(answers.is_some()), Relaxed);
         Ok(answers)
     }
@@ -144,7 +144,8 @@ fn compare(source: &dyn Source, with_histograms: bool) {
             assert_eq!(format!("{:?}", once.value), format!("{:?}", each.value), "{same}");
             assert_eq!((once.warnings, once.infos), (each.warnings, each.infos), "{same}");
             assert!(once.stats.samples_read <= each.stats.samples_read, "{same}");
-            // Places that can't evaluate histograms alone have their series read.
+            // A shard may be unable to evaluate a part over histograms. Its series are then read, which changes the
+            // count.
             if !with_histograms {
                 assert_eq!(read, reads, "{same}");
             }

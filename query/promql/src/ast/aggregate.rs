@@ -38,10 +38,11 @@ pub struct AggregateSpec {
 /// How an aggregation has to see the series of a group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum GroupInput {
-    /// One by one in any order, and only the labels of the group are needed. Results from several places can be merged.
+    /// The series may come one by one in any order, and only the labels of the group are needed. Results from several
+    /// shards can be merged.
     AnyOrder,
-    /// One by one in the order of their labels, on which the last bits depend. Results from several places can be
-    /// merged.
+    /// The series must come in label order, because the last bits of the result depend on it. Results from several
+    /// shards can be merged.
     InOrder,
     /// All at once, in the order of their labels.
     Whole,

@@ -4,8 +4,8 @@ use crate::ast::functions::{FunctionSpec, TimeUse};
 use crate::ast::{At, Call, DurationValue, Expr};
 use crate::parse::duration::DurationContext;
 
-/// If the argument has an `@`, returns the argument without it, and the modifier, which then applies to the call.
-/// Refuses an argument whose past would depend on the query.
+/// Moves an `@` modifier from the argument to the call. Returns the argument without the modifier, and the modifier, or
+/// `None` if there is no `@`. Refuses an argument whose past values would depend on the query.
 pub fn unpinned(call: &Call) -> Result<Option<(Expr, At)>, String> {
     let refuse = |what: &str| Err(format!("the argument of {} {what}", call.func.name));
     let argument = &call.args[0];

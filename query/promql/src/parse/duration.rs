@@ -70,8 +70,7 @@ pub fn parse_duration(text: &str) -> Result<i64, DurationError> {
     Ok(total_ms)
 }
 
-/// Writes milliseconds as the shortest duration Prometheus writes: `1h30m`, years and weeks only when nothing is
-/// left over.
+/// Formats milliseconds as Prometheus does, such as `1h30m`. Years and weeks are used only if they leave no remainder.
 pub fn format_duration(duration_ms: i64) -> String {
     if duration_ms == 0 {
         return "0s".to_owned();

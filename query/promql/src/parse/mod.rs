@@ -43,8 +43,8 @@ pub const MAX_QUOTED_QUERY_BYTES: usize = 16 << 20;
 /// bytes. Compiling them takes time in proportion: some hundredths of a second for each megabyte.
 pub const MAX_REGEX_BYTES: usize = 32 << 20;
 
-/// How many expressions may stand within each other: parentheses, arguments, right operands, signs. The parser, and
-/// what walks its trees, recurse this deep at most (a chain of left operands is walked without recursion).
+/// The maximum nesting depth of parentheses, arguments, right operands and signs. The parser and the tree walkers
+/// recurse at most this deep. A chain of left operands is walked without recursion.
 pub const MAX_NESTING: usize = 512;
 
 /// Why a text isn't PromQL. Displays as Prometheus does: `1:5: parse error: …`.

@@ -188,7 +188,7 @@ impl Scanner<'_> {
         Ok(parsed)
     }
 
-    /// One item up to a space: `_`, `_xN`, `stale`, `v`, `vxN`, `v+dxN`, `v-dxN`, or the like of histograms.
+    /// One item up to a space: `_`, `_xN`, `stale`, `v`, `vxN`, `v+dxN`, `v-dxN`, or the same forms for histograms.
     fn item(&mut self, values: &mut Vec<Option<DescribedValue>>) -> Result<(), ParseError> {
         if self.rest().starts_with("{{") {
             self.histograms(values)?;

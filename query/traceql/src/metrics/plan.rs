@@ -1,4 +1,4 @@
-//! Metrics queries, as they are asked and when they are checked.
+//! Metrics queries: the request, and the checked plan.
 
 use quorate_attribute::Window;
 use serde::{Deserialize, Serialize};
@@ -42,8 +42,8 @@ impl MetricsPlan {
     pub fn new(query: &MetricsQuery) -> Result<MetricsPlan, MetricsError> {
         let (spans, program) = traceql::compile_metrics(&query.text)?;
         let is_comparison = matches!(program.function, Function::Compare(_));
-        // A step that hasn't ended yet is left out, because its count would be too low. A comparison keeps it, because
-        // it is read as shares, and Traces Drilldown gives it one step for its whole range.
+        // A step that hasn't ended yet is left out, because its count would be too low. `compare()` keeps that step:
+        // its counts are read as proportions, and Traces Drilldown asks for a single step over the whole range.
         let complete_ns = if is_comparison { u64::MAX } else { query.now_ns };
         let steps = Steps::new(
             query.start_ns,

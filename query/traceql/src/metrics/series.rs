@@ -286,9 +286,9 @@ fn nearest(values: &[f64], value: f64) -> Option<usize> {
     (0..values.len()).min_by(|left, right| distance(left).total_cmp(&distance(right)))
 }
 
-/// Returns the key that breaks ties between series with the same value. As in Tempo, the series with the least key
-/// counts as the greatest. Strings sort alphabetically, after all other values, which descend by their types and then
-/// by their bits.
+/// Returns the key that breaks ties between series with the same value. As in Tempo, the series with the smallest key
+/// counts as the greatest. Strings sort last, alphabetically. The other values sort in descending order of their type
+/// and then of their bits.
 fn tie_key((name, value): &(Text, LabelValue)) -> (&str, &str, Reverse<(u8, u64)>) {
     let (text, kind, bits) = match value {
         LabelValue::Nil => ("", 0, 0),

@@ -160,8 +160,8 @@ pub(super) struct Table<'a> {
     numbers: HashMap<Vec<LabelValue>, u32>,
     group_bytes: usize,
     cells: HashMap<Place, Cell>,
-    /// The time range is divided into as many equal intervals as the query may have exemplars. This holds the candidate
-    /// of each.
+    /// The best exemplar candidate of each interval. The time range is divided into one equal interval per exemplar
+    /// that the query may return.
     exemplars: Vec<Option<Candidate>>,
     exemplar_interval_ns: u64,
 }

@@ -23,7 +23,7 @@ enum Element<'n, 'a> {
     Compared(Comparison, &'n Node<'a>),
 }
 
-/// Returns what selects the spans, and what is done with them.
+/// Checks a metrics query. Returns the program that selects the spans, and the one that computes metrics from them.
 pub(super) fn check(query: &str, parsed: &Parsed<'_>) -> Result<(Program, MetricsProgram), QueryError> {
     let mut stages = Stages::new(query);
     let mut elements = Vec::new();

@@ -47,7 +47,7 @@ pub(super) struct Ahead<'q, W> {
     series: usize,
     /// One for each thread.
     workers: Vec<W>,
-    /// Samples and steps of the series computed last.
+    /// The work that the last computed series took, in samples read plus steps computed.
     work: usize,
     /// The computed columns in reverse order, so that the next one is last.
     ready: Vec<Column<'q>>,

@@ -176,7 +176,8 @@ pub(super) fn custom_bounds_reconciled(ctx: &Context<'_>, operation: HistogramOp
     );
 }
 
-/// Warns that of two histograms one says that there was a counter reset and one that there was none.
+/// Warns that two histograms have conflicting hints: one says that there was a counter reset, and the other that there
+/// was none.
 pub(super) fn counter_reset_collision(ctx: &Context<'_>, operation: HistogramOperation, span: Span) {
     let operation = operation.as_str();
     ctx.warn(

@@ -13,7 +13,7 @@ pub(super) struct Bits {
     end: usize,
 }
 
-/// The steps in the word of this number, in order.
+/// Returns the steps that are set in `mask`, in order. `word` is the index of the mask's word.
 #[inline]
 pub(super) fn steps_in(word: usize, mut mask: u64) -> impl Iterator<Item = usize> {
     std::iter::from_fn(move || {
@@ -23,7 +23,7 @@ pub(super) fn steps_in(word: usize, mut mask: u64) -> impl Iterator<Item = usize
     })
 }
 
-/// The runs of adjacent steps in the word of this number, in order.
+/// Returns the runs of adjacent steps that are set in `mask`, in order. `word` is the index of the mask's word.
 #[inline]
 pub(super) fn runs_in(word: usize, mut mask: u64) -> impl Iterator<Item = Range<usize>> {
     std::iter::from_fn(move || {
@@ -102,7 +102,7 @@ impl Bits {
         has_step(self.words[step / 64], step)
     }
 
-    /// The members in the word of this number.
+    /// Returns the mask of the members in the word with this index.
     #[inline]
     pub(super) fn word(&self, word: usize) -> u64 {
         self.words[word]

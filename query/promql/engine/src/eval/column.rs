@@ -51,7 +51,7 @@ impl HistogramSlots {
         histogram: Arc<Histogram>,
         charge: &mut Charge<'_>,
     ) -> Result<(), EvalError> {
-        // A sample that is still the latest some steps later is held once.
+        // Consecutive steps often see the same histogram. It is shared, so it is charged only once.
         let before = step.checked_sub(1).and_then(|before| self.get(before));
         if !before.is_some_and(|before| Arc::ptr_eq(before, &histogram)) {
             charge.grow(histogram.memory_bytes(), samples_of(&histogram))?;
@@ -64,7 +64,7 @@ impl HistogramSlots {
         self.0.get_mut(step)?.take()
     }
 
-    /// The steps that have or had a histogram in the word of this number.
+    /// Returns the mask of the steps that have or had a histogram, in the word with this index.
     pub(super) fn word(&self, word: usize) -> u64 {
         self.0.word(word)
     }

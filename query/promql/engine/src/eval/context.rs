@@ -52,7 +52,7 @@ pub(super) struct Context<'q> {
     pub(super) step_ms: i64,
     /// See [`EvalOptions::fixed_order`].
     pub(super) fixed_order: bool,
-    /// Whether the source has only some of the series, because this evaluates a part in one place.
+    /// Whether this context evaluates a pushed-down part on one shard, so that the source has only some of the series.
     pub(super) is_partial: bool,
     pub(super) memory: Arc<Memory>,
     /// The results of expressions that occur several times in the query.

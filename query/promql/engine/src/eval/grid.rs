@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use crate::value::{EvalError, LimitKind};
 
-/// A series with fewer samples than one in this many steps is searched for gaps. For others the search costs more than
-/// it saves.
+/// A series is searched for gaps if it has more than this many steps per sample. For denser series, the search costs
+/// more than it saves.
 const STEPS_PER_SAMPLE_WITH_GAPS: usize = 8;
 
 /// Evenly spaced steps. There may be none.
@@ -204,7 +204,7 @@ impl Grid {
     }
 }
 
-/// The `@` and `offset` of a selector: at which time it looks, for each step.
+/// The `@` and `offset` modifiers of a selector. They determine the time that the selector reads at each step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Times {
     at_ms: Option<i64>,

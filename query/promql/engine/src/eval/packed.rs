@@ -94,7 +94,7 @@ impl<'q> Packed<'q> {
         }
     }
 
-    /// The steps with a sample in the word of this number.
+    /// Returns the mask of the steps that have a sample, in the word with this index.
     pub(super) fn word(&self, word: usize) -> u64 {
         self.numbers.word(word) | self.histograms.word(word)
     }

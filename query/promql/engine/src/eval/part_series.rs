@@ -13,7 +13,7 @@ use crate::value::EvalError;
 /// Takes the series of a part's result, one by one.
 pub(super) type Emit<'e> = &'e mut dyn FnMut(PartSeries) -> Result<(), EvalError>;
 
-/// The error of a source that can't evaluate a part over its own series alone. The caller then reads the series
+/// The error of a source that can't evaluate a part from its own series alone. The caller then reads the series
 /// instead.
 #[derive(Debug, thiserror::Error)]
 #[error("the series have to be gathered")]

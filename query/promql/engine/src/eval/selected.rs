@@ -44,8 +44,8 @@ pub(super) struct Reader<'q> {
 }
 
 impl<'q> Selected<'q> {
-    /// Asks the source for the series that have samples for the times in `span`. At each time, the samples that are
-    /// less than `depth_ms` older are needed. Returns `None` if `span` is `None`, because no time is looked at.
+    /// Selects the series that have samples for the times in `span`. Each of these times needs the samples that are
+    /// less than `depth_ms` before it. Returns `None` if `span` is `None`, which means that there is no time to read.
     pub(super) fn open(
         ctx: &'q Context<'q>,
         selector: &VectorSelector,

@@ -68,7 +68,7 @@ impl<T> Sparse<T> {
         }
     }
 
-    /// The steps with a value in the word of this number.
+    /// Returns the mask of the steps that have a value, in the word with this index.
     #[inline]
     pub(super) fn word(&self, word: usize) -> u64 {
         self.find(word).map_or(0, |at| self.blocks[at].present)
@@ -223,8 +223,8 @@ impl SparseSet {
     }
 }
 
-/// Visits, in order, each step at which some of the series have a value. `item` converts each such value and the number
-/// of its series. `visit` gets these items in the order of the series.
+/// Visits each step at which at least one of the series has a value, in order. `item` builds an item from a series'
+/// index and its value. `visit` gets the items of the step, in the order of the series.
 pub(super) fn across<'s, I>(
     series: impl Iterator<Item = &'s Sparse<f64>>,
     item: impl Fn(usize, f64) -> I,

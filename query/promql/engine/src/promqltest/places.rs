@@ -1,4 +1,4 @@
-//! Series spread over several places, where parts of queries are evaluated.
+//! Simulated shards, each of which evaluates parts of queries over its own series.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -9,12 +9,12 @@ use crate::eval_part;
 use crate::part::{PartAnswer, PartRequest};
 use crate::source::{SelectRequest, SeriesCursor, Source, SourceError};
 
-/// Some places, each with some of the series. As in a cluster, the series of a target are in one place.
+/// Simulated shards, each with some of the series. As in a cluster, the series of a target are on one shard.
 #[derive(Debug)]
 pub struct Places(Vec<Memory>);
 
 impl Places {
-    /// Creates this many empty places.
+    /// Creates `count` empty shards.
     pub fn new(count: usize) -> Places {
         Places((0..count).map(|_| Memory::default()).collect())
     }

@@ -15,7 +15,7 @@ pub(super) fn pinned(expr: &Expr, at_ms: i64) -> Option<Expr> {
     Some(pinned)
 }
 
-/// The other times a query pinned to `at_ms` is asked at.
+/// Returns the times at which a query that is pinned to `at_ms` is also evaluated.
 pub(super) fn other_times(at_ms: i64) -> Vec<i64> {
     if at_ms == 0 {
         vec![-1000, 0, 1000]

@@ -10,7 +10,7 @@ use quorate_query::ast::Expr;
 use quorate_query::parse;
 use quorate_query::promqltest::{Memory, Outcome, Places, Settings, TestStorage, run_script};
 
-/// Over how many places series are spread.
+/// The number of simulated shards.
 const PLACES: usize = 8;
 
 /// What an evaluation needs, as the reports of Prometheus's conformance count it.
@@ -36,12 +36,12 @@ struct Report {
     failures: Vec<(Class, String)>,
 }
 
-/// Where the series of a script are.
+/// How the series of a script are stored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Spread {
-    /// All in one place.
+    /// All series are on one shard.
     No,
-    /// In several, where parts of queries are evaluated.
+    /// The series are spread over simulated shards, each of which evaluates its part of a query.
     InParts,
 }
 

@@ -6,7 +6,7 @@ use quorate_query::SampleColumns;
 use quorate_query::promqltest::{Memory, TestStorage};
 use quorate_series::Labels;
 
-/// Each is a vector; `sum`, `topk` and the like are put around them too.
+/// Expressions that return instant vectors. Tests also wrap them in aggregations such as `sum` and `topk`.
 pub(crate) const VECTORS: [&str; 46] = [
     "m",
     "m offset 25s",

@@ -1,5 +1,5 @@
-//! Which code evaluates which function. Each of these enums has one `match` that knows them all, in the module of
-//! `query` that its documentation names, so that the compiler requires the code of a new function.
+//! Maps functions to the code that evaluates them. Each enum here has one exhaustive `match`, in the engine module that
+//! its documentation names. So a new function doesn't compile until it is implemented.
 
 #![allow(missing_docs, reason = "each variant is named after its function")]
 

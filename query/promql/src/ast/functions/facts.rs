@@ -63,7 +63,7 @@ pub enum HistogramUse {
     Totals,
     /// The buckets too.
     Buckets,
-    /// Whatever is looked at in the function's result.
+    /// The function passes histograms on, so buckets are needed only if the consumer of its result needs them.
     AsResult,
 }
 

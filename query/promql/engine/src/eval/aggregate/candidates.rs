@@ -1,8 +1,9 @@
-//! Finds the samples of one place that can change the result of `topk`, `bottomk`, `limitk` or `absent`.
+//! Finds the samples of one shard that can change the result of `topk`, `bottomk`, `limitk` or `absent`.
 //!
-//! The place runs the selection over its own series, in the order of their labels, and keeps each sample that enters a
-//! heap, even if a later one evicts it. A sample that doesn't enter this heap wouldn't enter that of all series either.
-//! So the node with the query goes through the same heaps as if it had all series, and breaks ties in the same way.
+//! The shard runs the selection over its own series, in the order of their labels. It keeps each sample that enters a
+//! heap, even if a later sample evicts it. A sample that doesn't enter the shard's heap wouldn't enter the heap of all
+//! series either. So the querying node goes through the same heap states as if it had all series, and breaks ties in
+//! the same way.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -40,7 +41,7 @@ impl<'q> Candidates<'q> {
         labels: &Labels,
         column: &mut Column<'q>,
     ) -> Result<(), EvalError> {
-        // The node with the query has to see histograms, because it reports that they are ignored.
+        // Histograms are kept, because the querying node has to report that they are ignored.
         if column.may_hold_histograms() {
             return Ok(());
         }

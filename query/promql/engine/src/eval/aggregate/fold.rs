@@ -170,7 +170,7 @@ pub(super) struct Welford {
 
 impl Welford {
     fn first(value: f64) -> Welford {
-        // A first value that isn't finite makes everything NaN, though its distance from itself counts as zero.
+        // The first value's distance from the mean is zero. But if the value isn't finite, the result must be NaN.
         Welford {
             count: 1.0,
             mean: value,

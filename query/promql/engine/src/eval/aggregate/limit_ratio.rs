@@ -13,9 +13,10 @@ use crate::eval::scalar::Scalar;
 use crate::eval::vector::{Columns, Unlabelled, Vector};
 use crate::value::EvalError;
 
-/// Evaluates the aggregation. Prometheus's hash of the labels maps each series to a position in [0, 1), so Quorate and
-/// Prometheus select the same series. These are the ones below `r`, or, for a negative `r`, those that `1 + r` would
-/// leave out.
+/// Evaluates the aggregation. Each series is mapped to a position in [0, 1) by Prometheus's label hash, so that Quorate
+/// and Prometheus select the same series.
+///
+/// A positive `r` selects the positions below `r`. A negative `r` selects the series that `1 + r` would leave out.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q AggregateExpr,

@@ -114,7 +114,7 @@ impl<'q> Grouped<'q> {
         let mut group_of: Vec<usize> = Vec::with_capacity(vector.labels.len());
         let is_one = matches!(grouping, Grouping::By(names) if names.is_empty());
         for (series, labels) in vector.labels.iter().enumerate() {
-            // A source that leaves out the labels that aren't grouped by returns series with equal labels.
+            // A source may omit the labels that aren't grouped by. Adjacent series then often have equal labels.
             if series > 0 && (is_one || *labels == vector.labels[series - 1]) {
                 group_of.push(group_of[series - 1]);
                 continue;

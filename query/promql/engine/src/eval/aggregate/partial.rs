@@ -1,5 +1,5 @@
-//! Aggregations over series that are stored in several places. Each place folds its own series, and the requesting node
-//! merges the states. `topk`, `quantile` and others need all series at once.
+//! Aggregations over series on several shards. Each shard folds its own series, and the querying node merges the
+//! states. `topk`, `quantile` and some others can't be split like this, because they need all series at once.
 
 use std::collections::BTreeMap;
 
@@ -127,8 +127,8 @@ impl Additive for Largest {
     }
 }
 
-/// Folds the local series and emits the state of each group. If histograms would have to be added up, the part ends,
-/// and its series are gathered instead.
+/// Folds the local series and emits the state of each group. If histograms would have to be added up, the evaluation of
+/// the part stops, and the querying node reads the series instead.
 pub(in crate::eval) fn fold_part<'q>(
     ctx: &'q Context<'q>,
     expr: &'q AggregateExpr,

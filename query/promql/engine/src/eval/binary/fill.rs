@@ -105,8 +105,8 @@ pub(super) fn evaluate<'q>(
     Vector::new(&ctx.memory, outputs.labels, Ready::new(outputs.columns))
 }
 
-/// The match groups of both sides, beginning with those of the "one" side. Each has the steps at which a "many" series
-/// had a sample in it.
+/// The match groups of both sides. The groups of the "one" side come first. For each group, this records the steps at
+/// which one of its "many" series had a sample.
 struct Groups<'q> {
     met: Vec<SparseSet>,
     of_many_alone: HashMap<Labels, usize>,

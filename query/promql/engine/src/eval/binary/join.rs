@@ -219,7 +219,7 @@ struct Join<'q> {
     charge: Charge<'q>,
 }
 
-/// The columns that a pair of series is worked on in.
+/// The working columns for one pair of series.
 struct Scratch<'q> {
     many: Column<'q>,
     /// The "one" side at the steps of `many`.
@@ -341,7 +341,7 @@ impl<'q> Join<'q> {
     }
 }
 
-/// Masks of the steps of a word at which a pair would be a duplicate, which is an error.
+/// For one word of 64 steps, masks of the steps at which a pair would be a duplicate. A duplicate is an error.
 #[derive(Clone, Copy)]
 struct Duplicates {
     /// The steps at which the pair's group was already matched, if it may be matched only once.

@@ -23,9 +23,9 @@ use super::vector::{Mapped, Vector};
 use crate::ast::{BinaryExpr, ValueType, VectorMatching};
 use crate::value::EvalError;
 
-/// [`join`] makes labels for each pair of a series and a variant of its group before it reads samples. Most pairs of
-/// short-lived series never overlap in time. So beyond this many pairs, and beyond [`MAX_PAIRS_PER_SERIES`], the
-/// samples are read first.
+/// Before [`join`] reads samples, it builds labels for each pair of a series and a variant of its group. Most pairs of
+/// short-lived series never overlap in time. So a join that exceeds both this many pairs and [`MAX_PAIRS_PER_SERIES`]
+/// reads the samples first.
 const MAX_PAIRS: usize = 100_000;
 /// See [`MAX_PAIRS`].
 const MAX_PAIRS_PER_SERIES: usize = 4;

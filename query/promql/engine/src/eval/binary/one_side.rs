@@ -17,8 +17,8 @@ use crate::eval::sparse::Sparse;
 use crate::eval::vector::{Columns, Unlabelled, Vector};
 use crate::value::EvalError;
 
-/// The "one" side: its series by match group. Series of a group that are indistinguishable in a result are one
-/// *variant*: they differ in nothing that the result takes from this side.
+/// The series of the "one" side, by match group. Within a group, series form one *variant* if they are equal in all
+/// labels that the result takes from this side.
 pub(super) struct OneSide<'q> {
     ctx: &'q Context<'q>,
     labels: Vec<Labels>,
@@ -147,8 +147,8 @@ impl<'q> OneSide<'q> {
                 let (slot, is_owned) = owners.slot(step);
                 let owner = std::mem::replace(slot, series);
                 if is_owned {
-                    // The conflict is an error if the other side has a sample in any place, which only the node with
-                    // the query can know.
+                    // The conflict is an error only if the other side has a sample on some shard. Only the querying
+                    // node can know that.
                     if self.ctx.is_partial {
                         return Err(gather());
                     }

@@ -62,8 +62,8 @@ impl<'q> Operation<'q> {
         }
     }
 
-    /// Whether the result of two vectors is marked to lose the metric's name, type and unit in the final result. A
-    /// comparison that filters doesn't mark it, and so restores them.
+    /// Whether the result of an operator on two vectors is marked to lose the metric's name, type and unit in the final
+    /// result. A filtering comparison doesn't set the mark, so its result keeps these labels.
     pub(super) fn loses_metadata(self) -> bool {
         self.returns_bool && self.ctx.options.delayed_name_removal
     }

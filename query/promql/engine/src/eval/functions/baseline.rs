@@ -121,8 +121,8 @@ fn at_points<'a>(
     Ok(all)
 }
 
-/// The values of series at the steps. They arrive nearly in order, so sorting them once compares far fewer labels than a
-/// tree would.
+/// The values of series at the steps. The series arrive nearly in order, so sorting them once takes far fewer label
+/// comparisons than a tree would.
 #[derive(Default)]
 struct Observed<'a> {
     series: Vec<(Labels, Packed<'a>)>,

@@ -111,8 +111,9 @@ pub(super) fn outliers<'q>(
     nameless(ctx, std::mem::take(&mut input.labels), Ready::new(columns))
 }
 
-/// `covariance_over_time(a, b)` and `correlation_over_time(a, b)`. A series of `a` is paired with the series of `b` that has
-/// the same labels but for the name, or else with the only one that has samples in the window.
+/// Evaluates `covariance_over_time(a, b)` and `correlation_over_time(a, b)`. A series of `a` is paired with the series
+/// of `b` that has the same labels, ignoring the metric name. If there is none, it is paired with the only series of
+/// `b` that has samples in the window.
 #[inline(never)]
 pub(super) fn pairs<'q>(
     ctx: &'q Context<'q>,

@@ -21,7 +21,8 @@ use crate::eval::sparse::across;
 use crate::eval::vector::{Columns, Vector};
 use crate::value::EvalError;
 
-/// How many values one φ of `histogram_quantiles` may have over the steps: each gives a series for each histogram.
+/// The maximum number of distinct values that one φ argument of `histogram_quantiles` may have over all steps. Each
+/// value creates one series per histogram.
 const MAX_VALUES_OF_PHI: usize = 100;
 
 /// `histogram_quantile(φ, vector)`.
@@ -121,7 +122,7 @@ pub(super) fn fraction<'q>(
     over_histograms(ctx, &args[2], grid, function, |labels| vec![labels])
 }
 
-/// What is computed of each histogram at each step, maybe several things.
+/// A function that computes one or more results from each histogram at each step.
 trait OfHistogram {
     /// Returns the result number `output` for a classic histogram, if there is one at this step. `name` is the metric
     /// name of its series.
@@ -179,8 +180,8 @@ struct Quantiles<'q> {
     ctx: &'q Context<'q>,
     grid: Grid,
     phis: Vec<Scalar<'q>>,
-    /// For each result, the index of its φ argument, and the value of φ that it applies to, or `None` if it applies to
-    /// all.
+    /// For each result, the index of its φ argument and the value of φ that the result is for. `None` stands for any
+    /// value.
     outputs: Vec<(usize, Option<f64>)>,
     /// The counts that had to be raised to be monotonic, by metric name.
     forced: BTreeMap<String, ForcedMonotonicity>,
@@ -327,7 +328,7 @@ struct Histograms<'q, F> {
     series: Vec<(usize, Option<f64>)>,
     /// How many results a histogram has.
     outputs: usize,
-    /// The histograms in order of their last series, with that series.
+    /// Pairs of a histogram and its last input series, sorted by that series.
     order: Vec<(usize, usize)>,
     /// For each histogram, what was read so far.
     pending: Vec<HistogramInput<'q>>,

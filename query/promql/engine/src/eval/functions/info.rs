@@ -184,7 +184,7 @@ impl<'q> InfoSelector<'q> {
         Ok(Some(matchers))
     }
 
-    /// The labels of a series with those of its info series, as far as they are asked for.
+    /// Returns the labels of `base`, plus the requested labels of its info series.
     fn add(&self, base: &Labels, found: &[usize], infos: &[Labels]) -> Result<Labels, EvalError> {
         let mut added: BTreeMap<&str, &str> = BTreeMap::new();
         for info in found {

@@ -55,7 +55,7 @@ pub fn eval_part(
         .ok_or_else(unexpected)?;
     let with_targets = WithTargets(source);
     let source = if part.has_join {
-        // Series that become equal when they lose their names are of one target, and so they are all here.
+        // Series that become equal without their names belong to one target, so they are all on this shard.
         OneMetric::new(&with_targets, false)
     } else {
         OneMetric::new(source, part.drops_names() && !spec.delayed_name_removal)
@@ -84,7 +84,7 @@ pub fn eval_part(
     match done {
         Ok(()) => {}
         Err(EvalError::Source(error)) if error.get::<Gather>().is_some() => return Ok(None),
-        // The places of a join may run into different errors. The node with the query decides which comes first.
+        // Shards may run into different errors in a join. The querying node decides which error comes first.
         Err(EvalError::Execution(_)) if part.has_join => return Ok(None),
         Err(error) => return Err(error),
     }
@@ -107,7 +107,7 @@ fn each_series<'q>(
 ) -> Result<(), EvalError> {
     let mut vector = ctx.vector(expr, grid)?;
     let mut column = Column::new(&ctx.memory, grid.count)?;
-    // The picker reads the series of all places in the order of their labels.
+    // The picker reads the series of all shards in label order, so pruning is only valid for sorted series.
     let picker = picker.filter(|_| vector.labels.is_sorted());
     let mut candidates = picker.map(|picker| Candidates::new(ctx, picker));
     for labels in std::mem::take(&mut vector.labels) {

@@ -8,9 +8,11 @@ use crate::eval::labelset::{is_metadata, only_metadata};
 use crate::eval::part_series::Gather;
 use crate::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError};
 
-/// A source that forwards selections to another, and checks that all series belong to one metric. If names are dropped,
-/// series that differ in nothing else are merged or cause an error, and one source can't detect that across sources. So
-/// all series must have the same name, type and unit, or else the caller has to read them.
+/// A source that forwards selections to another, and checks that all series belong to one metric.
+///
+/// If names are dropped, series that differ only in their names are merged or cause an error. A shard can't detect such
+/// a collision with the series of other shards. So all series must have the same name, type and unit. Otherwise the
+/// caller has to read the series itself.
 pub(super) struct OneMetric<'s> {
     source: &'s dyn Source,
     names_are_dropped: bool,

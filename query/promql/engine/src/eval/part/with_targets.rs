@@ -7,7 +7,7 @@ use crate::eval::plan::parts::TARGET_LABELS;
 use crate::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError};
 
 /// A source that forwards selections to another, and checks that each series has a `job` or an `instance`. A series
-/// with neither is placed by all its labels, so the series that it joins may be in another place.
+/// with neither is sharded by all its labels, so its partners in a join may be on another shard.
 pub(super) struct WithTargets<'s>(pub(super) &'s dyn Source);
 
 impl Source for WithTargets<'_> {

@@ -16,7 +16,7 @@ pub(in crate::eval) struct PushedExpr<'q> {
     pub(in crate::eval) expr: &'q Expr,
     /// See [`PartSpec::expression`](crate::part::PartSpec::expression).
     pub(in crate::eval) number: u32,
-    /// Whether the part joins the series of several selectors, each with series of its own target.
+    /// Whether the part joins several selectors. Such a join only matches series of the same target.
     pub(in crate::eval) has_join: bool,
     /// The expression around the part, if it takes only a few of the part's samples.
     pub(in crate::eval) picker: Option<Picker<'q>>,
@@ -77,8 +77,8 @@ impl<'q> PushedExpr<'q> {
     }
 }
 
-/// The largest parts of a query. The operand of an aggregation is a part too, so that the caller can aggregate what a
-/// source can't.
+/// Returns the largest subexpressions of a query that can be pushed down. The operand of an aggregation is a part too,
+/// so that the caller can do the aggregation if a source can't.
 pub(in crate::eval) fn parts(query: &Expr) -> Vec<PushedExpr<'_>> {
     let mut found = Vec::new();
     collect(query, &mut 0, &mut found);
@@ -98,7 +98,7 @@ enum Reads {
     Nothing,
     /// The series of one selector, each independently of the others.
     EachSeries,
-    /// The series of several selectors, those of each target independently of the others.
+    /// The series of several selectors. Each target's series are processed independently of other targets.
     EachTarget,
     /// Anything else.
     Whole,

@@ -51,9 +51,11 @@ pub(super) struct Extended {
 }
 
 impl Extended {
-    /// Returns the indexes in the window of the samples that give the values at its bounds. The first is the last
-    /// sample at or before the start. The second is the last sample before the end or, if smoothed, the first that is
-    /// not before it. Returns `None` if all samples are on one side of the window.
+    /// Returns the indexes of the two samples that determine the values at the window's bounds, or `None` if all
+    /// samples are on one side of the window.
+    ///
+    /// The first is the last sample at or before the start. The second is the window's last sample or, with `smoothed`,
+    /// the first sample at or after the end.
     fn ends(&self, window: &Window<'_>) -> Option<(usize, usize)> {
         let times = window.timestamps();
         let first = anchor(times, window.start_ms);

@@ -226,7 +226,7 @@ impl<'q, K: Kernel + 'q> Rolling<'q, K> {
         }
     }
 
-    /// The function's results over the windows of the series of this number.
+    /// Computes the function over the windows of one series, into `out`. `number` is the index of the series.
     fn slide(&mut self, number: usize, all: &SampleColumns, out: &mut Column<'q>) -> Result<(), EvalError> {
         out.clear();
         let (before_ms, after_ms) = self.outside_ms;
