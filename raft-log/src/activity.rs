@@ -57,7 +57,8 @@ impl Activity {
     }
 }
 
-/// The time at which a set of node heartbeats was last confirmed as a whole. All groups that they name share it.
+/// The time at which a whole set of node heartbeats was last confirmed. All groups that are named in those heartbeats
+/// share this time.
 #[derive(Clone)]
 pub(crate) struct SharedTime<I>(Arc<Mutex<Option<I>>>);
 

@@ -7,8 +7,8 @@ use parking_lot::Mutex;
 
 use crate::runtime::TokioRuntime;
 
-/// The bucket holds the tokens of at most this much time. That makes up for late timers and short pauses of its
-/// callers.
+/// The bucket holds at most the tokens that accumulate in this time. This burst makes up for late timers and for short
+/// pauses of the callers.
 const BURST: Duration = Duration::from_millis(250);
 /// The longest sleep, after which a new rate takes effect.
 const LONGEST_SLEEP: Duration = Duration::from_millis(250);

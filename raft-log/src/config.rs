@@ -23,8 +23,9 @@ pub struct GroupConfig {
     pub bootstrap: Option<Bootstrap>,
     /// The lane in which the group's entries are written, sent and applied. Default: the high one.
     pub lane: Lane,
-    /// How often a leader sends heartbeats once one has had no response within this time. While all get responses, it
-    /// waits up to four times as long. A response counts if it comes within the lease. Default 100 ms.
+    /// The interval between a leader's heartbeats after one of them got no response within this time. While all
+    /// heartbeats get responses, the leader waits up to four times as long. A response counts if it arrives within the
+    /// lease. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
@@ -40,8 +41,9 @@ pub struct GroupConfig {
     /// How long [`Group::propose`](crate::Group::propose) tries before it answers that the outcome
     /// is unknown. Default 10 s.
     pub propose_timeout_ms: u64,
-    /// A leader that no majority has acknowledged for this long answers [`ProposeError::QuorumLost`] and
-    /// [`ReadError::QuorumLost`] instead of waiting. Other replicas wait for two elections more. Default 1 s.
+    /// If no majority has acknowledged a leader for this long, it returns [`ProposeError::QuorumLost`] and
+    /// [`ReadError::QuorumLost`] instead of waiting. Other replicas allow additional time for two elections. Default 1
+    /// s.
     ///
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost
@@ -287,9 +289,11 @@ impl GroupConfig {
             .map_err(|e| ConfigError::Openraft(e.to_string()))
     }
 
-    /// Returns the time for which an acknowledgement of entries replaces a heartbeat: a follower gets none if it has
-    /// acknowledged entries that were sent within this time. It equals the heartbeat interval, unless followers would
-    /// then hear from their leader less than twice per election timeout.
+    /// Returns how long an acknowledgement of entries replaces a heartbeat. A follower gets no heartbeat if it has
+    /// acknowledged entries that were sent within this time.
+    ///
+    /// The time equals the heartbeat interval, but is shortened if followers would otherwise hear from their leader
+    /// less than twice per election timeout.
     fn heartbeat_suppression_ms(&self) -> u64 {
         // Timers fire late, which delays a heartbeat by less than a quarter of its interval.
         let late = self.heartbeat_interval_ms + self.heartbeat_interval_ms / 4 + 1;
@@ -347,8 +351,8 @@ pub struct LogOptions {
     pub stall_timeout_ms: u64,
     /// If one write or sync takes this long, [`Hooks::on_fatal`](crate::Hooks) is called. Default 2 min.
     pub stall_abort_ms: u64,
-    /// The time, at the opening of the log, on the clock to which the node's other periodic work is aligned. Heartbeats
-    /// are aligned to it too, so that they share its wake-ups. Default 0.
+    /// The reading, at the moment the log is opened, of the clock that the node's other periodic work is aligned to.
+    /// Heartbeats are aligned to the same clock, so that they share wake-ups with that work. Default 0.
     pub tick_time: Duration,
 }
 

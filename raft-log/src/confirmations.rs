@@ -1,6 +1,7 @@
-//! Records how heartbeats have confirmed a group's leadership. openraft sees neither node heartbeats nor late responses
-//! to its own, so its lease runs out in a quiescent or a distant group. This record is used instead. No read relies on
-//! it.
+//! Records which heartbeats have confirmed a group's leadership.
+//!
+//! openraft sees neither node heartbeats nor late responses to its own heartbeats. So its lease expires in a quiescent
+//! group, and in a group with distant members. This record is used instead of that lease. No read relies on it.
 
 use std::time::Duration;
 
@@ -37,16 +38,17 @@ pub(crate) struct Confirmations<R: AsyncRuntime> {
 struct State<I> {
     /// The term that the confirmations are about.
     term: u64,
-    /// On a follower, when it last confirmed its leader. On a leader, when it sent what a majority last confirmed.
+    /// On a follower, the time at which it last confirmed its leader. On a leader, the send time of the newest
+    /// heartbeat that a majority has confirmed.
     leadership: LastTime<I>,
-    /// On a leader, when it sent what all members last confirmed, apart from absent ones.
+    /// On a leader, the send time of the newest heartbeat that all members have confirmed, apart from absent ones.
     all_members: LastTime<I>,
     /// On a leader, the newest heartbeat that each member has accepted.
     members: Vec<Accepted<I>>,
     /// The voters: one set, or two while they are being changed.
     voters: Vec<Vec<ReplicaId>>,
-    /// When the group was last woken. A node heartbeat that was sent until then replaces none of openraft's heartbeats,
-    /// because those have to reach the members.
+    /// When the group was last woken. After a wake-up, openraft's heartbeats must reach the members, so node heartbeats
+    /// that were sent before it can't stand in for them.
     woken_at: Option<I>,
     /// When a heartbeat of openraft was last answered from this record.
     responded_at: Option<I>,
@@ -152,7 +154,7 @@ impl<R: AsyncRuntime> Confirmations<R> {
         Some(accepted)
     }
 
-    /// Lets openraft's next heartbeats reach the members, whatever node heartbeats they have confirmed.
+    /// Makes openraft's next heartbeats go to the members, even if they have recently confirmed node heartbeats.
     pub(crate) fn wake(&self) {
         let mut state = self.state.lock();
         state.all_members = LastTime::new(None);
@@ -186,8 +188,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
         responses
     }
 
-    /// Whether openraft's acknowledgement of what it sent at `sent` came from the members themselves, and not from this
-    /// record.
+    /// Whether openraft's quorum acknowledgement for the send time `sent` came from real responses of the members, and
+    /// not from this record.
     pub(crate) fn came_from_members(&self, sent: R::Instant) -> bool {
         self.state.lock().responded_at.is_none_or(|at| at < sent)
     }

@@ -91,7 +91,7 @@ impl<R: AsyncRuntime> Contact<R> {
         (self.heard.load(Relaxed) && !left.is_zero()).then_some(left)
     }
 
-    /// Whether this replica leads, as far as its status said.
+    /// Whether this replica leads, according to its last status.
     pub(crate) fn leads(&self) -> bool {
         self.leads.load(Relaxed)
     }

@@ -28,7 +28,8 @@ pub const MAX_GROUPINGS: usize = 5;
 pub const MAX_SAMPLE_FILTERS: usize = 16;
 /// The most values of each attribute that `compare()` returns.
 pub const MAX_COMPARED_VALUES: usize = 1_000;
-/// The memory that the series of a metrics query may take while they are computed, for each source.
+/// The memory that the series of a metrics query may take while they are computed. It applies separately to each source
+/// and to the merge of their results.
 pub const MAX_METRICS_BYTES: usize = 64 << 20;
 /// The most series of a result.
 pub const MAX_SERIES: usize = 50_000;

@@ -1,4 +1,4 @@
-//! Membership changes that are made only if the membership is still the one that they were decided for.
+//! Conditional membership changes: a change is made only if the membership hasn't changed since the caller read it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -80,7 +80,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Commits a change, unless the log has another membership than `noted` by now.
+    /// Commits a change, but only if the newest membership in the log is still `noted`.
     pub async fn change_membership_if(
         &self,
         noted: &GroupMembership,
@@ -116,7 +116,7 @@ impl<R: AsyncRuntime> Group<R> {
         if member == self.replica() {
             return MemberProgress::CaughtUp;
         }
-        // The member is asked directly, because in an idle group one that has died still has the whole log.
+        // The member is asked directly. In an idle group, a dead member still appears to have the whole log.
         if self.request_last_vote(member).await.is_none() {
             return MemberProgress::Silent;
         }

@@ -1,8 +1,8 @@
-//! A leader that no majority responds to stops holding its followers' votes (AVL-1).
+//! Silences a leader that gets no response from a majority, so that its followers can vote again (AVL-1).
 //!
-//! A follower that hears from its leader votes for no other. If that leader can't commit, one such follower may keep a
-//! connected majority from electing. So the leader sends neither heartbeats nor entries until a majority responds
-//! again. It finds that out by asking the voters for their last votes, which renews no lease.
+//! A follower that hears from its leader votes for no other candidate. If that leader can't commit, one such follower
+//! may keep a connected majority from electing a new leader. So the leader sends neither heartbeats nor entries until a
+//! majority responds again. To detect that, it asks the voters for their last votes, which renews no lease.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -79,9 +79,10 @@ impl<R: AsyncRuntime> Group<R> {
         false
     }
 
-    /// Moves this replica to the term of `later`, as a rejected heartbeat would. openraft sends no heartbeats once it
-    /// has offered its leadership, so a leader that its successor can't connect to would never learn of that successor.
-    /// The vote is sent to nobody, so it elects nobody.
+    /// Moves this replica to the term of `later`, as a rejected heartbeat would.
+    ///
+    /// openraft sends no heartbeats once it has offered its leadership. So without this step, a leader would never
+    /// learn of a successor that can't connect to it. The vote is only recorded locally, so it elects nobody.
     async fn enter_term_of(&self, later: LastVote) {
         let vote = StoredVote {
             term: later.term,

@@ -4,8 +4,8 @@
 //! sends that replica nothing more. And the replica may still be needed. Until the membership without it is committed,
 //! the group may need its vote, or an entry that only it has. So the replica asks whoever leads the group now.
 //!
-//! The response comes from the newest membership of a leader that a majority followed after the request was sent. If
-//! that membership is committed and no change is under way, all later leaders have it, or one that came after it. A
+//! The leader first confirms that a majority still follows it, and then responds from its newest membership. If that
+//! membership is committed and no change is under way, every later leader has the same membership or a later one. A
 //! replica id is never added twice, so a replica that has left never comes back.
 
 use std::time::Duration;

@@ -111,8 +111,8 @@ impl<R: AsyncRuntime> Group<R> {
         matches!(sets.as_slice(), [voters] if voters.contains(&self.replica()))
     }
 
-    /// Makes one change and waits until [`status`](Self::status) shows it. openraft responds before it updates its
-    /// metrics, and the next change is decided by those.
+    /// Makes one change and waits until [`status`](Self::status) shows it. The wait is needed because openraft responds
+    /// before it updates its metrics, and the next change is decided from those metrics.
     pub(super) async fn change(
         &self,
         change: impl Future<Output = Result<Changed<R>, ChangeFailed<R>>> + Send,
@@ -144,9 +144,11 @@ impl<R: AsyncRuntime> Group<R> {
         Ok(())
     }
 
-    /// Hands leadership to `to`. The target must have the whole log first, because openraft's leader steps down
-    /// permanently once it has offered leadership, and a target that lags could not take over. Proposals are paused
-    /// only once the target has shown that it follows, so one that is dead or far behind doesn't hold them up.
+    /// Hands leadership to `to`, after waiting until it has the whole log.
+    ///
+    /// The wait is needed because openraft's leader steps down permanently once it has offered leadership, and a
+    /// lagging target could not take over. Proposals are paused only after the target has shown that it follows. So a
+    /// target that is dead or far behind doesn't hold them up.
     pub async fn transfer_leader(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
         let half = timeout / 2;
         let deadline = R::Instant::now() + half;

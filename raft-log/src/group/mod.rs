@@ -308,7 +308,7 @@ fn start_elections<R: AsyncRuntime>(
     let group = Arc::downgrade(group);
     async move {
         if let Some(votes_from) = votes_from {
-            // A restarted replica would break a lease by voting for itself, too.
+            // A restarted replica must not vote for one lease, and campaigning would be a vote for itself.
             R::sleep_until(votes_from).await;
         } else if let Some(delay) = first_election_delay {
             bootstrap::first_election(raft, delay).await;
@@ -319,9 +319,11 @@ fn start_elections<R: AsyncRuntime>(
     }
 }
 
-/// Empties the log if its entry at `durable`, the state machine's position, has another term. This happens when a
-/// snapshot was installed and a crash undid the truncation that went with it. Every entry in such a log is covered by
-/// the snapshot or follows one that was never committed, and openraft refuses to start on it.
+/// Empties the log if its entry at `durable`, the state machine's position, has a different term.
+///
+/// This happens when a snapshot was installed and a crash undid the accompanying truncation. Each entry in such a log
+/// is either covered by the snapshot, or follows an entry that was never committed. openraft refuses to start on such a
+/// log.
 async fn drop_contradicted<R: AsyncRuntime>(
     parts: &NodeResources<R>,
     log: LogKey,

@@ -1,15 +1,15 @@
 //! A group's part in [node heartbeats](crate::liveness): when it is quiescent, and what wakes it.
 //!
-//! - **A leader** is named in node heartbeats while all members have its whole log, or while it makes progress. Otherwise
-//!   openraft sends heartbeats of its own. Those stop if openraft hangs on its disk, and their responses wait for the
-//!   followers' disks.
+//! - **A leader** is named in node heartbeats while all members have its whole log, or while it makes progress.
+//!   Otherwise openraft sends its own heartbeats. Unlike node heartbeats, these stop if openraft hangs on its disk, and
+//!   their responses wait for the followers' disks.
 //! - **A member whose node is down** is *absent* if the others are a majority. The leader waits neither for its
 //!   confirmations nor for its log, and sends it nothing but its part of node heartbeats (`net/absent.rs`).
 //! - **A follower** confirms a heartbeat only if it has the vote and the entries that the leader believes it to have.
-//!   Otherwise it gets one of openraft's, which repairs the difference. A newer commit index is passed to openraft.
-//! - **A leader without a quorum** is named in none, and sends none of its own (`check_quorum.rs`).
-//! - **Silence** turns openraft's election timer on in a follower, after the leader's lease and an election timeout. A leader that has
-//!   restarted leads nothing, so its node names none of its former groups.
+//!   Otherwise it gets an openraft heartbeat, which repairs the difference. A newer commit index is passed to openraft.
+//! - **A leader without a quorum** is named in no node heartbeat, and sends no openraft heartbeats (`check_quorum.rs`).
+//! - **A silent leader** makes a follower turn openraft's election timer on, after the lease and an election timeout. A
+//!   restarted node leads nothing, so its node heartbeats name none of the groups that it led before.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -74,9 +74,8 @@ pub(super) struct Quiescence<R: AsyncRuntime> {
     metrics: WatchReceiverOf<TypeConfig<R>, Metrics<R>>,
     beats: Beats<R::Instant>,
     timers: Mutex<Timers<R::Instant>>,
-    /// `sending` is held by the task that hands openraft a heartbeat to send, and `receiving` by the one that hands it
-    /// a received heartbeat. openraft may hang, and neither the node's timers nor a queue of such tasks must wait for
-    /// it.
+    /// `sending` is held by the task that asks openraft to send a heartbeat, and `receiving` by the task that passes it
+    /// a received heartbeat. So if openraft hangs, the node's timers don't wait for it, and such tasks don't pile up.
     sending: Arc<Semaphore>,
     receiving: Arc<Semaphore>,
 }
@@ -132,9 +131,10 @@ impl<R: AsyncRuntime> Quiescence<R> {
 }
 
 impl<R: AsyncRuntime> GroupInner<R> {
-    /// Records that this leader has offered its leadership, which stops its node heartbeats. openraft's leader steps
-    /// down permanently after an offer. Its own heartbeats stop, so that the others elect a leader even if the offer is
-    /// lost, and node heartbeats have to stop too.
+    /// Records that this leader has offered its leadership, which stops its node heartbeats.
+    ///
+    /// After an offer, openraft's leader steps down permanently and stops its own heartbeats, so that the others elect
+    /// a leader even if the offer is lost. Node heartbeats have to stop for the same reason.
     pub(super) fn note_offer(&self, is_stepping_down: bool) {
         self.peers.flags.is_stepping_down.store(is_stepping_down, Relaxed);
         let term = self.quiescence.metrics.borrow_watched().current_term;
@@ -187,8 +187,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         (due.into_iter().chain(quorum_due).fold(beat, Ord::min), standing)
     }
 
-    /// Turns a follower's election timer on by the time that an election could be due. Returns the time until this has to be
-    /// checked again.
+    /// Turns a follower's election timer on before an election could be due. Returns the time until the next check.
     fn run_election_timer(&self, timers: &mut Timers<R::Instant>, now: R::Instant) -> Duration {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
         let silence = match self.contact.is_by_node_heartbeat() {
@@ -300,7 +299,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         })
     }
 
-    /// Has openraft send heartbeats to all members.
+    /// Asks openraft to send heartbeats to all members.
     pub(crate) fn send_own_heartbeats(&self) {
         self.peers.confirmations.wake();
         if let Ok(turn) = self.quiescence.sending.clone().try_acquire_owned() {
@@ -350,7 +349,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         }
         self.contact.heard_by_node_heartbeat();
         if self.contact.share(heard) {
-            // The heartbeat that named this group before may come again, and would no longer reach it.
+            // An earlier node heartbeat that named this group may be repeated, but its shared time no longer reaches
+            // the group. Noting a change forces the next heartbeat to be checked in full.
             self.activity.note_change();
         }
         self.peers.confirmations.follow(heartbeat.term, heard);
@@ -373,8 +373,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         Confirmation::CatchingUp
     }
 
-    /// Renews openraft's lease, without which it appends nothing, if node heartbeats have kept the real lease alive. No
-    /// message is sent, because the heartbeats for the renewal are answered from
+    /// Renews openraft's lease if node heartbeats have kept the real lease alive. openraft appends nothing without a
+    /// lease. No message is sent, because the heartbeats for the renewal are answered from
     /// [`Confirmations`](crate::confirmations::Confirmations).
     pub(super) async fn renew_lease(&self) {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
@@ -402,8 +402,9 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let _ = R::timeout(interval, renewed).await;
     }
 
-    /// Whether openraft's lease lasts only because [`renew_lease`](Self::renew_lease) restarted it from confirmations
-    /// that have expired since. Without this check, a leader that is cut off would accept entries for twice as long.
+    /// Whether openraft's lease is still valid only because [`renew_lease`](Self::renew_lease) renewed it from
+    /// confirmations that have since expired. Without this check, a leader that is cut off would accept entries for
+    /// twice as long.
     pub(super) fn is_lease_outdated(&self) -> bool {
         let metrics = self.quiescence.metrics.borrow_watched();
         let confirmations = &self.peers.confirmations;

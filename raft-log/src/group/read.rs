@@ -1,4 +1,4 @@
-//! Read index: up to where a replica must have applied for a read to see all that was acknowledged.
+//! The read index: the log index that a replica must have applied so that a read sees every acknowledged write.
 
 use std::time::Duration;
 
@@ -41,10 +41,12 @@ pub enum ReadError {
 pub(super) type ReadResult = Result<u64, ReadError>;
 
 impl<R: AsyncRuntime> Group<R> {
-    /// Returns the index up to which a replica must have applied ([`wait_applied`](Self::wait_applied)) so that a read
-    /// there sees everything that was acknowledged, or that a reader of any replica saw, before this call. A majority
-    /// of the voters confirms the index. If this replica doesn't lead, it asks the leader. Concurrent callers share one
-    /// round.
+    /// Returns the index that a replica must have applied ([`wait_applied`](Self::wait_applied)) before it serves a
+    /// read. The read then sees everything that was acknowledged before this call, and everything that a reader of any
+    /// replica saw before it.
+    ///
+    /// A majority of the voters confirms the index. If this replica doesn't lead, it asks the leader. Concurrent
+    /// callers share one round.
     pub async fn read_index(&self, timeout: Duration) -> Result<u64, ReadError> {
         let confirm = |group: Self| async move { group.request_read_index(timeout).await };
         self.in_rounds(timeout, confirm).await

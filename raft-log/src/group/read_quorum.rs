@@ -4,18 +4,19 @@
 //! (RDS-1). It learns from the voters which leader they follow. A majority that follows it, itself included, is
 //! enough:
 //!
-//! - **What a response proves.** A replica that followed the leader of a term when it was asked had not voted in a later
-//!   one until then: the terms of its votes only rise, and it sends no vote before [`LogView::vote`] shows it (RFT-2).
+//! - **What a response proves.** If a replica follows the leader of a term when it is asked, it has not voted in a
+//!   later term yet. The terms of its votes only rise, and it sends no vote before [`LogView::vote`] shows it (RFT-2).
 //!   A leader of a later term has the votes of a majority, and two majorities share a voter. So there was no such
 //!   leader, and every acknowledged write was committed by this leader or an earlier one.
-//! - **Every request is sent after the read began.** A response says nothing about votes given after it, so one to an
-//!   earlier request, which may come late, proves nothing for this read. Each response therefore belongs to one
-//!   request. openraft's own confirmation is not used because it doesn't keep to that: it counts the response to entries
-//!   for a later message that ends at the same entry, too. A replica that asks for a read index sends its last vote
-//!   with the request, so the leader need not ask it.
-//! - **While voters change**, a leader is elected by a majority of the old and one of the new voters, so both have to
-//!   follow. The sets are those of the newest membership in the leader's log at some moment after the read began. Another
-//!   leader's newest is the same or one next to it, of which each majority shares a voter with this one's.
+//! - **Every request is sent after the read began.** A response says nothing about votes given after it. So a late
+//!   response to an earlier request proves nothing for this read, and each response must be tied to its own request.
+//!   openraft's own confirmation is not used because it breaks this rule: it also counts the response to entries as
+//!   the response to a later message that ends at the same entry. A replica that asks for a read index sends its last
+//!   vote with the request, so the leader need not ask it.
+//! - **While voters change**, a leader needs a majority of the old voters and a majority of the new ones, so both
+//!   majorities have to follow. The voter sets come from the newest membership in the leader's log, at some moment
+//!   after the read began. Any other leader's newest membership is the same or an adjacent one, so each of its
+//!   majorities shares a voter with each majority of this membership.
 //! - **A leader that restarted** has forgotten what it committed, though all may still follow it, itself included. It
 //!   leads no more until it is elected again.
 //! - **A new leader** does not know how much was committed in earlier terms. It does once an entry of its own term is
@@ -24,8 +25,8 @@
 //!
 //! No clock and no lease is needed.
 //!
-//! The response is the newest entry that the leader knows to be committed, applied or not. Another replica may have
-//! applied it already and shown it to a reader. A later reader must not see less (RDS-6).
+//! The read index is the newest entry that the leader knows to be committed, whether or not the leader has applied it.
+//! Another replica may already have applied it and shown it to a reader, and a later reader must not see less (RDS-6).
 //!
 //! [`LogView::vote`]: crate::log::LogView
 
@@ -76,9 +77,10 @@ impl<R: AsyncRuntime> Group<R> {
         })
     }
 
-    /// Returns the leader's [`Group::read_index`] for a read that began before the votes `others` were reported.
-    /// Returns `None` if this replica does not lead, or if those votes and its own are no majority, in which case more
-    /// voters have to be asked.
+    /// Returns the leader's [`Group::read_index`] for a read that began before the votes in `others` were reported.
+    ///
+    /// Returns `None` if this replica does not lead. Also returns `None` if `others` and its own vote are not a
+    /// majority, in which case more voters have to be asked.
     pub fn read_index_with(&self, others: &[LastVote]) -> Option<u64> {
         if let Some(index) = self.planted_read_index() {
             return Some(index);

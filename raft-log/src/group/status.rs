@@ -335,7 +335,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Waits until the entry at `index` is applied here. The leader is asked to send what it holds back.
+    /// Waits until the entry at `index` is applied here. Asks the leader to send any entries and commit index that it
+    /// is holding back.
     pub async fn wait_applied(&self, index: u64, timeout: Duration) -> Result<(), WaitError> {
         let mut applied = self.inner.machine.applied();
         // The watch channel's read guard must not escape the future.

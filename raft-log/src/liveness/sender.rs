@@ -95,7 +95,7 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
 /// The heartbeats for all peers.
 pub(super) struct HeartbeatRound<R: AsyncRuntime> {
     pub(super) messages: Vec<NodeHeartbeat<R>>,
-    /// When the heartbeats were last sent and then confirmed for every group, by every peer that isn't down.
+    /// The send time of the last round that every peer confirmed for every group. Peers that are down don't count.
     pub(super) confirmed: SharedTime<R::Instant>,
 }
 
@@ -206,8 +206,8 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
         if is_repeat && !tally.has_failed {
             tally.unnotified.push(position);
         } else {
-            // The round's shared time won't advance now, so the groups are notified directly: the other peers may be a
-            // majority.
+            // The round's shared time won't advance now. The peers that did confirm may still be a majority, so their
+            // groups are notified directly.
             for unnotified in tally.unnotified.drain(..) {
                 round.messages[unnotified].notify_groups(&Ok(Vec::new()), sent, false);
             }

@@ -82,8 +82,8 @@ fn cut_torn_tail(directory: &Path) -> Result<(), LogDamage> {
 
 /// Forwards RocksDB's messages to our log, and aborts the process if a manifest write fails.
 ///
-/// A change whose sync failed may still be in the manifest. If the change ingested a file (`IngestExternalFile`),
-/// RocksDB deletes this file when it fails. Then the database can never be opened again if the change has survived.
+/// A change whose sync failed may still be in the manifest. If that change ingested a file (`IngestExternalFile`),
+/// RocksDB deletes the file after the failure. Should the change survive, the database can then never be opened again.
 /// RocksDB logs the failure before it deletes anything, on the same thread, so this is the only place to stop it. After
 /// a failed sync the process has to end anyway.
 fn logger(is_open: Arc<AtomicBool>) -> InfoLogger {

@@ -1,11 +1,11 @@
 //! The queue of operations that wait for the log writer.
 //!
-//! An operation that must become durable wakes the writer. One that only has to be written in order, like a commit
-//! index, waits for the next durable operation: a write of its own would cost a system call and two context switches
-//! for nothing.
+//! An operation that must become durable wakes the writer. An operation that only has to be written in order, like a
+//! commit index, waits for the next durable one. A separate write would waste a system call and two context switches.
 //!
-//! A sync takes longer with each byte, so a batch takes few entries of the low lane, and later operations overtake the
-//! rest until their deadline. The operations of one log keep their order, and a rider overtakes nothing (RFT-18).
+//! A sync takes longer the more bytes it covers, so a batch takes only a few entries of the low lane. Later operations
+//! overtake the remaining low-lane entries, until those reach their deadline. The operations of one log keep their
+//! order, and a rider overtakes nothing (RFT-18).
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -39,7 +39,8 @@ pub(super) struct Queue {
 struct State {
     /// The queued operations, each with the value of `busy` at its arrival.
     waiting: VecDeque<(Request, Duration)>,
-    /// The time that all batches have taken. It is the clock for deadlines, since nothing waits long while the writer is idle.
+    /// The total time spent writing batches. It serves as the clock for deadlines, because nothing waits long while the
+    /// writer is idle.
     busy: Duration,
     /// The number of queued operations that need a sync.
     urgent: usize,
@@ -166,7 +167,8 @@ impl State {
             let fits = match request.lane {
                 Lane::High => true,
                 Lane::Low if self.busy - came >= options.low_deadline => low_bytes < options.max_batch_bytes,
-                // Appends are taken oldest first, or small ones would keep a large one waiting for its deadline.
+                // Low-lane appends are taken oldest first. Otherwise small appends could keep a large one waiting until
+                // its deadline.
                 Lane::Low if !overtaken.is_empty() => false,
                 Lane::Low if low_bytes == 0 && !high_waits => true,
                 Lane::Low => low_bytes + request.bytes <= options.low_batch_bytes,

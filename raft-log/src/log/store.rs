@@ -148,7 +148,7 @@ impl<R: AsyncRuntime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
             let Some(last) = records.last() else {
                 return Ok(None);
             };
-            // Only the state machine reads by this stream. On a follower, it is the last reader.
+            // Only the state machine reads through this stream. On a follower, nothing reads the entries after it.
             if !log.view.has_voted_for_itself() {
                 log.view.release(last.position.index);
             }

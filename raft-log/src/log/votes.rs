@@ -1,9 +1,9 @@
 //! How votes are persisted, so that elections finish on a slow disk too.
 //!
 //! openraft waits one election timeout for a vote, and then begins the next election. A replica whose sync takes longer
-//! would be late in every one. So from the second election in a row on, a replica stores a future term, and gives its
-//! votes in the terms before that one without a sync. After a crash it starts in the stored term and refuses to vote in
-//! any of the earlier ones, which is all that a stored vote is for (RFT-2).
+//! would be late in every election. So in the second consecutive election, a replica stores a term that lies in the
+//! future. It can then vote in all earlier terms without a sync. After a crash it starts in the stored term and refuses
+//! to vote in an earlier one. Preventing such a second vote is the only purpose of a stored vote (RFT-2).
 //!
 //! The vote in the first election is stored as it is, because a replica that starts in a future term unseats its
 //! leader.
@@ -30,7 +30,7 @@ pub(super) enum Saving {
 /// Knows in which terms a replica may vote without a sync.
 pub(super) struct Votes {
     replica: ReplicaId,
-    /// The term on the disk if it lies ahead, else 0.
+    /// The stored future term, or 0 if there is none.
     ahead: u64,
 }
 

@@ -33,8 +33,8 @@ pub(crate) struct LogWriter {
     stalled: watch::Receiver<bool>,
 }
 
-/// The free space in the queue, in KiB so that any size fits tokio's semaphore. Each lane has its own, so that a flood in one
-/// makes no append of the other wait.
+/// The free space in the queue, in KiB so that any size fits tokio's semaphore. Each lane has its own space, so that a
+/// flood in one lane doesn't block appends in the other.
 struct Room {
     high: Semaphore,
     low: Semaphore,

@@ -111,7 +111,8 @@ impl MachineState {
     }
 }
 
-/// The state before the first entry, which openraft asks for at a forced start over an empty machine.
+/// An empty snapshot of the state before the first entry. openraft asks for it at a forced start over an empty state
+/// machine.
 struct NoChunks;
 
 impl SnapshotReader for NoChunks {

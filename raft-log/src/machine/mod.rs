@@ -113,14 +113,14 @@ pub trait SnapshotReader: Send {
     /// Skips the section that begins with the next piece.
     fn skip_section(&mut self) {}
 
-    /// Returns what the state refers to outside of its pieces, in an encoding of its state machine. A backup has to
-    /// keep that too.
+    /// Returns references to the data that the state uses but that its pieces don't contain. The state machine defines
+    /// their encoding. A backup has to keep the referenced data too.
     fn references(&self) -> Vec<u8> {
         Vec::new()
     }
 }
 
-/// A hash of the pieces of a snapshot from the beginning of a section to that of the next one.
+/// A hash of the pieces in one section of a snapshot. A section extends to the beginning of the next one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SnapshotSection(pub u64);
 

@@ -1,7 +1,7 @@
 //! Members whose nodes are down, while their group has a majority without them.
 //!
-//! Each group would try to reach such a member by itself, with heartbeats and with the entries that it lacks. One node
-//! heartbeat finds out for all groups when it is back, so they wait for that instead.
+//! Normally each group would keep sending such a member heartbeats and missing entries. A single node heartbeat can
+//! detect for all groups that the node is back, so the groups wait for that instead.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

@@ -242,8 +242,8 @@ fn with_deadline<R: AsyncRuntime>(
                             return Some((Err(unreachable(NetworkError::Timeout(limit))), None));
                         }
                         Some(_) => continue,
-                        // An idle stream has no timer. A busy one doesn't get here, which saves it a wake-up for each
-                        // request.
+                        // An idle stream has no timer, and waits for the next request instead. A busy stream doesn't
+                        // get here, so it isn't woken for each request.
                         None => match R::select2(responses.next(), unanswered.added.notified()).await {
                             Select2::First(next) => next,
                             Select2::Second(()) => continue,

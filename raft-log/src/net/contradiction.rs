@@ -52,16 +52,17 @@ impl Contradictions {
         self.check(request.vote.leader_id.term, named.map(position))
     }
 
-    /// Refuses a leader of `term` if its log, which contains the positions `named`, lacks what is committed here. After
-    /// one such leader, all leaders are refused, because the next one may send a snapshot, which names too few
-    /// positions to check.
+    /// Refuses a leader of `term` if its log, which contains the positions `named`, lacks what is committed here.
+    ///
+    /// After one such leader, all leaders are refused. The next leader may send a snapshot, and a snapshot names too
+    /// few positions for this check.
     pub(super) fn check(
         &self,
         term: u64,
         named: impl IntoIterator<Item = LogPosition>,
     ) -> Result<(), NetworkError> {
-        // The committed position is read before the vote, so the vote is at least that of the leader who committed it.
-        // Older leaders may lack that entry.
+        // The committed position is read before the vote. So the vote's term is at least the term of the leader that
+        // committed the entry. Leaders of older terms may legitimately lack that entry.
         let committed = self.view.committed().max(*self.applied.borrow());
         let is_current = self.view.vote().is_none_or(|vote| vote.term <= term);
         if let Some(committed) = committed.filter(|_| is_current)

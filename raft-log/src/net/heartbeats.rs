@@ -25,7 +25,8 @@ use crate::type_config::{TypeConfig, position};
 type C<R> = TypeConfig<R>;
 type Response<R> = Result<AppendResult<C<R>>, RPCError<C<R>>>;
 
-/// A rejection that came after its call had returned to openraft, and the entry that its heartbeat expected the member to have.
+/// A rejection that arrived after the call had returned to openraft, together with the entry that the rejected
+/// heartbeat expected the member to have.
 type Rejection<R> = (AppendError<C<R>>, Option<LogIdOf<C<R>>>);
 
 /// The heartbeats to one member.

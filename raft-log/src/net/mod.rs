@@ -73,9 +73,8 @@ impl From<io::Error> for NetworkError {
     }
 }
 
-/// The transport between nodes. It carries opaque bytes, in order within a stream, and finds the
-/// node of a replica by itself. Everything it returns is reported to openraft as "unreachable", so that
-/// retries back off.
+/// The transport between nodes. It carries opaque bytes, in order within a stream, and finds the node of a replica by
+/// itself. Every error that it returns is reported to openraft as "unreachable", so that retries back off.
 pub trait Network: Send + Sync + 'static {
     /// Returns the rank of a replica. A leader prefers followers of a low rank for its majority. Groups that prefer the
     /// same node share messages.

@@ -20,10 +20,10 @@ use crate::log::LogView;
 use crate::position::{GroupId, ReplicaId};
 use crate::type_config::TypeConfig;
 
-/// The longest round trip that the election timeouts allow for without an allowance.
+/// The election timeouts cover round trips up to this length. More distant members get additional time.
 const SHORT_ROUND_TRIP: Duration = Duration::from_millis(10);
-/// How many round trips a distant member may be silent in addition. TCP takes about two round trips to repeat a lost
-/// packet, so this leaves room for three losses in a row.
+/// A distant member may stay silent for this many additional round trips. TCP takes about two round trips to resend a
+/// lost packet, so this leaves room for three losses in a row.
 const ROUND_TRIPS_OF_SILENCE: u32 = 6;
 
 /// The other members of a group, as this replica deals with them.

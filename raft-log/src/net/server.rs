@@ -102,7 +102,8 @@ impl<R: AsyncRuntime> Server<R> {
             self.contact.heard_now();
         }
         let response = self.raft.append_entries(request).await.map_err(refused)?;
-        // openraft accepts a heartbeat while the disk hangs. The leader would then keep a quorum that can't commit.
+        // openraft accepts a heartbeat even while the disk hangs. Without this wait, the leader would keep a quorum
+        // that can't commit.
         if response.is_ok() {
             self.view.until_written().await;
         }
@@ -112,8 +113,8 @@ impl<R: AsyncRuntime> Server<R> {
     /// Handles a vote or pre-vote.
     ///
     /// A restarted replica has forgotten when it last heard from the leader, so for one whole lease it must not help to
-    /// elect another. Otherwise the leader would keep serving reads under a lease that relies on this replica (RFT-6).
-    /// An election that the leader itself asked for is exempt.
+    /// elect another. Otherwise a new leader could be elected while the old one still holds a lease that relies on this
+    /// replica (RFT-6). An election that the leader itself asked for is exempt.
     pub(crate) async fn vote(&self, kind: Control, payload: Bytes) -> Result<Bytes, NetworkError> {
         let call: VoteCall = frame::decode(&payload).map_err(refused)?;
         let guarded = self

@@ -33,9 +33,10 @@ impl<R: AsyncRuntime> Spares<R> {
         }
     }
 
-    /// Chooses the last followers by `rank` as the spares. Such a follower is no spare if it has more entries than a
-    /// better-ranked one, because that one is then slow or dead. Learners are always spares, except in a joint
-    /// configuration, which has no spares.
+    /// Chooses the spares: by `rank`, the followers beyond those that a majority needs.
+    ///
+    /// A follower is not a spare if it has more entries than one of the needed followers, because the needed one is
+    /// then slow or dead. Learners are always spares. A joint configuration has no spares at all.
     pub(crate) fn choose(
         &self,
         voters: &[Vec<ReplicaId>],
@@ -56,8 +57,10 @@ impl<R: AsyncRuntime> Spares<R> {
         *self.replicas.lock() = spares;
     }
 
-    /// Returns until when a follower gets nothing more, if it is a spare. There is no pause if its last entries took
-    /// `idle` to come and that is at least the lag: a pause would collect nothing, and only cost a wake-up.
+    /// Returns the end of a spare's pause, in which it gets no further messages, or `None` if there is no pause.
+    ///
+    /// `idle` is how long the follower's last entries took to arrive. If that is at least the lag, a pause would
+    /// collect nothing and only cost a wake-up.
     pub(super) fn pause_of(&self, follower: ReplicaId, idle: Duration) -> Option<R::Instant> {
         let pauses = idle < self.lag && self.replicas.lock().contains(&follower);
         pauses.then(|| self.beats.next(R::Instant::now(), self.lag))

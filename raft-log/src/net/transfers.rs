@@ -13,8 +13,8 @@ use crate::bucket::TokenBucket;
 use crate::position::{GroupId, LogKey};
 
 /// The maximum number of large snapshots that a node receives at once. One more is admitted for a voter, so that a
-/// group's majority doesn't wait for moves. Together they fill less than a connection's window, so that they never
-/// block a small snapshot.
+/// group's majority doesn't wait for moves. Together these snapshots use less than a connection's flow-control window,
+/// so they never block a small snapshot.
 const MAX_INSTALLS: usize = 2;
 /// A refusal that repeats is logged this often.
 pub(super) const WARNING_INTERVAL: Duration = Duration::from_secs(60);

@@ -1,5 +1,5 @@
-//! What `net/heartbeats.rs` assumes of openraft, which gets responses from it that no member has sent.
-//! If one of these tests fails after an upgrade of openraft, that module has to change.
+//! Tests the assumptions that `net/heartbeats.rs` makes about openraft when it gives openraft responses that no member
+//! has sent. If one of these tests fails after an upgrade of openraft, that module has to change.
 
 use std::time::Duration;
 
@@ -39,7 +39,8 @@ fn openraft_waits_for_a_heartbeat_as_long_as_it_says() {
     });
 }
 
-/// `heartbeats.rs` accepts a heartbeat in the member's name, so that must not count as a copy of any entry.
+/// `heartbeats.rs` accepts heartbeats on a member's behalf. openraft must not take that as proof that the member has
+/// any entry.
 #[test]
 fn openraft_commits_nothing_because_a_heartbeat_was_accepted() {
     SimRuntime::with_seed(1).block_on(async {

@@ -108,9 +108,11 @@ impl Index {
         Ok(true)
     }
 
-    /// Returns the oldest segments that are worth removing. Their live entries have to be rewritten, so they qualify
-    /// only if nearly all their entries are purged, or if they keep much purged data on disk. A segment that was closed
-    /// early counts as `segment_bytes` large, so that small ones don't pile up.
+    /// Returns the oldest segments that are worth removing.
+    ///
+    /// Removing a segment rewrites its live entries. So it qualifies only if nearly all its entries are purged, or if
+    /// it keeps a lot of purged data on disk. A segment that was closed early counts as `segment_bytes` large, so that
+    /// small segments don't pile up.
     pub(super) fn spent_segments(&self, segment_bytes: u64) -> Vec<u32> {
         let mut live: BTreeMap<u32, u64> = BTreeMap::new();
         for changes in self.logs.values() {

@@ -4,8 +4,8 @@
 //! copied to a memtable and written twice. The journal appends each batch to a *segment* and only remembers where the
 //! entries are. Before an old segment is removed, the little that is left in it moves to the database.
 //!
-//! So a log is what the database has, changed by all steps in the segments. The database may already reflect some later
-//! steps, but replaying those again gives the same log.
+//! So a log consists of its state in the database, with all steps in the segments applied on top. The database may
+//! already reflect some later steps, but replaying those again gives the same log.
 
 mod changes;
 mod index;
@@ -132,10 +132,11 @@ impl JournalDevice {
         self.close_up_to.store(newest.unwrap_or(0), SeqCst);
     }
 
-    /// Removes the segments that [`Self::close_segment`] has closed, however many of their entries must move to the
-    /// database, and deletes the purged entries from the database. Returns false if a later segment is not synced yet,
-    /// or if `claim` refuses the bytes that a segment's entries would take in the database. Each claim is held until
-    /// those entries are written.
+    /// Removes the segments that [`Self::close_segment`] has closed, and deletes the purged entries from the database.
+    /// The segments are removed no matter how many of their entries have to move to the database.
+    ///
+    /// `claim` reserves the disk space for a segment's entries in the database. Each claim is held until those entries
+    /// are written. Returns false if `claim` refuses, or if a later segment is not synced yet.
     pub fn remove_closed_segments<Claim>(&self, claim: impl Fn(u64) -> Option<Claim>) -> io::Result<bool> {
         let last = self.close_up_to.load(SeqCst);
         if self.end.lock().segment <= last {

@@ -11,8 +11,8 @@ use crate::log::rocks::damaged;
 use crate::position::{LogKey, LogPosition};
 
 const VERSION: u8 = 1;
-/// Entries of at least this size are compressed. Labels shrink to a fifth, samples hardly at all, and few entries
-/// without labels are this long.
+/// Entries of at least this size are compressed. Labels compress to a fifth and samples hardly at all, and most entries
+/// of this size contain labels.
 const PACK_FROM_BYTES: usize = 4 << 10;
 
 /// A change of one log. Variants are stored by position, so their order must not change.

@@ -54,8 +54,8 @@ impl Segments {
         Ok(file)
     }
 
-    /// Opens a segment for appending and returns its length. Its last record, from `unsure_from` on, is written again:
-    /// after a kill it may not be synced, and after a failed sync the kernel wrongly considers it synced.
+    /// Opens a segment for appending and returns its length. The last record, from `unsure_from` on, is written and
+    /// synced again. After a kill it may not be synced, and after a failed sync the kernel wrongly considers it synced.
     pub(super) fn resume(&self, number: u32, unsure_from: u64) -> io::Result<(File, u64)> {
         let file = File::options().read(true).write(true).open(self.path(number))?;
         let length = file.metadata()?.len();
@@ -134,14 +134,14 @@ pub(super) fn reserve_of(free_bytes: u64, file: &File, bytes: u64) {
     let _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, bytes);
 }
 
-/// Gives back what a segment that was closed early has not used of its preallocated space.
+/// Frees the unused preallocated space of a segment that was closed early.
 pub(super) fn release(file: &File) {
     // If this fails, the space comes back with the segment's removal.
     let _ = file.metadata().and_then(|metadata| file.set_len(metadata.len()));
 }
 
-/// Frees the page cache of a segment, a piece at a time, before it grows by the bytes `added`. Entries are seldom read
-/// again, and pages that were just freed are the cheapest to fill.
+/// Drops a segment from the page cache each time it grows past another MiB. `added` is the byte range that is about to
+/// be written. Entries are seldom read again, and pages that were just freed are the cheapest to fill.
 pub(super) fn uncache(file: &File, added: Range<u64>) {
     const PIECE_BYTES: u64 = 1 << 20;
     if added.start / PIECE_BYTES < added.end / PIECE_BYTES {

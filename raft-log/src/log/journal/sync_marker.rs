@@ -26,7 +26,7 @@ pub(super) struct SyncMarker {
     db: Arc<Db>,
     synced: Synced,
     file: Option<File>,
-    /// The sequence number that RocksDB has as long as the row is its last write.
+    /// RocksDB's sequence number after the row was written. It stays the latest one until something else is written.
     sequence: u64,
 }
 

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use super::format::{Blocks, Fragment, HEADER};
 
-/// The tags of the fields with which an edit of the manifest may begin (`db/version_edit.h` in RocksDB). The field that
-/// is looked for comes before all fields that aren't listed here.
+/// The tags of the fields that an edit of the manifest may begin with (`db/version_edit.h` in RocksDB).
+/// `OLDEST_LOG_TO_KEEP` comes before every field that isn't listed here.
 mod tag {
     pub(super) const COMPARATOR: u64 = 1;
     pub(super) const LOG_NUMBER: u64 = 2;

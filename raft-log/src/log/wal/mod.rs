@@ -1,22 +1,25 @@
 //! Distinguishes a torn tail of the write-ahead log from corruption, before RocksDB opens it.
 //!
-//! **What is known.** Every write to the database is synced before the next one begins: [`LogWriter`] asks for a
-//! sync with each batch, the series store with each write of its own, and RocksDB lets one group of writers at its
-//! log at a time, which makes one record of them and syncs it before it lets the next group in. So at any moment
-//! at most one record is not synced, the last one, and it was not acknowledged.
+//! **What is known.** Every write to the database is synced before the next one begins. [`LogWriter`] requests a sync
+//! with each batch, and the series store does so with each of its writes. RocksDB admits one group of writers to its
+//! log at a time, writes the group as one record, and syncs that record before it admits the next group. So at any
+//! moment only the last record can be unsynced, and that record has not been acknowledged.
 //!
-//! **The rule.** The first record that can't be read is followed by
+//! **The rule.** The first unreadable record falls into one of three cases:
 //!
-//! - a readable one, in this log or in a later one: it was synced, so acknowledged entries are missing. Damage.
-//! - none, and bytes are missing in it, at its end or in between, because a power cut keeps whichever pages it
-//!   likes: a tail that was never acknowledged. It is cut off and kept in a file beside the log.
-//! - none, and no bytes are missing: some have changed. No power cut does that. Damage.
+//! - A readable record follows it, in this log or in a later one. The unreadable record was therefore synced, and
+//!   acknowledged entries are missing. This is damage.
+//! - No readable record follows it, and it lacks bytes. They may be missing at its end or in its middle, because a
+//!   power cut can lose any of the unsynced pages. This is a torn tail, which was never acknowledged. It is cut off
+//!   and kept in a file beside the log.
+//! - No readable record follows it, and it lacks no bytes, so some bytes have changed. A power cut doesn't do that.
+//!   This is damage.
 //!
-//! The same holds for the segments of the journal, which look like such logs. Of the newest one more is known
-//! ([`Synced`]): a tail that begins within what was synced is damage too.
+//! The same rule applies to the journal's segments, which have the same format. For the newest segment, the synced
+//! length is known too ([`Synced`]): a tail that begins before that length is also damage.
 //!
-//! RocksDB alone only knows a tail that is *short*. It refuses one of full length with missing bytes, and it skips
-//! zeros in the middle of a log silently (`db/log_reader.cc`, `kBadRecord`).
+//! RocksDB itself only recognizes a tail that is *short*. It refuses a tail of full length with missing bytes, and it
+//! silently skips zeros in the middle of a log (`db/log_reader.cc`, `kBadRecord`).
 //!
 //! [`LogWriter`]: super::LogWriter
 
@@ -34,7 +37,7 @@ pub(super) use synced::{JOURNAL, Synced};
 
 /// The smallest unit that disks write at once.
 const SECTOR: usize = 512;
-/// This many zeros at the end of a sector count as missing bytes. Entries have fewer in a row, except in a few batches.
+/// This many zeros at the end of a sector count as missing bytes. Real entries rarely have this many zeros in a row.
 const ZEROS: usize = 32;
 /// The extension of the files that hold what was cut off.
 const CUT: &str = "cut";
@@ -282,8 +285,8 @@ fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<U
         }
         if let Some(found) = &mut found {
             found.lacks |= lacks_bytes(block, from);
-            // A torn fragment is skipped only past the synced length. Before it, a damaged length could hide
-            // acknowledged records.
+            // A torn fragment is skipped only if it lies past the synced length. Within the synced part, a damaged
+            // length field could hide acknowledged records.
             if synced_bytes.is_some_and(|synced| synced <= found.at) {
                 from += torn_fragment(block, from).unwrap_or(0);
             }
@@ -337,8 +340,8 @@ fn torn_fragment(block: &[u8], from: usize) -> Option<usize> {
     (from + size <= BLOCK && is_torn).then_some(size)
 }
 
-/// Whether some bytes after `from` never reached the disk. Pages, or additions to a page, that were lost read as zeros
-/// up to the end of a sector at least.
+/// Whether some bytes after `from` never reached the disk. A lost page, or a lost addition to a page, reads as zeros at
+/// least up to the end of a sector.
 fn lacks_bytes(block: &[u8], from: usize) -> bool {
     let before = from / SECTOR * SECTOR;
     let first = from % SECTOR;

@@ -24,8 +24,8 @@ async fn lone_survivor(leads: bool) -> (Cluster<Rt>, u64) {
     (cluster, survivor)
 }
 
-/// Waits until the group has its quorum again. The status is published with a delay of some milliseconds, so the quorum
-/// shows a little after it works.
+/// Waits until the group reports a quorum again. The status is published some milliseconds late, so the quorum works
+/// slightly before it is reported.
 async fn found_again(group: &Group<Rt>) {
     let found = async {
         while group.quorum_lost().is_some() {
