@@ -42,8 +42,7 @@ pub struct GroupConfig {
     /// is unknown. Default 10 s.
     pub propose_timeout_ms: u64,
     /// If no majority has acknowledged a leader for this long, it returns [`ProposeError::QuorumLost`] and
-    /// [`ReadError::QuorumLost`] instead of waiting. Other replicas allow additional time for two elections. Default 1
-    /// s.
+    /// [`ReadError::QuorumLost`] instead of waiting. Other replicas also allow for two elections. Default 1 s.
     ///
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost
