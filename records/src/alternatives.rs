@@ -1,4 +1,5 @@
-//! Uses the index to rule out tests of the text in a row group that is read only because its attributes may match.
+//! Simplifies a filter for a row group that is read only because its attributes may match. Tests of the text are
+//! dropped if the index shows that they can't match there.
 
 use std::borrow::Cow;
 

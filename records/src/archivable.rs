@@ -92,7 +92,7 @@ impl Archivable for Store {
         if has_old_records || self.has_items_due(&view.masks) {
             return Some(entry_of(self.signal(), now_ms, OPEN, &[]));
         }
-        // An empty list closes the work of the last backup. Otherwise deletions would keep waiting for it.
+        // An empty list marks the last backup as finished. Otherwise deletions would keep waiting for that backup.
         let opening = view.masks.archived.opening;
         opening.map(|_| entry_of(self.signal(), now_ms, LIST, &[0]))
     }

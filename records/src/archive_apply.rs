@@ -10,7 +10,8 @@ use crate::archived::{Archived, Item, Opening};
 use crate::block::{Block, Location};
 use crate::masks::Masks;
 
-/// A backup that hasn't listed its items after this time no longer keeps deletions from being forgotten.
+/// Deletions are remembered while a backup prepares its items. If the backup hasn't listed them after this time, the
+/// deletions can be forgotten anyway.
 const MAX_OPEN_MS: i64 = 24 * 60 * 60 * 1_000;
 
 impl Masks {
@@ -62,8 +63,8 @@ impl Masks {
         }
     }
 
-    /// Whether a deletion would wait in vain for the drafts of the latest backup, as of entry `index` and the log time
-    /// `now_ms`.
+    /// Whether deletions should stop waiting for the drafts of the latest backup, as of entry `index` and the log time
+    /// `now_ms`. That is the case if the backup has already listed items, or began too long ago.
     pub(crate) fn has_outdated_opening(&self, index: u64, now_ms: i64) -> bool {
         let (Some(opening), Some(deletion)) = (self.archived.opening, self.deletions.last()) else {
             return false;

@@ -1,4 +1,4 @@
-//! What a replica knows of the archive. Only entries of the log change it, so it is the same on all replicas.
+//! A replica's state of the archive. Only Raft entries change this state, so it is the same on all replicas.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(crate) struct Item {
     pub(crate) block: Arc<Block>,
     /// The log entries that the item stands for. Any records of earlier entries in it are hidden.
     pub(crate) entries: Range<u64>,
-    /// The item has no record that is hidden by a deletion before this index.
+    /// The records of all deletions before this log index are erased from the item.
     pub(crate) purged_before: u64,
 }
 
@@ -99,7 +99,7 @@ impl Archived {
     }
 }
 
-/// Returns a name, for messages, of the records that arrived between these times.
+/// Describes the records that arrived between these times, for use in messages.
 pub(crate) fn name_of_arrivals(first_ms: i64, last_ms: i64) -> String {
     format!(
         "the arrivals from {} to {}",

@@ -11,10 +11,10 @@ use quorate_series::varint::put_u64;
 use crate::error::{Result, StoreError};
 use crate::page::{CHECKSUM_BYTES, Chunking, HEADER_BYTES};
 
-/// The bytes of a chunk before its size and offset: the header, the kind of chunk and the hash of the file.
+/// The number of bytes in a chunk before its size and offset: the header, the kind of chunk and the hash of the file.
 const FIXED_PREFIX_BYTES: u64 = HEADER_BYTES as u64 + 1 + 16;
 
-/// Why a read asks for the archive.
+/// Whether a read can do without the archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
     /// The read fails without the archive.
@@ -41,7 +41,7 @@ impl Access {
         }
     }
 
-    /// Opens items together.
+    /// Opens several items in one batch.
     pub(crate) fn open(&self, files: &[(ItemRef, Chunking)]) -> Result<Vec<ArchivedFile>> {
         if files.is_empty() {
             return Ok(Vec::new());
@@ -73,8 +73,8 @@ impl Access {
     }
 }
 
-/// Returns for each chunk the range of the file that it holds, and the offset at which those bytes begin in the values
-/// of the item.
+/// Returns two things for each chunk: the range of the file that it holds, and the offset of those bytes in the item's
+/// values.
 fn chunks_of(chunking: Chunking) -> Vec<(Range<u64>, u64)> {
     let mut chunks = Vec::new();
     let mut offset = 0;

@@ -23,8 +23,8 @@ pub(crate) const BLOCK: &[u8; 4] = b"QRGN";
 /// The maximum time between the arrivals of any two records of a block.
 pub(crate) const MAX_ARRIVAL_MS: u64 = 24 * 60 * 60 * 1_000;
 const MINUTE_MS: i64 = 60_000;
-/// The index of a block with a size in this range is sent in small chunks. In a larger block, two frames of the usual
-/// size are less than a hundredth of it.
+/// If a block's size is in this range, its index is sent in small chunks. Larger blocks don't need that, because the
+/// two frames of the usual size that a lookup reads are less than a hundredth of the block.
 const SMALL_BLOCK_BYTES: Range<u64> = 64 << 10..16 << 20;
 const MALFORMED_SUMMARY: &str = "its summary is malformed, or its checksum is wrong";
 /// An empty window, for a `Holding` without a known gap.
@@ -48,7 +48,7 @@ pub struct RowGroup {
     pub(crate) checksum: u32,
 }
 
-/// What a block holds of one tenant.
+/// Describes the records of one tenant in a block.
 pub(crate) struct Holding {
     pub(crate) extent: Extent,
     /// The size of the tenant's row groups.
@@ -328,8 +328,8 @@ pub(crate) struct OpenBlock {
 }
 
 impl OpenBlock {
-    /// Returns the row groups, as many as the index has. Of two copies of a record, the one that arrived first is in
-    /// the earlier row group or row.
+    /// Returns the row groups, whose number matches that in the index. If a record has two copies, the copy that
+    /// arrived first is in the earlier row group or row.
     pub(crate) fn row_groups(&self) -> Result<&[RowGroup]> {
         if let Some(row_groups) = self.row_groups.get() {
             return Ok(row_groups);

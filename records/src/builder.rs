@@ -77,7 +77,7 @@ impl<'a> CopySource<'a> {
     }
 }
 
-/// Moves the columns of a row into the item of its shape.
+/// Encodes a row's shape, which is the list of its columns, into `item`. Leaves `columns` empty.
 fn put_shape<'a>(item: &'a mut Vec<u8>, columns: &mut Vec<u32>) -> &'a [u8] {
     item.clear();
     put_u64(item, columns.len() as u64);
@@ -102,8 +102,8 @@ impl GroupTexts {
     }
 }
 
-/// Builds a table row by row. Each row needs its stream, an item of every other property, and its text if the
-/// signal has texts, before it is ended.
+/// Builds a table row by row. Before a row is ended, it must be given its stream, an item for every other property, and
+/// a text if the signal has texts.
 pub struct TableBuilder {
     pub(crate) signal: &'static Signal,
     numbers: Vec<Numbers>,

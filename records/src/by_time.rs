@@ -32,11 +32,11 @@ pub struct Found {
     pub table: Arc<Table>,
     /// The table's matching rows, of which there may be none.
     pub selection: Selection,
-    /// Among tables with records of one entry, those with the earlier records have the lower numbers.
+    /// Orders the tables that have records of the same entry: a table with earlier records has a lower number.
     pub number: usize,
 }
 
-/// An iteration over tables by time. Tables that begin at the same time in the window are ordered by their
+/// Iterates over tables by time. If several tables begin at the same time in the window, they are ordered by their
 /// [numbers](Found::number), in the same direction as the times.
 pub struct ByTime<'a> {
     reader: &'a Reader,
@@ -47,8 +47,8 @@ pub struct ByTime<'a> {
     /// The mask that the keys in `order` are XORed with. It is all ones when going forward, which reverses the order of
     /// the heap.
     flip: u64,
-    /// For each pending item, the first start that the iteration can reach in it within the window, and its index in
-    /// `pending`.
+    /// A heap of the pending items. Each key is the item's first start within the window, in the direction of the
+    /// iteration, followed by the item's index in `pending`.
     order: BinaryHeap<(u64, u64)>,
     pending: Vec<Option<Pending>>,
     archived_at_once: usize,
@@ -110,7 +110,8 @@ impl ByTime<'_> {
         self.pending.push(Some(pending));
     }
 
-    /// Returns a time that no remaining record precedes in the direction of the iteration, or `None` at the end.
+    /// Returns the time at which the iteration continues, or `None` at the end. No remaining record comes before that
+    /// time in the direction of the iteration.
     pub fn next_ns(&self) -> Option<u64> {
         self.order.peek().map(|(first_ns, _)| first_ns ^ self.flip)
     }

@@ -1,4 +1,4 @@
-//! The scan over columns. It gives the values of some fields in the matching rows, and builds no records.
+//! Scans columns. A scan returns the values of some fields in the matching rows, without building records.
 
 use quorate_attribute::{Column, Value, ValueRef, Window, find};
 use quorate_sorting::Order as _;

@@ -1,6 +1,7 @@
-//! Joins neighbouring blocks, and erases the records that watermarks and deletions hide, or that the archive has.
+//! Joins neighbouring blocks, and erases records that are expired, deleted or archived.
 //!
-//! Only durable watermarks and deletions count. Otherwise a restart or a snapshot would show a state that no position of the log has.
+//! Only durable watermarks and deletions count. Otherwise the state after a restart, or in a snapshot, would match no
+//! position of the log.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -55,8 +56,8 @@ impl Store {
 
 /// Whether erasing the expired records of a block is worth copying the others.
 fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
-    // Only one block can have both archived and later records, and its copy of the archived ones should be removed at
-    // once.
+    // Only one block can have both archived and newer records. Its local copies of the archived records should be
+    // removed at once.
     if listed.block.extent.index.min < masks.first_local() {
         return true;
     }
@@ -162,7 +163,8 @@ impl Step<'_> {
         }
     }
 
-    /// Returns the range of blocks to join: of the ranges that begin with the oldest possible block, the longest.
+    /// Returns the range of blocks to join. It begins with the oldest block that is worth joining, and is as long as
+    /// possible.
     fn worth_joining(&self) -> Option<Range<usize>> {
         let blocks = &self.manifest.blocks;
         let max_bytes = self.store.max_block_bytes();

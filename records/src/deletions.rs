@@ -1,11 +1,11 @@
-//! Says how far deleted records are erased.
+//! Tracks which deletions still have records to erase.
 
 use crate::error::Result;
 use crate::store::{State, Store};
 
 impl Store {
-    /// How many deletions may still hide records that are not erased. Flushes and compaction bring it to 0, and a
-    /// backup does so for archived records.
+    /// Returns how many deletions may still hide records that are not erased. Flushes and compaction erase local
+    /// records, and backups erase archived ones.
     pub fn pending_deletions(&self) -> usize {
         let view = self.view();
         let deletions = view.masks.deletions.iter();

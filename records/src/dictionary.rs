@@ -1,4 +1,4 @@
-//! A column as its distinct items, and a code for each row.
+//! Dictionary encoding: a column is stored as its distinct items and a code for each row.
 
 use std::hash::BuildHasher;
 
@@ -51,12 +51,13 @@ impl Interner {
     }
 }
 
-/// How many bytes a code takes. Each byte has a plane of its own, which suits the entropy coder of zstd.
+/// Returns how many bytes a code takes. The first bytes of all codes are stored together as a *plane*, then the second
+/// bytes, and so on. This suits the entropy coder of zstd.
 fn planes(distinct: usize) -> usize {
     (usize::BITS - distinct.leading_zeros()).div_ceil(8).max(1) as usize
 }
 
-/// Where the planes after the first begin in the codes of a column.
+/// Returns the offset in a column's encoded codes at which each plane begins, except the first plane.
 pub(crate) fn plane_starts(codes: &[u8]) -> Vec<usize> {
     let mut reader = Reader::new(codes);
     let planes = reader.varint_usize().map_or(1, planes);
@@ -67,8 +68,8 @@ pub(crate) fn plane_starts(codes: &[u8]) -> Vec<usize> {
 #[derive(Default)]
 pub(crate) struct DictionaryBuilder {
     items: Interner,
-    /// The symbol of each row: 0 for a new item, so that unique items need no space for their codes, and otherwise the
-    /// code plus 1.
+    /// The symbol of each row: 0 for a new item, and otherwise the item's code plus 1. So unique items need no space
+    /// for their codes.
     symbols: Vec<u32>,
     last: Option<u32>,
 }

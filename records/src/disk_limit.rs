@@ -48,7 +48,7 @@ struct Usage {
     bytes: u64,
 }
 
-/// What the files of a store will take once the expired records are erased.
+/// The disk space that the files of a store will take once the expired records are erased.
 struct Sizes<'a> {
     /// The blocks that have any records left, the oldest first.
     blocks: Vec<&'a Block>,
@@ -148,8 +148,8 @@ impl<'a> Sizes<'a> {
         watermarks.into_iter().map(command).collect()
     }
 
-    /// Returns the tenants that exceed an equal share of what the smaller tenants leave of `max_bytes`. The largest
-    /// tenant is always among them.
+    /// Returns the tenants that use at least their fair share of `max_bytes`. Space that smaller tenants don't use is
+    /// shared equally among the others. The largest tenant is always in the result.
     fn large_tenants(&self, max_bytes: u64) -> BTreeSet<String> {
         let mut ascending: Vec<(u64, &str)> = self
             .tenants

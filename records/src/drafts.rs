@@ -1,5 +1,8 @@
-//! Chooses and makes what a backup puts into the archive next: first the items that need a rewrite, and then the oldest
-//! local blocks. A new item has no hidden record, so it needs no deletion or watermark that another replica has forgotten.
+//! Prepares the drafts that a backup puts into the archive next: first the items that need a rewrite, and then the
+//! oldest local blocks.
+//!
+//! A new item has no hidden records, so it doesn't depend on a deletion or watermark that another replica has
+//! forgotten.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -67,8 +70,8 @@ pub(crate) fn due_blocks<'a>(
         .blocks
         .iter()
         .filter(|listed| !masks.hides_block(&listed.block, from));
-    // A block that a wrong clock has stamped in the future is older than the blocks after it, and must not hold them
-    // back.
+    // With a wrong clock, a block can have a timestamp in the future. It is still older than the blocks after it, and
+    // must not hold them back.
     let old =
         live.take_while(|listed| last_ms(listed) < before_ms || last_ms(listed) > manifest.progress.now_ms);
     let mut due = Vec::from_iter(old);
@@ -76,7 +79,7 @@ pub(crate) fn due_blocks<'a>(
     due
 }
 
-/// Whether all of some tenant's records in an item have expired, because its retention is shorter than that of the
+/// Whether an item has a tenant whose records have all expired, because that tenant has a shorter retention than the
 /// others. Returns false once the common watermark has reached the item, which is then soon removed anyway.
 fn has_expired_tenant(masks: &Masks, item: &Item) -> bool {
     let mut tenants = item.block.summary.tenants.iter();
@@ -106,7 +109,7 @@ impl Store {
         }
     }
 
-    /// Whether a backup has something to do with the listed items.
+    /// Whether any listed item has to be rewritten, or checked for deleted records, by a backup.
     pub(crate) fn has_items_due(&self, masks: &Masks) -> bool {
         let items = &masks.archived.items;
         (0..items.len())
@@ -129,7 +132,7 @@ impl Drafter<'_> {
         }
     }
 
-    /// The first draft that concerns entries from `from` on.
+    /// Returns the next draft for the entries from `from` on.
     pub(crate) fn next(&self, from: u64, before_ms: Option<i64>) -> Result<Option<Drafted>> {
         let archived = &self.manifest.masks.archived;
         for number in archived.items.partition_point(|item| item.entries.end <= from)..archived.items.len() {
@@ -198,7 +201,8 @@ impl Drafter<'_> {
         )))
     }
 
-    /// Returns how many consecutive items from `first` on await a deletion but have no record that it hides.
+    /// Counts the consecutive items from `first` on that a deletion may affect, but that turn out to have no deleted
+    /// record.
     fn clean_items(&self, first: usize, max_items: usize) -> Result<usize> {
         let masks = &*self.manifest.masks;
         let mut bytes = 0;

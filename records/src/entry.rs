@@ -43,7 +43,7 @@ const COMPARISONS: [Comparison; 6] = [
     Comparison::Greater,
     Comparison::GreaterOrEqual,
 ];
-/// The tags from here on exist from format level 7 on.
+/// This tag and the following ones require format level 7.
 const NOT: u8 = 11;
 const CONTAINS: u8 = 12;
 const CONTAINS_IGNORING_CASE: u8 = 13;
@@ -59,7 +59,8 @@ pub struct Position {
     pub index: u64,
 }
 
-/// How far the leader has processed the records, such as by turning them into metrics. The store only keeps the furthest one.
+/// Records how far the leader has processed the records, for example by computing metrics from them. The store keeps
+/// only the furthest checkpoint.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Checkpoint {
     /// The index of the last entry that is processed.
@@ -86,7 +87,7 @@ pub struct Extension {
 }
 
 impl Checkpoint {
-    /// Whether this checkpoint is further than `other`. The checkpoint of a leader that was replaced meanwhile is not.
+    /// Whether this checkpoint is further than `other`. This is false for a stale checkpoint from a former leader.
     pub(crate) fn is_after(self, other: Checkpoint) -> bool {
         (self.index, self.pending.is_some()) > (other.index, other.pending.is_some())
             || quorate_fault::mutant!("span_checkpoint_goes_back")

@@ -11,7 +11,7 @@ use crate::page::list;
 use crate::streams::service_of;
 use crate::table::Table;
 
-/// With more services than this, a block doesn't list those of a tenant, because the lists stay in memory.
+/// If a tenant has more services than this in a block, the block doesn't list them, because the lists stay in memory.
 const MAX_SERVICES: usize = 1_000;
 
 /// The least and the greatest of some numbers.

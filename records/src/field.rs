@@ -1,4 +1,4 @@
-//! The fields by which filters, the index and scans see records. Their numbers are a part of the formats.
+//! The fields of records that filters, the index and scans refer to. Their numbers are a part of the formats.
 
 use quorate_attribute::{Text, ValueRef};
 
@@ -102,7 +102,7 @@ impl FieldRef<'_> {
 /// Takes one value of a field.
 pub type VisitField<'a> = dyn FnMut(FieldRef<'_>, ValueRef<'_>) + 'a;
 
-/// Calls `with` with the digits of an id of at most 16 bytes.
+/// Formats an id of at most 16 bytes as hexadecimal digits, and passes them to `with`.
 pub fn with_digits<T>(id: &[u8], with: impl FnOnce(ValueRef<'_>) -> T) -> T {
     let mut digits = [0; 32];
     for (pair, byte) in digits.as_chunks_mut::<2>().0.iter_mut().zip(id) {

@@ -25,7 +25,7 @@ const MANIFEST: &str = "MANIFEST";
 /// The marker of a directory that is being erased. While it exists, all other files are invalid.
 const ERASED: &str = "ERASED";
 const TEMPORARY: &str = ".tmp";
-/// What Linux and macOS report for a sector that can't be read.
+/// The error number that Linux and macOS report for a sector that can't be read.
 const EIO: i32 = 5;
 
 /// What identifies an immutable file.

@@ -18,7 +18,7 @@ use crate::signal::Signal;
 const FINGERPRINTS: &[u8; 4] = b"QRFP";
 /// How long a part is remembered, in the time of the log.
 const REMEMBERED_MS: i64 = 60 * 60 * 1_000;
-/// A flush joins files up to this many fingerprints.
+/// A flush joins files of fingerprints only if the result has at most this many.
 const MAX_JOINED: u64 = 65_536;
 
 /// A fingerprint, and when it arrived.
@@ -29,7 +29,7 @@ pub(crate) type Stamped = ([u8; 16], i64);
 pub(crate) struct Validity {
     /// The numbers of the fingerprints that are remembered.
     pub(crate) numbers: Range<u64>,
-    /// For the hash of each tenant, the first number after the tenant's last deletion.
+    /// Maps the hash of a tenant to the number of the first fingerprint after that tenant's last deletion.
     pub(crate) cleared_before: BTreeMap<u64, u64>,
 }
 

@@ -69,8 +69,8 @@ impl Store {
         Ok(is_committed.then_some(position.index))
     }
 
-    /// Writes parts as one block, or in halves if that block exceeds the size limit. That is rare: records take more on
-    /// disk than unpacked in the head only if their index is large.
+    /// Writes parts as one block. If the block exceeds the size limit, writes each half of the parts separately. That
+    /// is rare, because records take more space on disk than unpacked in the head only if their index is large.
     fn write_within_limit(&self, parts: &[&Part], masks: &Masks, out: &mut Vec<Arc<Block>>) -> Result<()> {
         let block = self.write_block(parts, masks)?;
         let entries: Vec<usize> = entries(parts).map(<[_]>::len).collect();

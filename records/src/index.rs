@@ -1,4 +1,5 @@
-//! The index of a block: sorted pairs of a hash and a row group. It names the row groups that may match, and reading them decides.
+//! The index of a block: sorted pairs of a hash and a row group. It names the row groups that may match. They have to
+//! be read to find out whether they do.
 //!
 //! The first bits of a hash give its bucket, and a table of fixed width says where each bucket is. So a lookup takes two
 //! small reads, and nothing of the index stays in memory.
@@ -21,7 +22,7 @@ use crate::table::Table;
 use crate::text::{self, Texts};
 use crate::values::walk_attribute;
 
-/// A bucket has from this many to twice as many pairs, on average.
+/// On average, a bucket has between this many pairs and twice as many.
 const BUCKET_PAIRS: u64 = 512;
 /// The size of a pointer to a bucket: an offset, a length and a checksum.
 const POINTER_BYTES: usize = 8 + 4 + CHECKSUM_BYTES;
@@ -57,7 +58,8 @@ pub(crate) fn keys_of(table: &Table, texts: Option<Texts<'_>>) -> Result<Vec<u32
     Ok(keys)
 }
 
-/// Returns a condition on the keys from [`keys_of`] that every row group with a record that matches `filter` satisfies.
+/// Translates `filter` into a condition on the keys from [`keys_of`]. Every row group that has a matching record
+/// satisfies the condition.
 pub(crate) fn lookup_of(signal: &Signal, filter: &Filter) -> Lookup {
     let each = |filters: &[Filter]| filters.iter().map(|filter| lookup_of(signal, filter)).collect();
     match filter {

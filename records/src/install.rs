@@ -1,5 +1,5 @@
-//! Receives a snapshot. Files that have arrived in full wait in a directory of their own, also through a restart, so that
-//! an interrupted transfer can be resumed.
+//! Receives a snapshot. Complete files are *staged* in a separate directory, which survives a restart, so that an
+//! interrupted transfer can be resumed.
 
 use std::collections::HashSet;
 use std::fs;
@@ -37,8 +37,8 @@ fn refused(reason: &str) -> StoreError {
     StoreError::Snapshot(reason.to_owned())
 }
 
-/// Turns damage into an error of the snapshot, because damage in what arrives says nothing about the state of the
-/// receiver.
+/// Turns a damage error into a snapshot error, because damage in the incoming data says nothing about the receiver's
+/// state.
 fn of_snapshot(error: StoreError) -> StoreError {
     match error {
         StoreError::Damaged { place, problem } => {
@@ -53,7 +53,7 @@ impl Store {
         self.directory.path.join(STAGED)
     }
 
-    /// The size of the files that interrupted snapshots have left, and their description for
+    /// Returns the total size of the files that interrupted snapshots have left, and a description of those files for
     /// [`Snapshot::resume`](crate::Snapshot::resume).
     pub fn staged(&self) -> (u64, Vec<u8>) {
         let mut bytes = 0;
@@ -68,7 +68,7 @@ impl Store {
         (bytes, description)
     }
 
-    /// Removes what interrupted snapshots have left. An install that has begun fails from now on.
+    /// Removes the files that interrupted snapshots have left. Any install in progress fails from now on.
     pub fn discard_staged(&self) -> Result<(), StoreError> {
         let mut latest = self.staging.lock();
         *latest += 1;
@@ -156,8 +156,8 @@ impl Install {
         Ok(())
     }
 
-    /// Replaces the whole state of the store, atomically and durably, if all has arrived intact. The store is then at
-    /// `position`, whose index is not below that of the snapshot.
+    /// Replaces the whole state of the store, atomically and durably, if the snapshot has arrived complete and intact.
+    /// The store is then at `position`, whose index must not be below that of the snapshot.
     pub fn finish(self, position: Position, membership: Bytes) -> Result<(), StoreError> {
         let store = &self.store;
         let directory = &self.store.directory;

@@ -1,12 +1,14 @@
-//! Tells the consumers of a log when its records have arrived.
+//! Answers when records arrived, for the code that processes them in log order.
 
 use crate::scan::Scanner;
 use crate::store::Store;
 
 impl Scanner {
-    /// Returns an index such that about `max_records` records, and at least one entry with records, lie between
-    /// `after_index` and it. If fewer records have arrived, it returns the applied index. Flushed entries are counted
-    /// in steps of about a row group.
+    /// Returns the end index of a batch of about `max_records` records that begins after `after_index`. If fewer
+    /// records have arrived, returns the applied index.
+    ///
+    /// Otherwise the batch has at least one entry with records. Flushed entries are counted in steps of about a row
+    /// group.
     pub fn arrivals(&self, after_index: u64, max_records: usize) -> u64 {
         let intervals = self.view.intervals();
         let mut records = 0;
@@ -32,9 +34,10 @@ impl Store {
         last.map_or(0, |interval| interval.last_index)
     }
 
-    /// Returns an index up to which all records have waited for `wait_ms`. The wait is measured until the last arrival
-    /// up to `through_index`, or until `now_ms` if no later entry has records. Flushed entries are judged in steps of
-    /// up to a minute.
+    /// Returns an index up to which all records have waited for `wait_ms`.
+    ///
+    /// The wait ends with the last arrival at or before `through_index`. If no entry after `through_index` has records,
+    /// it ends at `now_ms` instead. Flushed entries are considered in steps of up to a minute.
     pub fn waited_through(&self, through_index: u64, now_ms: i64, wait_ms: i64) -> u64 {
         let view = self.view();
         let log_ms = self.now_ms();

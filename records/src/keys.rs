@@ -7,7 +7,7 @@ use crate::field::FieldRef;
 
 pub(crate) const HASH_BITS: u32 = 24;
 
-/// The keys that a row group must have if a test is to pass in it.
+/// A condition on index keys. A test can pass in a row group only if the row group's keys satisfy the condition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Lookup {
     /// The row group has this key.
@@ -30,7 +30,7 @@ fn short(hash: u64) -> u32 {
 pub struct FieldKeys(u64);
 
 impl FieldKeys {
-    /// Returns the maker of the keys of `field`.
+    /// Returns the `FieldKeys` that makes the keys of `field`.
     #[inline]
     pub fn of(field: FieldRef<'_>) -> FieldKeys {
         FieldKeys(xxh3_64_with_seed(field.key.as_bytes(), field.number.into()))
@@ -63,7 +63,7 @@ impl FieldKeys {
         })
     }
 
-    /// Adds the usual keys of a value: that its field exists, and what it equals.
+    /// Adds the two usual keys of a value: one that says that its field exists, and one for the value itself.
     #[inline]
     pub fn put(self, value: ValueRef<'_>, keys: &mut Vec<u32>) {
         keys.push(self.exists());
@@ -98,7 +98,7 @@ impl Lookup {
         }
     }
 
-    /// Whether it looks for an id, which few blocks have.
+    /// Whether the lookup searches for an id. Few blocks contain any given id.
     pub(crate) fn has_id(&self) -> bool {
         match self {
             Lookup::Key(_) => false,

@@ -60,7 +60,7 @@ impl<T> Listing<T> {
         }
     }
 
-    /// The size of the keys of its results.
+    /// Returns the total size of the keys of the results.
     pub fn key_bytes(&self) -> usize {
         self.key_bytes
     }
@@ -105,8 +105,8 @@ fn service() -> Field {
 }
 
 impl Reader {
-    /// The field numbers and keys of the attributes of matching records, and whether the limit or `stop` ended the list early.
-    /// A key for which [`Reader::values`] has nothing is left out.
+    /// Returns the field numbers and keys of the attributes of matching records, and whether the limit or `stop` ended
+    /// the list early. A key is left out if [`Reader::values`] would return nothing for it.
     pub fn keys(
         &self,
         filter: &Filter,
@@ -154,8 +154,8 @@ impl Reader {
         })
     }
 
-    /// The values of any of `fields` in matching records, and whether the limit or `stop` ended the list early. An array
-    /// gives its elements. Values that no filter can compare are left out.
+    /// Returns the values of any of `fields` in matching records, and whether the limit or `stop` ended the list early.
+    /// An array contributes its elements. Values that no filter can compare are left out.
     pub fn values(
         &self,
         fields: &[Field],
@@ -200,8 +200,8 @@ impl Reader {
         found.is_partial
     }
 
-    /// Lists the services from the summaries. Records are read only for a service that a window or a mask leaves in
-    /// doubt.
+    /// Lists the services from the summaries. Records are read only if the window or a mask may exclude all records of
+    /// a service.
     fn services(&self, window: Window, limit: usize) -> Result<(Vec<Value>, bool)> {
         let scanner = &self.scanner;
         let tenant = &*self.tenant;

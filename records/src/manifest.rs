@@ -20,7 +20,7 @@ use crate::signal::Signal;
 
 const MANIFEST: &[u8; 4] = b"QRMF";
 
-/// How far the log is applied, and the small values that it has set.
+/// How far the log is applied, and the small pieces of state that its entries have set.
 #[derive(Clone, Default)]
 pub(crate) struct Progress {
     pub(crate) position: Option<Position>,
@@ -41,7 +41,7 @@ impl Progress {
 #[derive(Clone)]
 pub(crate) struct Listed {
     pub(crate) block: Arc<Block>,
-    /// The block has no record that is hidden by a deletion before this index.
+    /// The records of all deletions before this log index are erased from the block.
     pub(crate) purged_before: u64,
 }
 
@@ -86,8 +86,8 @@ impl Manifest {
             || self.blocks.iter().any(|listed| listed.awaits(deletion))
     }
 
-    /// Returns `all` without the deletions and watermarks that hide nothing in the blocks or the archive, and can't
-    /// hide records of later entries. The deletions from entry `kept_from` on are always kept.
+    /// Returns the deletions and watermarks of `all` that are still needed: those that may hide records in the blocks,
+    /// in the archive or in later entries. The deletions from entry `kept_from` on are always kept.
     pub(crate) fn still_needed(&self, all: &Masks, kept_from: u64) -> Arc<Masks> {
         let mut masks = all.clone();
         let next_index = self.progress.next_index();

@@ -99,7 +99,7 @@ impl Masks {
         deletions.any(|deletion| deletion.may_hide_in(&item.block, item.purged_before))
     }
 
-    /// TRC-9. Whether a deletion may hide records of an item, or of one that a backup is preparing.
+    /// Whether a deletion may hide records of a listed item, or of an item that a backup is preparing (TRC-9).
     pub(crate) fn archive_awaits(&self, deletion: &Deletion) -> bool {
         let Archived { opening, items, .. } = &*self.archived;
         let is_listed = |item: &Item| deletion.may_hide_in(&item.block, item.purged_before);
@@ -118,8 +118,8 @@ impl Masks {
             && !mutant!("watermark_forgets_archived_records")
     }
 
-    /// Returns the mask of what may hide some of the records in `extent`. Records of entries before `first_index` are
-    /// hidden too.
+    /// Returns a mask with the watermark and the deletions that may hide records in `extent`. The mask also hides the
+    /// records of entries before `first_index`.
     pub(crate) fn of(&self, tenant: &str, extent: &Extent, purged_before: u64, first_index: u64) -> Mask<'_> {
         let deletions = self.deletions.iter().map(|deletion| &**deletion);
         Mask {
@@ -132,7 +132,7 @@ impl Masks {
     }
 }
 
-/// What may hide some records of a part or row group.
+/// The watermark and the deletions that may hide records of a part or row group.
 pub struct Mask<'a> {
     first_index: Option<u64>,
     pub(crate) deletions: Vec<&'a Deletion>,

@@ -85,7 +85,7 @@ pub fn latest_time_of_part(signal: &'static Signal, bytes: &[u8]) -> Option<u64>
     Some(Extent::of(&table).ok()?.start_ns.max)
 }
 
-/// Returns a 32-bit hash of a run key, by which the head knows whether a part may have the run.
+/// Returns a 32-bit hash of a run key. The head uses it to check whether a part may have the run.
 pub(crate) fn short_key(run_key: u128) -> u32 {
     xxh3_64(&run_key.to_le_bytes()) as u32
 }
@@ -105,7 +105,7 @@ pub struct Part {
     keys: OnceLock<KeyFilter>,
     /// The approximate memory that a flush needs for the part, besides [`Part::memory_bytes`].
     pub(crate) decoded_bytes: u64,
-    /// What [`Part::memory_bytes`] would be if it were unpacked.
+    /// The value that [`Part::memory_bytes`] would have if the part were unpacked.
     pub(crate) plain_bytes: u64,
     signal: &'static Signal,
     /// The compressed table. It is unpacked only while it is read or flushed.

@@ -1,6 +1,7 @@
-//! Reads of archived blocks. A request to the object store is slow, so each step is done for many blocks at once. The
-//! steps read their directories of frames, the pointers of the index, its buckets, the directories of row groups, and
-//! the row groups.
+//! Reads archived blocks. A request to the object store is slow, so each step is done for many blocks at once.
+//!
+//! The steps read, in order: the directories of frames, the pointers of the index, the buckets of the index, the
+//! directories of row groups, and the row groups.
 
 use std::ops::Range;
 
@@ -17,8 +18,8 @@ use crate::scan::{Scanner, Source};
 
 /// At most this many blocks are open for one step.
 pub(crate) const MAX_BLOCKS_AT_ONCE: usize = 256;
-/// The first and the largest size of a read-ahead of row groups. The size doubles each time, so a read that ends early
-/// has requested little.
+/// The initial and the maximum size of a read-ahead of row groups. The size starts small and doubles each time, so a
+/// read that ends early wastes little.
 const AHEAD_BYTES: (usize, usize) = (1 << 20, 32 << 20);
 
 /// What is known of the keys of a block.
@@ -60,8 +61,8 @@ fn evaluate(lookup: &Lookup, known: &Known, wanted: &mut Vec<u32>) -> Outcome {
                 let before = wanted.len();
                 match evaluate(lookup, known, wanted) {
                     Outcome::Every => {}
-                    // Ask for few keys at a time, since the first often rules a block out and each costs a frame. The
-                    // more keys have passed, the more are requested at once.
+                    // Ask for few keys at a time, because each costs a frame and the first often rules out the block.
+                    // The more keys the block turns out to have, the more are requested at once.
                     Outcome::Undecided if undecided >= (2 * passed).max(1) => wanted.truncate(before),
                     Outcome::Undecided => undecided += 1,
                     Outcome::Only(row_groups) => {
@@ -157,7 +158,7 @@ impl Scanner {
                     Outcome::Every => Some(Vec::from_iter(0..blocks[place].block.summary.index.row_groups)),
                     Outcome::Only(row_groups) => Some(row_groups),
                 };
-                // In this order, neighbours share their frames.
+                // After sorting, neighbouring keys are often in the same frame.
                 keys.sort_unstable();
                 keys.dedup();
                 wanted.extend(keys.into_iter().map(|key| (place, key)));

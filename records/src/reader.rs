@@ -17,8 +17,8 @@ use crate::scan::{Scanner, Source};
 
 /// Reading the run keys of a row group costs about as much as this many lookups in an index.
 const LOOKUPS_PER_ROW_GROUP: usize = 8;
-/// The budget, in lookups, for searching blocks outside of the requested times, nearest first. So a few runs are found
-/// in full however long they last, and no read slows down as history grows.
+/// The budget, in lookups, for searching blocks outside of the requested times, nearest first. With it, a read of a few
+/// runs finds all their records, however long the runs last, but reads don't slow down as the store grows.
 const MAX_FAR_LOOKUPS: usize = 4_096;
 /// Opening a block costs about as much as this many lookups.
 const LOOKUPS_PER_BLOCK: usize = 8;
@@ -92,12 +92,13 @@ impl Reader {
         self.stop.clone()
     }
 
-    /// Says how much memory the caller has built from the records so far. It is reserved together with the reader's own.
+    /// Reports how much memory the caller has allocated for the records so far. It is reserved together with the
+    /// reader's own memory.
     pub fn note_held(&self, bytes: usize) {
         self.callers_bytes.store(bytes, Relaxed);
     }
 
-    /// Whether a read that holds `bytes`, besides its row groups, has to end.
+    /// Whether the read has to end, given that it holds `bytes` of memory in addition to its cached tables.
     pub fn must_stop(&self, bytes: usize) -> bool {
         let bytes = bytes + self.callers_bytes.load(Relaxed);
         (self.stop)() || !(self.reserve)((bytes + self.scanner.cached_bytes()) as u64)

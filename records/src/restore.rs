@@ -1,4 +1,4 @@
-//! What restoring one tenant needs of a store.
+//! The functions of a store that are needed to restore one tenant.
 
 use std::sync::Arc;
 
@@ -55,8 +55,8 @@ impl Store {
         Ok(omitted)
     }
 
-    /// Returns false if the archive has no record of a tenant in the time range of the records in a
-    /// [message](decode_message). Makes no request to the archive.
+    /// Returns false if the archive has no record of `tenant` in the time range that a [message](decode_message)
+    /// covers. Makes no request to the archive.
     pub fn archive_may_have(&self, tenant: &str, message: &[u8]) -> Result<bool> {
         let starts = Extent::of(&decode_message(self.signal(), message)?)?.start_ns;
         let start_ns = starts.min;

@@ -6,15 +6,17 @@ use crate::store::Store;
 
 impl Store {
     /// Returns an index up to which all records arrived before the log time `before_ms`. It may leave out the records
-    /// of the last minute before that time, or of the last hour if they are archived. Returns `None` if a watermark
-    /// there would hide no further records, of `tenant` if one is given.
+    /// of the last minute before that time, or of the last hour if they are archived.
+    ///
+    /// Returns `None` if a watermark at that index would hide no further records. If `tenant` is given, only that
+    /// tenant's records are considered for this check.
     pub fn watermark_for_age(&self, tenant: Option<&str>, before_ms: i64) -> Option<u64> {
         let now_ms = self.now_ms();
         let view = self.view();
         let index = view
             .intervals()
-            // An interval that a wrong clock has stamped in the future is older than those after it, and must not hold
-            // them back.
+            // With a wrong clock, an interval can have a timestamp in the future. It is still older than the intervals
+            // after it, and must not hold them back.
             .take_while(|interval| interval.last_ms < before_ms || interval.last_ms > now_ms)
             .filter(|interval| interval.last_ms < before_ms)
             .last()?

@@ -15,8 +15,9 @@ use crate::store::Store;
 use crate::table::Table;
 use crate::writer::{BlockWriter, sorted_rows};
 
-/// A row group that loses records gets fresh index keys, until there are this many pairs, which take 32 MiB. Later row
-/// groups keep the keys of the erased records, which are hashes of 24 bits.
+/// The maximum number of index pairs that a rewrite computes afresh, which take 32 MiB. A row group that loses records
+/// gets fresh keys until this limit is reached. Later row groups keep the keys of their erased records, which are
+/// hashes of 24 bits.
 const MAX_NEW_PAIRS: usize = 4 << 20;
 
 /// A block that is being rewritten.
@@ -157,7 +158,8 @@ impl Rewriter<'_> {
         writer.finish(intervals, inherited, self.stop)
     }
 
-    /// Merges the row groups in `group` into at most one. Returns its number if it has to inherit their index keys.
+    /// Merges the row groups in `group` into at most one. Returns the number of the new row group if it has to inherit
+    /// their index keys.
     fn write_row_group(
         &self,
         writer: &mut BlockWriter,

@@ -19,8 +19,8 @@ use crate::values;
 
 /// Memory for this many attributes of each row is reserved at once.
 const USUAL_ATTRIBUTES: usize = 12;
-/// The approximate memory of a column, and below of a row, a value and an item, while a table is decoded and copied. A
-/// value is counted once per row, and an item once per distinct value.
+/// These four constants are the approximate memory of a column, a row, a value and an item while a table is decoded and
+/// copied. A value is counted once per row, and an item once per distinct value.
 const COLUMN_BYTES: usize = 384;
 const ROW_BYTES: usize = 112;
 const VALUE_BYTES: usize = 12;
@@ -183,7 +183,7 @@ impl<'a> Rows<'a> {
         })
     }
 
-    /// A hash of all that a row holds, which is the same in every table.
+    /// Returns a hash of a row's whole content. The hash doesn't depend on which table holds the row.
     pub(crate) fn hash(&self, row: usize, tenant: &str, scratch: &mut Vec<u8>) -> Result<u128> {
         let numbers = self.numbers(row);
         let arrival = self.arrivals[row];

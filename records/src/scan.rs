@@ -31,7 +31,7 @@ const CACHED_BLOCKS: usize = 24;
 /// A read keeps this many parts and row groups, with the columns that it has decoded.
 const CACHED_TABLES: usize = 8;
 
-/// Codes and numbers are wider once they are decoded.
+/// The approximate factor by which a table grows in memory, because codes and numbers are wider once they are decoded.
 const DECODED_PER_PLAIN_BYTE: usize = 3;
 
 /// The state of a replica at one position of the log. A view pins its files.
@@ -49,7 +49,7 @@ pub(crate) struct View {
 #[derive(Clone, Copy)]
 pub(crate) struct Viewed<'a> {
     pub(crate) block: &'a Arc<Block>,
-    /// The block has no record that is hidden by a deletion before this index.
+    /// The records of all deletions before this log index are erased from the block.
     pub(crate) purged_before: u64,
     /// The block's records of entries before this index are hidden.
     pub(crate) first_index: u64,
@@ -107,7 +107,7 @@ impl View {
         (0..self.items().len() + self.manifest.blocks.len()).map(|number| self.block(number))
     }
 
-    /// The parts that are not read from the archive.
+    /// Returns the parts in the head, except those whose records are already archived.
     fn parts(&self) -> impl Iterator<Item = &Arc<Part>> {
         let first_local = self.masks.first_local();
         self.head
@@ -315,7 +315,7 @@ impl Scanner {
         parts.try_for_each(|part| visit(Source::Part(part.clone())))
     }
 
-    /// The sum of the hashes of the visible records of some entries, and their number.
+    /// Returns the sum of the hashes of the visible records in `entries`, and the number of those records.
     pub(crate) fn sum_of(&self, entries: Range<u64>, stop: &dyn Fn() -> bool) -> Result<(u128, u64)> {
         let mut sum = 0u128;
         let mut records = 0;
@@ -428,7 +428,7 @@ impl Scanner {
             .sum()
     }
 
-    /// What hides rows of a source.
+    /// Returns the mask that hides rows of a source.
     pub fn mask(&self, source: &Source) -> Mask<'_> {
         let masks = &self.view.masks;
         let tenant = source.tenant();

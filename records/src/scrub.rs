@@ -1,4 +1,5 @@
-//! Compares the files of a replica with the hashes in their names: in small steps while it is open, or at once while it isn't.
+//! Checks the files of a replica against the hashes in their names. An open store is checked in small steps, and a
+//! closed one all at once.
 
 use std::path::{Path, PathBuf};
 
@@ -97,7 +98,8 @@ pub struct Verified {
 
 /// Reads all files of a store that isn't open, and changes nothing. A store whose erasure has begun has no files.
 ///
-/// `purged` is where the purged part of its log ends. Only that distinguishes a store that is lost as a whole from a new one.
+/// `purged` is the position up to which the store's Raft log is purged. Without it, a store that is completely lost
+/// would look like a new one.
 pub fn verify_directory(signal: &Signal, dir: &Path, purged: Option<Position>) -> Verified {
     let mut verified = Verified::default();
     if files::is_erased(dir) {

@@ -56,7 +56,7 @@ pub fn keep_matching(table: &Table, filter: &Filter, selection: &mut [bool]) -> 
     }
 }
 
-/// Deselects the rows for whose value in `column` `holds` is false.
+/// Deselects each row for which `holds` returns false, given the row's value in `column`.
 pub fn keep<T>(selection: &mut [bool], column: &[T], mut holds: impl FnMut(&T) -> bool) {
     for (is_selected, value) in selection.iter_mut().zip(column) {
         *is_selected = *is_selected && holds(value);
@@ -109,7 +109,7 @@ fn keep_passing(table: &Table, field: &Field, test: &Test, selection: &mut [bool
     Ok(())
 }
 
-/// For each item of a property, whether a value of one of the wanted fields passes.
+/// Returns for each item of a property whether one of the wanted fields has a value that passes the test.
 fn passing_items(
     table: &Table,
     property: usize,
@@ -136,7 +136,7 @@ fn any_attribute_passes(table: &Table, test: &Test) -> Result<Selection> {
     Ok(rows)
 }
 
-/// Adds the rows in which a value of an attribute passes to the selection.
+/// Selects the rows in which the attribute has a value that passes `test`.
 fn select_passing(table: &Table, attribute: usize, test: &Test, selection: &mut [bool]) -> Result<()> {
     let column = table.attribute(attribute)?;
     let passing = column.items().map(|item| {
@@ -153,7 +153,8 @@ fn select_passing(table: &Table, attribute: usize, test: &Test, selection: &mut 
     Ok(())
 }
 
-/// Returns a predicate for whether a value in an id column is an id. In a column of references, 0 is not.
+/// Returns a predicate that says whether a value in an id column is a real id. In a column of references, 0 means that
+/// there is no id.
 pub(crate) fn is_id(table: &Table, number: usize) -> impl Fn(u64) -> bool + use<> {
     let is_optional = table.signal.ids[number] == IdColumn::Reference;
     move |id| id != 0 || !is_optional

@@ -26,8 +26,8 @@ pub struct Signal {
     pub ids: &'static [IdColumn],
     /// Whether each record has a text, in which the index finds any substring.
     pub has_text: bool,
-    /// Whether reads show equal records once. Only then may a deletion forget the parts of its tenant, so that they can be
-    /// sent again.
+    /// Whether reads show equal records only once. If so, a deletion clears its tenant's fingerprints, so that the same
+    /// parts can be sent again. Otherwise that could produce visible duplicates.
     pub hides_copies: bool,
     /// The order of the runs in a block. The records within a run are ordered by their start, and then by their
     /// arrival.
@@ -64,8 +64,8 @@ pub trait Items: Sync {
     /// the item's part.
     fn walk(&self, property: usize, item: &[u8], visit: &mut VisitField<'_>) -> Option<()>;
 
-    /// The first whole value of the attribute with this key in an item. Only properties with attributes need it. The outer
-    /// `None` says that the item is malformed.
+    /// Returns the first whole value of the attribute with this key in an item. Only properties with attributes need to
+    /// implement this. The outer `None` means that the item is malformed.
     #[allow(clippy::option_option)]
     fn attribute(&self, _property: usize, _item: &[u8], _key: &str) -> Option<Option<Value>> {
         Some(None)

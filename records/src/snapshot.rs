@@ -16,7 +16,8 @@ use crate::signal::Signal;
 use crate::store::Store;
 
 pub(crate) const CHUNK: &[u8; 4] = b"QRSN";
-/// The kind of chunk that lists the hashes of the staged files that the snapshot leaves out.
+/// The kind of chunk that lists the hashes of the files that the receiver has already staged. The snapshot leaves those
+/// files out.
 pub(crate) const KEEP: u8 = 1;
 /// A piece of a file.
 pub(crate) const FILE: u8 = 2;
@@ -56,7 +57,7 @@ pub struct Snapshot {
     disk_bytes: u64,
     skipped_bytes: u64,
     kept: Vec<u8>,
-    /// The files that are not sent in full.
+    /// The files that have not been completely sent yet.
     files: VecDeque<Arc<Pinned>>,
     /// Where the small chunks of each block begin.
     small_from: HashMap<FileId, u64>,

@@ -1,4 +1,4 @@
-//! The state machine: what it holds in memory, how entries change that, and how a new manifest takes effect.
+//! The state machine: its state in memory, how entries change that state, and how a new manifest takes effect.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -25,9 +25,10 @@ use crate::reader::Reader;
 use crate::scan::{Scanner, View};
 use crate::signal::Signal;
 
-/// Once [`Store::pending_deletions`] has reached this number, a leader proposes only the first few deletions of a
-/// tenant, because every read evaluates them all. The state machine can't refuse a deletion, since replicas compact at
-/// different times.
+/// Limits the pending deletions, because every read evaluates them all. Once [`Store::pending_deletions`] has reached
+/// this number, the leader refuses deletions of tenants that already have several pending.
+///
+/// The state machine can't enforce the limit, since replicas compact at different times.
 pub const MAX_PENDING_DELETIONS: usize = 100;
 
 /// The maximum memory in which a flush decodes and sorts parts, not counting the last part that it takes.
@@ -46,10 +47,11 @@ pub struct Options {
     pub min_compacted_blocks: usize,
     /// The number of parts that are remembered in order to detect duplicates. It must be the same on all replicas.
     pub max_fingerprints: usize,
-    /// Whether a deletion is remembered, also through restarts, until [`Store::release_deletions`] says that the log has none
-    /// of its records.
+    /// Whether a deletion is remembered, even across restarts, until [`Store::release_deletions`] reports that the Raft
+    /// log no longer contains any of the deleted records.
     pub keeps_deletions: bool,
-    /// Smaller blocks are joined with their small neighbours in the archive, because a lookup makes requests for each block.
+    /// In the archive, blocks below this size are joined with small neighbours, because a lookup makes requests for
+    /// each block.
     pub min_archived_bytes: u64,
     /// Where archived blocks are read.
     pub archive: Arc<dyn Archive>,
@@ -207,7 +209,8 @@ impl Store {
         self.max_block_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Lets flushes decode and sort fewer parts at once than fit into [`MAX_SORT_BYTES`]. Runs are then split more often.
+    /// Lowers the memory in which a flush decodes and sorts parts, which is at most [`MAX_SORT_BYTES`]. With less
+    /// memory, runs are split more often.
     pub fn set_sort_bytes(&self, bytes: u64) {
         self.sort_bytes
             .store(bytes.min(MAX_SORT_BYTES), Ordering::Relaxed);
@@ -226,8 +229,8 @@ impl Store {
         self.max_block_bytes.load(Ordering::Relaxed)
     }
 
-    /// Applies an entry, and returns the outcome of each part. Other commands have none. An entry that can't be decoded
-    /// changes only the position, and has the one outcome [`PartOutcome::Malformed`].
+    /// Applies an entry, and returns the outcome of each part of a write. Other commands have no outcomes. An entry
+    /// that can't be decoded changes only the position, and has the single outcome [`PartOutcome::Malformed`].
     pub fn apply(&self, position: Position, entry: &[u8]) -> Result<Vec<PartOutcome>, StoreError> {
         let Some((stamp_ms, command)) = decode_entry(self.signal(), entry) else {
             self.apply_blank(position);
@@ -318,7 +321,8 @@ impl Store {
         self.state.lock().progress.checkpoint
     }
 
-    /// The time of the log: the latest that an applied entry had since it was last set back, or 0.
+    /// Returns the time of the log, which is the latest time of any entry applied since the time was last set back,
+    /// or 0.
     pub fn now_ms(&self) -> i64 {
         self.state.lock().progress.now_ms
     }
@@ -421,7 +425,7 @@ impl Store {
     /// the store's number of installs is no longer `installs`.
     pub(crate) fn commit(&self, installs: u64, change: impl FnOnce(&mut Manifest)) -> Result<bool> {
         let _committing = self.committing.lock();
-        // The old manifest outlives the lock of the state, because dropping it may unlink files.
+        // Keep the old manifest until the state's lock is released, because dropping the manifest may unlink files.
         let (old, kept_from) = {
             let state = self.state.lock();
             if state.installs != installs {

@@ -1,4 +1,4 @@
-//! The bytes of a stream, which is the first property of every record.
+//! Encodes and decodes a stream (resource and scope), which is the first property of every record.
 
 use quorate_attribute::{Attribute, Stream, ValueRef};
 use quorate_series::varint::{Reader, put_bytes, put_u64};
@@ -24,7 +24,7 @@ pub(crate) fn service_of(stream: &[u8]) -> Option<&str> {
     Reader::new(stream).text()
 }
 
-/// The stream in an item of the first property. `None` if it is malformed.
+/// Decodes a stream that `put_stream` wrote. Returns `None` if it is malformed.
 pub fn stream(bytes: &[u8]) -> Option<Stream> {
     whole(bytes, |reader| {
         reader.text()?;

@@ -70,7 +70,7 @@ impl Table {
         arrival: Option<Arrival>,
     ) -> Result<Table> {
         let table = Table::new(signal, Some(list), Origin::Memory(arrival))?;
-        // This bounds the memory that a wrong number of rows can take.
+        // This check limits how much memory a corrupt row count can allocate.
         let code_bytes = table.piece(signal.shape_column(), 0)?.len();
         table.intact((code_bytes >= table.rows).then_some(()))?;
         Ok(table)
@@ -211,7 +211,7 @@ impl Table {
         self.dictionary(self.signal.fixed_columns() + attribute)
     }
 
-    /// The rows that the codes of an attribute belong to.
+    /// Returns the rows that have an attribute, in the order of the codes in that attribute's column.
     pub fn rows_with(&self, attribute: usize) -> Result<Vec<usize>> {
         let has: Vec<bool> = self
             .shapes()?

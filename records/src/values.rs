@@ -1,4 +1,4 @@
-//! The bytes of values and attributes, as dictionaries hold them.
+//! Encodes values and attributes as the items of dictionaries.
 
 use quorate_attribute::{Attribute, Value, ValueRef};
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
@@ -15,7 +15,8 @@ pub(crate) const FLOAT: u8 = 5;
 pub(crate) const BYTES: u8 = 6;
 pub(crate) const ARRAY: u8 = 7;
 pub(crate) const MAP: u8 = 8;
-/// The tag of a text that takes the rest of a dictionary item. It needs no length, because the dictionary knows it.
+/// The tag of a text that takes up the rest of a dictionary item. No length is stored, because the dictionary knows
+/// where the item ends.
 pub(crate) const LAST_TEXT: u8 = 9;
 /// The maximum nesting depth of values, which is twice what decoders accept. Deeper values are stored as empty.
 pub(crate) const MAX_DEPTH: usize = 64;

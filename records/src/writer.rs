@@ -44,7 +44,7 @@ pub(crate) fn sorted_rows(order: Order, tables: &[(Table, Selection)]) -> Result
         .collect())
 }
 
-/// Packs a piece of a row group with texts.
+/// Compresses a piece of a column, with settings that suit a row group that has texts.
 fn pack_beside_texts(
     packer: &mut Packer,
     signal: &Signal,
@@ -69,7 +69,7 @@ pub(crate) struct BlockWriter {
     packer: Packer,
     row_groups: Vec<RowGroup>,
     tenants: BTreeMap<Text, Holding>,
-    /// The keys of the row groups that inherit none.
+    /// The index keys of the row groups that don't inherit their keys from another block.
     pub(crate) pairs: Vec<Pair>,
 }
 

@@ -8,7 +8,7 @@ use quorate_ring::{NodeSpec, RingError, place};
 const NODES: u64 = 100;
 const SHARDS: u32 = 1_024;
 
-/// A cluster whose shards of 1 to 20 GB are on its first `initial_nodes` nodes.
+/// Returns a cluster with shards of 1 to 20 GB, all of which are on the first `initial_nodes` nodes.
 fn cluster(initial_nodes: usize) -> Result<Cluster, RingError> {
     let node = |id| Node {
         id,

@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 pub(crate) struct Rules {
     /// Number of shards.
     pub(crate) shards: usize,
-    /// Nodes that every shard is to get.
+    /// The number of nodes that each shard needs.
     pub(crate) per_shard: usize,
     /// Zone of each node.
     pub(crate) zone_of: Vec<usize>,
@@ -84,7 +84,7 @@ impl Assignment {
         }
     }
 
-    /// Whether the shard has as many nodes as it is to get.
+    /// Whether the shard has all the nodes that it needs.
     pub(crate) fn is_complete(&self, shard: usize) -> bool {
         self.taken[shard] == self.rules.per_shard
     }
@@ -132,7 +132,8 @@ impl Assignment {
         false
     }
 
-    /// Where one unit of flow can go from here: forward over edges with room, backward over used ones.
+    /// Adds the vertices that one unit of flow can reach from `vertex` to `out`. Flow goes forward over edges with
+    /// spare capacity, and backward over used edges.
     fn push_neighbours(&self, vertex: Vertex, out: &mut Vec<Vertex>) {
         match vertex {
             Vertex::Shard(shard) => {

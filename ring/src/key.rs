@@ -46,8 +46,8 @@ pub fn shard_key(
     hasher.digest()
 }
 
-/// Shard key of every series of `metric` scraped from one target: what a query that pins name, job and
-/// instance asks. `None` if job and instance are both empty, as such series are keyed by all their labels.
+/// Returns the shard key of all series of `metric` from one target. A query that pins name, job and instance uses this
+/// key. Returns `None` if job and instance are both empty, because such series are keyed by all their labels.
 pub fn target_key(tenant: &str, job: &str, instance: &str, metric: &str, spread: u32) -> Option<u64> {
     if job.is_empty() && instance.is_empty() {
         return None;

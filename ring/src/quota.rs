@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn keeps_what_is_owned_if_rounding_allows() {
-        // 65536 / 3 = 21845.33: one shard gets one more, the one that has it already.
+        // 65536 / 3 = 21845.33, so one shard gets an extra slot. It is the shard that already has one.
         assert_eq!(
             quotas(&claims(&[(1, 21_845), (1, 21_845), (1, 21_846)])),
             Ok(vec![21_845, 21_845, 21_846])

@@ -1,7 +1,7 @@
 //! Splitting every shard into the same number of *children*, for a restore into more shards.
 //!
-//! Of `n` shards, shard `p` is the parent of `p`, `p + n`, `p + 2n` and so on. So the numbers alone say where a shard comes
-//! from, also after several splits.
+//! Of `n` shards, shard `p` is the parent of `p`, `p + n`, `p + 2n` and so on. So a shard's parent follows from its
+//! number alone, even after several splits.
 
 use crate::table::{Members, empty_table};
 use crate::{MAX_SHARDS, Ring, RingError, ShardWeight};

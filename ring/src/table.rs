@@ -62,8 +62,8 @@ impl Ring {
         Ok(Ring::balanced(epoch, spread, members, slots))
     }
 
-    /// The ring that follows this one when shards are added, removed or given other weights, and the slots
-    /// that change their owner, ascending. The spread stays.
+    /// Computes the next ring after shards are added, removed or given other weights. Also returns the slots that
+    /// change their owner, in ascending order. The spread stays the same.
     ///
     /// Every shard ends within one slot of its ideal share, and no other table within that bound moves fewer
     /// slots. Slots that must move prefer their new owners in consistent-hash order.
@@ -118,7 +118,8 @@ impl Ring {
         self.epoch
     }
 
-    /// Over how many keys the metrics of one scrape target are spread; see [`shard_key`](crate::shard_key).
+    /// Returns the number of keys over which the metrics of one scrape target are spread. See
+    /// [`shard_key`](crate::shard_key).
     pub fn spread(&self) -> u32 {
         self.spread
     }
@@ -185,8 +186,8 @@ impl Ring {
         )
     }
 
-    /// All slots of shards that are gone, and the surplus of shards that own more than their quota.
-    /// Ascending, so that the table doesn't depend on the order in which they were found.
+    /// Returns the slots that need a new owner: all slots of removed shards, and the surplus of shards above their
+    /// quota. They are sorted, so that the table doesn't depend on the order in which they were found.
     fn slots_to_give_up(&self, epoch: u64, claims: &[Claim], quotas: &[usize]) -> Vec<u16> {
         let keep: BTreeMap<u32, usize> = claims
             .iter()

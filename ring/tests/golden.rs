@@ -1,8 +1,8 @@
 //! Bytes that must never change: nodes of all versions have to agree on keys, tables and their encoding.
 //!
-//! The ring files and the shard keys were made by an independent program from the specification alone
-//! (module docs and `docs/reference/formats.md`). A failing test here means that a running cluster would be torn apart:
-//! a new format gets a new version and a new file, these stay.
+//! The ring files and the shard keys were made by an independent program from the specification alone (module docs and
+//! `docs/reference/formats.md`). If a test here fails, the nodes of a running cluster would disagree. Don't change
+//! these files: a new format gets a new version and a new file.
 
 use quorate_ring::{NodeSpec, Placement, Ring, ShardWeight, place, shard_key, slot_of};
 

@@ -84,7 +84,8 @@ fn check(
         *led.get_mut(&replicas_of[0]).expect("a listed node") += 1;
     }
 
-    // Load is bounded by weight: nowhere could a replica go to a node that would be less loaded with it.
+    // Load follows weight: no replica can move to a node whose load per weight would then still be lower than that of
+    // the replica's current node.
     for from in nodes.iter().filter(|n| load[&n.id] > 0) {
         for to in nodes.iter().filter(|n| load[&n.id] < shards.len()) {
             let zone_full = zone_load.get(&*to.zone).copied().unwrap_or(0)
@@ -111,8 +112,8 @@ fn check(
     Ok(())
 }
 
-/// Returns how many more replicas the nodes hold in `after` than in `before`. No change between these loads can move
-/// fewer.
+/// Returns how many more replicas the nodes hold in `after` than in `before`. This is a lower bound on the number of
+/// replicas that have to move.
 fn gained(before: &Placement, after: &Placement, nodes: &[NodeSpec]) -> usize {
     let more = |n: &NodeSpec| {
         after
@@ -267,7 +268,7 @@ proptest! {
         let (new, changes) = old.rebalance(shards, &nodes, replicas).unwrap();
         check(&new, shards, &nodes, replicas)?;
 
-        // The changes lead from the one to the other.
+        // Applying the changes to the old placement gives the new one.
         let mut sets: BTreeMap<u32, BTreeSet<u64>> =
             old.assignments.iter().map(|(s, n)| (*s, n.iter().copied().collect())).collect();
         for change in &changes {

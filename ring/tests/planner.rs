@@ -383,8 +383,8 @@ fn leaders_follow_the_load() {
     );
 }
 
-/// In this cluster, a move gains something only together with a later one. If a plan began with it, the next plan would
-/// undo it.
+/// In this cluster, there is a move that improves the balance only together with a later move. If a plan began with
+/// that move, the next plan would undo it.
 #[test]
 fn a_plan_that_is_only_begun_is_not_undone() {
     let weights = [

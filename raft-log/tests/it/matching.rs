@@ -1,4 +1,4 @@
-//! How a new leader finds out what its followers have.
+//! Tests how a new leader finds out which entries its followers have.
 
 use futures_util::future::join_all;
 
@@ -69,7 +69,8 @@ async fn a_follower_whose_last_entries_are_not_the_leaders_loses_them() {
     for _ in 0..100 {
         cluster.commit_among(&others, "kept").await;
     }
-    // The deposed leader's tail reaches a new leader, which knows nothing of that log yet.
+    // The deposed leader still has its uncommitted entries when it meets a new leader, which knows nothing about its
+    // log yet.
     let interim = cluster.leader_among(&others).await;
     let successor = others.iter().find(|node| **node != interim).unwrap();
     cluster.hub.hold(&[(interim, leader)]);

@@ -18,7 +18,8 @@ async fn a_member_that_stores_entries_and_does_not_apply_them_lags() {
     for _ in 0..10 {
         cluster.commit("more").await;
     }
-    // A member that is slow to answer once counts as silent or lagging.
+    // Polls until the progress is as expected, because a member that answers slowly once is briefly reported as silent
+    // or lagging.
     let comes_to = async |unapplied_entries, expected| {
         let time = LIMIT;
         let began = Instant::now();

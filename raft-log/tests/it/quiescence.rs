@@ -1,4 +1,4 @@
-//! Idle groups in virtual time: what they send, and that they still do everything (RFT-17).
+//! Tests idle groups in virtual time: which messages they send, and that they still work like active groups (RFT-17).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,7 +28,7 @@ async fn rest() {
     Rt::sleep(10 * BEAT).await;
 }
 
-/// Makes a group that has committed one command and then rested. Returns its leader.
+/// Bootstraps a group, commits one command and leaves the group idle. Returns its leader.
 async fn form_and_rest(cluster: &mut Cluster<Rt>) -> Node {
     cluster.config.spare_lag_ms = 120;
     cluster.form().await;
@@ -43,7 +43,7 @@ async fn quiescent() -> (Cluster<Rt>, Node) {
     (cluster, leader)
 }
 
-/// How many messages of all other kinds than node heartbeats were sent.
+/// Returns how many messages were sent, not counting node heartbeats.
 fn other_messages(cluster: &Cluster<Rt>) -> u64 {
     let control: usize = (1..NODE_HEARTBEAT)
         .map(|kind| cluster.hub.recorded(kind).len())
@@ -89,7 +89,8 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
         );
         assert_eq!(other_messages(&cluster), before.1);
 
-        // The heartbeats that a node keeps sending must not count for a leader on it that has stopped.
+        // A node keeps sending node heartbeats after one of its leaders has stopped. They must not keep that leader in
+        // office.
         let (node, stopped) = replicas.remove(0);
         let terms = |replicas: &[(Node, Group<Rt>)]| {
             let terms = replicas.iter().map(|(_, replica)| replica.status().term);
@@ -244,7 +245,7 @@ fn a_quiescent_group_changes_its_members_and_its_leader_at_once() {
 fn a_leader_whose_openraft_waits_for_its_disk_is_replaced_before_the_disk_counts_as_stalled() {
     SimRuntime::with_seed(1).block_on(async {
         let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
-        // openraft waits for room for the second command, until the first is synced.
+        // The queue has room for only one command, so openraft blocks on the second until the first is synced.
         cluster.options.max_queue_bytes = 4_096;
         let leader = form_and_rest(&mut cluster).await;
         cluster.disk(leader).set_sync_delay(15 * BEAT);
@@ -266,7 +267,8 @@ fn a_leader_whose_openraft_waits_for_its_disk_is_replaced_before_the_disk_counts
     });
 }
 
-/// An older release refuses node heartbeats, and a busy one may do so only after the leader has stopped waiting.
+/// An older release refuses node heartbeats. If that peer is busy, its refusal may arrive only after the leader's
+/// timeout.
 #[test]
 fn peers_that_have_never_answered_a_node_heartbeat_get_those_of_the_group() {
     SimRuntime::with_seed(1).block_on(async {
@@ -349,7 +351,8 @@ fn a_group_is_quiescent_while_a_member_is_down_and_sends_it_the_log_when_it_is_b
             assert_eq!(cluster.hub.recorded(HEARTBEAT).len(), heartbeats);
 
             cluster.start(down).await;
-            // A node heartbeat finds the member. The newest entry, or a new snapshot, follows a backoff of up to a second.
+            // A node heartbeat detects that the member is back. After a backoff of up to a second, the leader sends the
+            // newest entry or a new snapshot.
             let limit = if is_purged { 7 } else { 5 } * BEAT;
             cluster.group(down).wait_applied(last.index, limit).await.unwrap();
             assert_eq!(

@@ -11,8 +11,8 @@ use crate::support::members::{add_learner, set_voters};
 use crate::support::network::LAST_VOTE;
 use crate::{Rt, THREAD};
 
-/// A leader has been replaced. Responses to its entries arrive after a read has begun there, and one of them after the
-/// leader has sent another message. They prove nothing about the time of the read.
+/// A leader has been replaced, and a read begins on it. Then the responses to its earlier entries arrive, one of them
+/// after it has sent another message. These responses don't prove that it was still the leader when the read began.
 #[tokio::test(flavor = "multi_thread")]
 async fn late_answers_to_entries_confirm_no_read() {
     let mut cluster = Cluster::<Rt>::new(3, THREAD);
@@ -119,7 +119,7 @@ async fn while_voters_change_both_majorities_have_to_follow() {
         add_learner(&group, replica).await;
     }
     let index = cluster.commit("one").await;
-    // The new voters can't agree to the change, so it stays half way.
+    // The new voters are unreachable, so the change stays in joint consensus.
     cluster.hub.isolate(4);
     cluster.hub.isolate(5);
     let changing = tokio::spawn({
@@ -148,14 +148,14 @@ async fn while_voters_change_both_majorities_have_to_follow() {
     cluster.shutdown().await;
 }
 
-/// Nodes are upgraded one by one.
+/// During a rolling upgrade, some voters don't know the `LAST_VOTE` message yet.
 #[tokio::test(flavor = "multi_thread")]
 async fn voters_that_do_not_know_the_question_confirm_a_leader_too() {
     let (cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     let index = cluster.commit("one").await;
     cluster.hub.refuse(&[LAST_VOTE]);
     assert_eq!(cluster.group(leader).read_index(LIMIT).await, Ok(index));
-    // One of the two may have confirmed it before the other was asked.
+    // One follower may have confirmed the leader before the other was asked.
     assert!(!cluster.hub.recorded(LAST_VOTE).is_empty());
     cluster.shutdown().await;
 }
@@ -186,7 +186,8 @@ async fn a_read_keeps_its_time_when_it_shares_a_round_with_one_that_has_less() {
     let group = cluster.group(leader);
     cluster.hub.lose(&[LAST_VOTE]);
     let read = |millis| group.read_index(Duration::from_millis(millis));
-    // The first read keeps the next round open. The second makes that round, and the others join it.
+    // While the first read runs its round of confirmation, the next round stays open. The second read runs that next
+    // round, and the other reads join it.
     let heal = async {
         assert!(read(500).await.is_err());
         cluster.hub.lose(&[]);

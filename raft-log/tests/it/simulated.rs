@@ -77,7 +77,7 @@ fn acknowledged_commands_survive_power_cuts_in_every_simulated_run() {
     }
 }
 
-/// Commits twenty commands. Gives the last index, and the longest time that one of the last ten took.
+/// Commits twenty commands. Returns the last index, and the highest latency among the last ten commands.
 async fn commit_some(leader: &Group<Rt>) -> (u64, Duration) {
     let mut index = 0;
     let mut times = Vec::new();
@@ -156,7 +156,7 @@ fn heartbeats_are_rare_until_one_is_lost() {
     });
 }
 
-/// Kills the leader of a group in which a sync takes 400 ms on `slow` of the other two nodes.
+/// Kills the leader of a three-node group. `slow` is the number of followers on which a sync takes 400 ms.
 async fn leaderless_with_slow_disks(slow: usize) -> (Cluster<Rt>, u64) {
     let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
     // A node's defaults.

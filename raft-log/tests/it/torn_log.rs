@@ -1,4 +1,4 @@
-//! What power cuts and failing disks leave of logs that RocksDB has written, and how a start handles that.
+//! Tests how a node starts after a power cut or a failing disk has damaged RocksDB's write-ahead logs.
 
 use std::fs;
 use std::ops::Range;
@@ -36,7 +36,7 @@ fn open_both(directory: &Path) -> Result<(Arc<Db>, RocksDevice), DatabaseError> 
 }
 
 fn entry(index: u64, bytes: usize) -> DeviceOp {
-    // No long runs of zeros, as in what is really written.
+    // Like real data, the payload has no long runs of zeros.
     let payload: Vec<u8> = (0..bytes).map(|at| (at as u8 ^ index as u8) | 1).collect();
     let record = Record {
         position: LogPosition::new(1, index),
@@ -182,7 +182,8 @@ fn a_last_record_that_lacks_nothing_was_changed_by_no_power_cut() {
     }
 }
 
-/// Two logs: the older one is still needed, because only the other family was flushed.
+/// Creates a database with two write-ahead logs. The older log is still needed, because only the other column family
+/// was flushed.
 fn with_two_logs(in_newer: bool) -> (TempDir, PathBuf, PathBuf) {
     let directory = tempfile::tempdir().unwrap();
     let (database, device) = open_both(directory.path()).unwrap();
@@ -221,7 +222,7 @@ fn the_tail_is_that_of_the_last_log_with_a_record() {
     lose_the_end(&older);
     assert_eq!(indexes(&open(directory.path()).unwrap()), [0]);
 
-    // RocksDB alone opens this one, without entry 1.
+    // Without our own check, RocksDB would open this database and lose entry 1.
     let (directory, older, newer) = with_two_logs(true);
     lose_the_end(&older);
     let error = open(directory.path()).err().unwrap();
@@ -250,7 +251,7 @@ fn a_log_that_is_no_longer_needed_may_be_damaged() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(40))]
 
-    /// RFT-1, with the last record not synced: any of its sectors may be missing, and its end.
+    /// Checks RFT-1 when the last record is not synced. Any of its sectors may be missing, and it may be truncated.
     #[test]
     fn what_was_synced_is_there_whatever_the_rest_lost(
         lengths in proptest::collection::vec(1usize..70_000, 1..5),

@@ -1,4 +1,4 @@
-//! Puts a store of records under a Raft group. It needs no node, so a simulation can run it too.
+//! The Raft state machine for a store of records. It needs no node, so a simulation can run it too.
 
 use std::io;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use quorate_raft_log::{
 };
 use quorate_records::{Install, PartOutcome, Position, Snapshot, Store};
 
-/// Says that a part is stored. The reply to an entry of writes has one such byte for each part.
+/// The byte in a reply that says that a part is stored. The reply to an entry of writes has one byte for each part.
 pub const STORED: u8 = 0;
 /// The byte in a reply that says that a part can't be decoded.
 pub const MALFORMED: u8 = 1;
@@ -119,7 +119,7 @@ impl StateMachine for Machine {
 
 struct Outgoing {
     snapshot: Snapshot,
-    /// Holds the store, because a replica isn't erased while its store is shared.
+    /// Keeps a reference to the store, which prevents the replica from being erased.
     _store: Arc<Store>,
 }
 

@@ -1,4 +1,4 @@
-//! Reads spans by when they arrived, for the metrics that are made of them.
+//! Reads spans by their time of arrival, so that metrics can be computed from them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -38,7 +38,8 @@ pub struct Arrivals {
     pub after_index: u64,
     /// The index of the last entry in the range.
     pub through_index: u64,
-    /// How long before a trace's first entry in the range its earlier spans may have arrived and still be included.
+    /// How far to look back for earlier spans of a trace. A span is included if it arrived at most this long before the
+    /// trace's first entry in the range.
     pub lookback_ms: i64,
     /// A range of earlier entries whose spans without a duration are visited too. If it is set, a span whose first copy
     /// [may be unfinished](may_be_unfinished) also appears with its first finished copy.
@@ -106,9 +107,9 @@ impl Spans<'_> {
     ///
     /// `visit` gets those spans, plus the trace's spans from earlier entries that arrived at most `lookback_ms` before
     /// its first entry in the range. Of the earlier spans, only the latest [`Spans::max_lookback_spans`] are included.
-    /// The spans are ordered by id. A span that arrived twice appears once, with its first entry, but see
-    /// [`Arrivals::unfinished`]. Spans of different kinds are distinct, because Zipkin's clients and servers share an
-    /// id. Restored spans are left out.
+    /// The spans are ordered by id. A span that arrived twice appears once, with its first entry.
+    /// [`Arrivals::unfinished`] describes the exception. Spans of different kinds are distinct, because Zipkin's
+    /// clients and servers share an id. Restored spans are left out.
     ///
     /// The whole range is held in memory. `wanted_of` says for each tenant what to read.
     pub fn visit_arrivals<'a>(

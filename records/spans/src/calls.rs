@@ -1,4 +1,5 @@
-//! Finds the calls that no span answers, for the service graph. It pairs spans by their columns, and decodes only the rest.
+//! Finds the calls that no span answers, for the service graph. Calls and answers are paired by their columns, so only
+//! unanswered calls are decoded.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +34,7 @@ pub struct Calls<'a> {
 /// The calls of a tenant for which no answer was found so far.
 #[derive(Default)]
 struct Open {
-    /// The ids of the calls' traces, which spare most rows a lookup in `calls`.
+    /// The trace ids of the calls. Most rows belong to other traces, and so need no lookup in `calls`.
     traces: HashSet<u128>,
     /// The arrival of each call, by trace id and span id.
     calls: HashMap<(u128, u64), Arrival>,
@@ -135,8 +136,8 @@ impl Open {
         })
     }
 
-    /// Removes the calls that `table` answers, and those of which it has an earlier copy. A deleted answer still counts
-    /// as an answer.
+    /// Removes each call for which `table` has an answer or an earlier copy. A deleted answer still counts as an
+    /// answer.
     fn remove_answered(&mut self, table: &Table, calls: Calls<'_>) -> Result<()> {
         for run in table.runs()?.iter().filter(|run| self.traces.contains(&run.key)) {
             let ids = table.ids(SPAN_IDS)?;

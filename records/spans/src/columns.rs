@@ -1,4 +1,4 @@
-//! The scan and the listings of the store, by the fields of spans.
+//! Wraps the store's scan and listings, so that they take the fields of spans.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,8 @@ use crate::fields::{SPAN_IDS, number_of, property, stored_field, stored_filter};
 use crate::reader::Reader;
 
 impl Reader {
-    /// Visits each span that starts in the window and matches, once: of its copies, only the final one counts.
+    /// Visits each matching span that starts in the window. If a span has several copies, only the final copy is
+    /// visited.
     pub fn scan(
         &self,
         filter: &Filter,

@@ -1,7 +1,7 @@
 //! Finds the copies of spans that a scan has to skip.
 //!
-//! Copies have the same trace and start. So a scan that goes by start needs to know only the traces of the parts and row
-//! groups around its position, and compares spans only in the few traces that several of these share.
+//! Copies have the same trace and start. So a scan in order of start time only has to track the traces in the parts and
+//! row groups near its position. It compares spans only in the few traces that occur in several of these sources.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,8 +13,8 @@ use quorate_sorting::Order as _;
 
 use crate::fields::{SPAN_IDS, property};
 
-/// What the scan has passed is pruned once this many entries are known, or twice as many as the last pruning left if
-/// that is more.
+/// The minimum number of tracked entries at which those that the scan has passed are pruned. If the last pruning left
+/// more than half of this number, the threshold is twice what it left.
 const MIN_FORGOTTEN: usize = 4_096;
 
 /// The trace, start, id and kind of a span.
@@ -34,8 +34,8 @@ pub(crate) struct Copies<'a> {
     sources: &'a [Source],
     /// The indexes of the sources that are still to be read, by descending first start.
     unread: Vec<usize>,
-    /// For each trace: the last start in the sources that have it, and its only source and run, unless its spans are in
-    /// `finals`.
+    /// For each trace, the last start in the sources that have it, and the one source and run that hold its spans. The
+    /// source and run are `None` once the trace's spans are in `finals`.
     traces: HashMap<u128, (u64, Option<(u32, u32)>)>,
     finals: HashMap<Key, Row>,
     /// The rows that are superseded by another copy, by source.

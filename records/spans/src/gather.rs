@@ -20,9 +20,9 @@ use crate::rows::SpanDecoder;
 pub struct TraceLimits<'a> {
     /// The maximum number of spans of a trace.
     pub max_spans: usize,
-    /// The maximum memory of a trace, and of all traces that wait for further spans.
+    /// The memory limit of one trace. It also limits the total memory of the traces that are only partly read.
     pub max_bytes: usize,
-    /// The keys of the only attributes that are needed.
+    /// If set, only the attributes with these keys are read.
     pub only: Option<&'a [&'a str]>,
 }
 
@@ -48,7 +48,7 @@ struct Pieces {
     selection: Selection,
 }
 
-/// A trace of which further spans are to come.
+/// A trace that is only partly read.
 #[derive(Default)]
 struct Partial {
     spans: Vec<Span>,
@@ -108,7 +108,7 @@ impl Reader {
         }
         let mut partials = HashMap::<usize, Partial>::new();
         let mut held_bytes = 0;
-        // The traces that didn't fit beside the others. They are read one by one afterwards.
+        // The traces that didn't fit into memory together with the others. They are read one by one afterwards.
         let mut deferred = BTreeSet::new();
         for source in sources {
             let Some(pieces) = self.pieces(source, &places)? else {
@@ -153,7 +153,7 @@ impl Reader {
         self.sources_of_runs(&Vec::from_iter(ids.iter().map(|id| id.0)), around)
     }
 
-    /// Returns the rows that a source has of the traces in `places`, or `None` if it has no visible ones.
+    /// Returns a source's rows of the traces in `places`, or `None` if none of these rows is visible.
     fn pieces(&self, source: &Source, places: &Places) -> Result<Option<Pieces>> {
         let table = self.scanner.table(source)?;
         let runs = table.runs()?.iter();

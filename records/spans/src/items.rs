@@ -1,4 +1,4 @@
-//! The bytes of the details, events and links of a span, as dictionaries hold them.
+//! Encodes the details, events and links of a span as the items of dictionaries.
 
 use quorate_attribute::Text;
 use quorate_records::page::{list, whole};
@@ -18,7 +18,7 @@ pub(crate) struct Details {
     pub(crate) is_restored: bool,
 }
 
-/// The bit above OTLP's flags, which marks a restored span. From format level 7 on.
+/// Marks a restored span. It is the first bit above OTLP's flags, and is used from format level 7 on.
 const RESTORED: u64 = 1 << 32;
 
 pub(crate) fn put_details(out: &mut Vec<u8>, span: &Span, is_restored: bool) {

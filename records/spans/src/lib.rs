@@ -1,5 +1,5 @@
-//! Spans in the store of records: their columns, and the reads that only they need, such as of whole traces and of the final
-//! copies of spans. It is deterministic and synchronous, as the store is.
+//! Stores spans in the store of records. This crate defines their columns, and the reads that only spans need, such as
+//! reading whole traces and finding the final copy of a span. Like the store, it is deterministic and synchronous.
 
 mod arrivals;
 mod calls;

@@ -109,8 +109,8 @@ impl Reader {
         Reader(reader)
     }
 
-    /// Returns the spans of a trace, ordered by start and id, and how many were omitted. Of spans with the same id,
-    /// kind and start, only the final copy is returned: the longest one, or on a tie the one that arrived first.
+    /// Returns the spans of a trace, ordered by start and id, and how many were omitted. If several spans have the same
+    /// id, kind and start, only the final copy is returned: the longest one, or on a tie the one that arrived first.
     ///
     /// If the trace exceeds `max_spans`, or `max_bytes` of memory including streams, the result has its first spans and
     /// up to [`MAX_FURTHER_FAILED_SPANS`] further failed ones. The very first span is returned whatever its size. Each
@@ -129,8 +129,8 @@ impl Reader {
         self.read_trace(id, max_spans, max_bytes, None, FarSpans::SpanProjection)
     }
 
-    /// Like [`Reader::trace`], but for a search, so a missing parent is not looked up in the archive. With `only`, it
-    /// reads as little as [`Spans::visit_arrivals`](crate::Spans::visit_arrivals) does.
+    /// Like [`Reader::trace`], but for a search, so a missing parent is not looked up in the archive. If `only` is set,
+    /// the spans are reduced to those attributes, as in [`Spans::visit_arrivals`](crate::Spans::visit_arrivals).
     pub fn trace_with(
         &self,
         id: TraceId,
@@ -241,9 +241,10 @@ impl Reader {
         Ok(selected(&selection).count() as u64)
     }
 
-    /// Returns each trace that has a matching span in the window, once, with the start of the latest such span. The
-    /// order is by descending start and id, and row groups are read only as the iterator advances. The iterator ends
-    /// after an error.
+    /// Returns each trace that has a matching span in the window, together with the start of its latest such span. Each
+    /// trace appears once, by descending start and id.
+    ///
+    /// Row groups are read only as the iterator advances. The iterator ends after an error.
     pub fn candidates<'a>(
         &'a self,
         filter: &'a Filter,

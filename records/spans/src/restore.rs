@@ -1,4 +1,4 @@
-//! The two ends of restoring a tenant's spans: reading them from a store, and finding those that another store lacks.
+//! Supports restoring a tenant's spans: reads them from one store, and finds the spans that another store lacks.
 
 use std::sync::Arc;
 
@@ -34,7 +34,8 @@ impl Spans<'_> {
         })
     }
 
-    /// Like [`encode_part`](crate::encode_part), for spans that [`Spans::visit_arrivals`] leaves out. From format level 7 on.
+    /// Like [`encode_part`](crate::encode_part), but marks the spans as restored, so that [`Spans::visit_arrivals`]
+    /// leaves them out. Requires format level 7.
     pub fn restored_part(&self, tenant: &str, spans: &[&Span]) -> Bytes {
         encode_part(tenant, table_of(spans, true), self.store.restore_salt(tenant))
     }

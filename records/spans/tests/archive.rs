@@ -44,7 +44,7 @@ impl Archive for Rounds {
     }
 }
 
-/// Two replicas with one log. The first prepares items.
+/// Two replicas that apply the same log. The first replica prepares the items of the archive.
 struct Group {
     replicas: [Replica; 2],
     archive: Arc<MemoryArchive>,
@@ -619,7 +619,7 @@ fn formats_of_the_archive_are_those_of_the_golden_files_and_no_damage_fails_appl
     for (name, entry) in entries {
         golden::check(&format!("entry-{name}"), &entry);
         assert!(describe_entry(&SPANS, &entry).is_some());
-        // With a right checksum, the damage reaches the decoders.
+        // The test repairs the checksum, so that the damage reaches the decoders.
         for place in 0..entry.len() - 4 {
             let mut damaged = entry[..entry.len() - 4].to_vec();
             damaged[place] ^= 0x41;
@@ -641,7 +641,7 @@ fn the_disk_limit_refuses_a_large_tenant_whose_blocks_have_a_small_one_too() {
     group.back_up(LATER);
     let flood = Vec::from_iter((100..400).map(|trace| span(trace, 1)));
     let mut parts = vec![part("flood", &flood), part(TENANT, &flood[..30])];
-    // These tiny tenants make an equal share smaller than what the small tenant has.
+    // These tiny tenants push the equal share below what the small tenant uses.
     parts.extend((0..18).map(|tiny| part(&tiny.to_string(), &flood[..1])));
     group.commit(&encode_entry(&SPANS, 1_000, &Command::Write(parts)));
     group.settle();

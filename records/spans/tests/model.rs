@@ -1,5 +1,5 @@
-//! Two replicas that flush, compact, restart and install at random must answer as a plain list of spans does, also while
-//! backups move their spans to the archive.
+//! A model test: two replicas flush, compact, restart and install snapshots at random, while backups move their spans
+//! to the archive. The replicas must answer like a plain list of spans.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,7 +39,7 @@ struct Model {
     /// The tenant, the part unless a deletion has cleared it, and the time.
     remembered: Vec<(&'static str, Option<Bytes>, i64)>,
     has_archive: bool,
-    /// The time before which spans are due for the backup that has begun.
+    /// The cutoff of the running backup: spans before this time are due for the archive.
     before_ms: Option<i64>,
     /// What backups have prepared, the latest last.
     prepared: Vec<Vec<Prepared>>,
@@ -549,7 +549,8 @@ fn run(seed: u64, has_archive: bool) {
                 .for_each(|snapshot| replica.install(snapshot)),
             _ => {}
         }
-        // After a restart or an install, this compares the durable state with what its position once had.
+        // After a restart or an install, this compares the durable state with the checksum that was seen earlier at the
+        // same log position.
         for store in [&replica.store, &replicas[0].store] {
             let checksum = store.checksum().unwrap();
             assert_eq!(*checksums.entry(checksum.position).or_insert(checksum), checksum);

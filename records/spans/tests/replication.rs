@@ -52,7 +52,8 @@ struct Group {
 }
 
 impl Group {
-    /// Commits a new request, one that its sender repeats, or a watermark. All of it happens within the hour of the fingerprints.
+    /// Commits a new request, a repeated request or a watermark. All entries lie within the hour for which the store
+    /// remembers fingerprints.
     fn commit(&mut self) {
         let random = &mut self.random;
         let index = self.log.len() as u64 + 1;

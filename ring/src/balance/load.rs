@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 
-/// The weight of the old average against a new measurement that follows immediately.
+/// The weight of the old average when a new measurement follows immediately.
 const AVERAGE_WEIGHT: f64 = 0.9;
-/// The time after which a measurement counts half. The decay lets a slow target be tried again, so that its recovery is
-/// noticed.
+/// The time after which the weight of a measurement has halved. The decay lets a slow target be tried again, so that
+/// its recovery is noticed.
 const HALF_LIFE_MS: f64 = 10_000.0;
 
 #[derive(Debug, Clone, Default)]

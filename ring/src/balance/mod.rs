@@ -1,4 +1,4 @@
-//! Which of several targets takes the next request: pure, with time and randomness as arguments.
+//! Chooses which of several targets takes the next request. The code is pure: time and randomness are arguments.
 //!
 //! Round robin and weighted are nginx's *smooth weighted round robin*: every pick gives each eligible target its
 //! weight, takes the target that has collected most, and charges it the sum of the weights handed out. Round
@@ -8,9 +8,9 @@
 //! The random strategies keep the same credits. They draw by weight, and give a target that has fallen behind its
 //! share somewhat better odds, so that shares are exact over hundreds of picks and not only over millions.
 //!
-//! A target that fails is avoided for an exponentially growing, jittered time. Then one pick probes it;
-//! further picks stay away until the probe's outcome is reported. When every target is failing,
-//! the one due soonest is returned all the same: asking beats refusing.
+//! A target that fails is avoided for an exponentially growing, jittered time. Then one pick probes it; further picks
+//! stay away until the probe's outcome is reported. When every target is failing, the one whose retry is due soonest is
+//! returned anyway, because trying is better than refusing the request.
 
 mod load;
 #[cfg(test)]
@@ -21,7 +21,7 @@ use std::time::Duration;
 use load::{InFlight, Load};
 use quorate_backoff::Backoff;
 
-/// A target that is this many picks behind its share has the best odds, and one that is as far ahead the worst.
+/// A target's odds are highest when it is this many picks behind its share, and lowest when it is this many ahead.
 const FULL_CORRECTION_PICKS: f64 = 4.0;
 /// The maximum fraction by which the odds of a draw differ from the weights.
 const MAX_CORRECTION: f64 = 0.5;
@@ -32,7 +32,7 @@ const MAX_OWED_PICKS: f64 = 16.0;
 /// difference is noise.
 const LOAD_MARGIN: f64 = 1.5;
 
-/// The two strategies that need no random numbers. [`Strategy`] has all.
+/// The two strategies that need no random numbers. [`Strategy`] lists all strategies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Policy {
     /// Each target equally often; weights are ignored.
@@ -179,7 +179,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
     }
 
     /// Replaces the targets and their weights. Targets that stay keep their state. A weight that is not a positive
-    /// number counts as 0: such a target is picked only when no other is left. The same list again changes nothing.
+    /// number counts as 0: such a target is picked only when no other is left. Setting the same list again changes
+    /// nothing.
     pub fn set_targets(&mut self, targets: impl IntoIterator<Item = (T, f64)>) {
         let targets: Vec<(T, f64)> = targets.into_iter().collect();
         let known = self.entries.iter().map(|entry| (&entry.target, entry.weight));
@@ -201,8 +202,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
             }
             self.entries.push(entry);
         }
-        // Reset all credits. Without those of the removed targets they would never balance again, and would favour or
-        // starve the rest.
+        // Reset all credits. Without the credits of the removed targets, the others would never balance again, and
+        // would favour or starve some targets.
         for entry in &mut self.entries {
             entry.current = 0.0;
         }
@@ -225,7 +226,7 @@ impl<T: Clone + PartialEq> Balancer<T> {
         self.pick_among(now_ms, |_| true)
     }
 
-    /// The next target among those that `allowed` accepts, or none when it accepts none.
+    /// Picks the next target among those that `allowed` accepts. Returns `None` if it accepts no target.
     pub fn pick_among(&mut self, now_ms: u64, allowed: impl Fn(&T) -> bool) -> Option<Pick<T>> {
         let allowed: Vec<bool> = self.entries.iter().map(|entry| allowed(&entry.target)).collect();
         let mut total = 0.0;
@@ -245,7 +246,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
                 probe = Some(at);
             }
         }
-        // A probe goes first: otherwise a target of little weight would stay out for long after it works again.
+        // A probe takes precedence. Otherwise a target with a low weight would stay unused for a long time after it
+        // recovers.
         let at = probe.or_else(|| self.choose(&allowed, total, now_ms));
         let at = at.or_else(|| self.last_resort(&allowed))?;
         let entry = &mut self.entries[at];
@@ -262,7 +264,7 @@ impl<T: Clone + PartialEq> Balancer<T> {
         })
     }
 
-    /// The strategy's choice among the allowed targets that work. `total` is what one pick is charged.
+    /// Applies the strategy to the allowed targets that work. `total` is the credit that one pick costs.
     fn choose(&mut self, allowed: &[bool], total: f64, now_ms: u64) -> Option<usize> {
         let ignores_weights = self.strategy == Strategy::RoundRobin;
         let works = |entry: &Entry<T>| entry.failures == 0 && (ignores_weights || entry.weight > 0.0);
@@ -355,7 +357,7 @@ impl<T: Clone + PartialEq> Balancer<T> {
         entry.probing_until_ms = None;
     }
 
-    /// Reports how long the pick's target took to respond, or how long it was waited for in vain.
+    /// Reports how long the pick's target took to respond, or how long the caller waited without a response.
     pub fn observe(&mut self, pick: &Pick<T>, latency: Duration, now_ms: u64) {
         if let Some(entry) = self.entry_mut(&pick.target) {
             entry.load.observe(latency, now_ms);
@@ -496,7 +498,7 @@ mod tests {
             assert_shares(&before, &ideal(policy, &weights, None));
             assert_shares(&during, &ideal(policy, &weights, Some(1)));
             assert_shares(&after, &ideal(policy, &weights, None));
-            // 100 ms doubling to 10 s within 20 s.
+            // During the 20 s of the outage, the pause doubles from 100 ms up to 10 s.
             assert!(
                 (5..=12).contains(&probes),
                 "{probes} requests went to the dead target"

@@ -52,7 +52,7 @@ fn equally_fast_targets_get_their_shares_within_2_percent() {
         for weights in [&[1.0, 1.0, 1.0][..], &[2.0, 1.0, 1.0], &[1.0, 2.5, 1.7, 4.0, 1.0]] {
             let weigh = |weight: &f64| if strategy == RoundRobin { 1.0 } else { *weight };
             let total: f64 = weights.iter().map(weigh).sum();
-            // The two gaps keep one request in flight at a time, and about twenty.
+            // With the first gap, one request is in flight at a time. With the second, about twenty are.
             for (seed, gap_us) in (0..SEEDS).zip([20_000, 500].into_iter().cycle()) {
                 let served = run(balancer(strategy, weights, seed), gap_us, |_, _| 10_000);
                 for (target, weight) in weights.iter().enumerate() {

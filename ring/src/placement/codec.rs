@@ -52,7 +52,7 @@ impl Placement {
             {
                 return Err(reader.corrupt_at(at, format!("shard {shard} is out of order")));
             }
-            // At most 255 replicas: a count that isn't valid is found by the check below.
+            // The count is at most 255, so it is safe to read that many. The check below rejects an invalid count.
             let nodes = (0..replicas)
                 .map(|_| reader.u64())
                 .collect::<Result<Vec<u64>, _>>()?;

@@ -1,4 +1,5 @@
-//! Which nodes hold which shard: distinct nodes, distinct zones, load by weight, leaders spread.
+//! Decides which nodes hold which shard. Replicas go to distinct nodes and zones, in proportion to the nodes' weights,
+//! and the preferred leaders are spread out.
 
 mod codec;
 mod plan;
@@ -41,10 +42,10 @@ pub struct ReplicaChange {
 
 /// Places `replicas` replicas of every shard on nodes.
 ///
-/// Replicas of a shard are on distinct nodes, and in distinct zones if there are at least `replicas` zones
-/// (otherwise a zone holds as few replicas of one shard as the number of nodes in the zones allows). Nodes
-/// hold replicas in proportion to their weights, as far as these rules allow. Every node is preferred leader of
-/// its number of replicas divided by `replicas`, rounded down or up. The order of the lists doesn't matter.
+/// Replicas of a shard are on distinct nodes, and in distinct zones if there are at least `replicas` zones (otherwise a
+/// zone holds as few replicas of one shard as the number of nodes in the zones allows). Nodes hold replicas in
+/// proportion to their weights, as far as these rules allow. A node that holds `n` replicas is the preferred leader of
+/// `n / replicas` shards, rounded down or up. The order of the lists doesn't matter.
 ///
 /// # Errors
 /// Refuses empty or too long lists, a shard or node given twice, shard 0, a weight out of range, and fewer nodes
@@ -56,9 +57,11 @@ pub fn place(shards: &[u32], nodes: &[NodeSpec], replicas: usize) -> Result<Plac
 }
 
 impl Placement {
-    /// The placement that follows this one when shards, nodes, weights or the number of replicas change,
-    /// and what each shard must do to get there. It obeys the same rules as [`place`]. Replicas stay where they
-    /// are unless their node is gone, has too many, or must make way for another.
+    /// Computes the next placement after a change of shards, nodes, weights or the number of replicas. Also returns the
+    /// changes of each shard.
+    ///
+    /// The new placement obeys the same rules as [`place`]. A replica moves only if its node is gone or has too many
+    /// replicas, or to make room for another replica.
     ///
     /// # Errors
     /// As [`place`].
@@ -73,8 +76,8 @@ impl Placement {
         Ok((next, changes))
     }
 
-    /// What each shard must do to get from this placement to `next`, ascending by shard; shards whose set of
-    /// nodes stays are left out.
+    /// Returns the changes that lead from this placement to `next`, ascending by shard. Shards whose set of nodes stays
+    /// the same are left out.
     pub fn changes_to(&self, next: &Placement) -> Vec<ReplicaChange> {
         let nodes = |placement: &Placement, shard: u32| -> BTreeSet<u64> {
             placement

@@ -37,7 +37,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Checks the input of [`Placement::rebalance`]; `now` is the placement that is to be followed.
+    /// Checks the input of [`Placement::rebalance`]. `now` is the current placement.
     pub(crate) fn check(
         now: &Placement,
         shards: &[u32],
@@ -159,7 +159,7 @@ impl Plan {
             let node = (0..loads.len())
                 .filter(|&n| loads[n] < shards && zone_room[self.zone_of[n]] > 0)
                 .min_by(|&a, &b| {
-                    // load(a) / weight(a) against load(b) / weight(b), each with one replica more.
+                    // Compare load / weight of the two nodes, as if each had one more replica.
                     let a_loaded = (loads[a] as u128 + 1) * u128::from(self.units[b]);
                     let b_loaded = (loads[b] as u128 + 1) * u128::from(self.units[a]);
                     // On a tie, prefer the node that needn't fetch this replica.
@@ -293,7 +293,8 @@ fn check_nodes(nodes: &[NodeSpec], replicas: usize) -> Result<Vec<&NodeSpec>, Ri
     Ok(nodes)
 }
 
-/// Smallest number of replicas per zone with which a shard finds room for all: 1 if there are enough zones.
+/// Returns the lowest limit on a shard's replicas per zone with which all its replicas can be placed. It is 1 if there
+/// are enough zones.
 pub(crate) fn zone_limit(zone_sizes: &[usize], replicas: usize) -> usize {
     (1..replicas)
         .find(|&limit| zone_sizes.iter().map(|&nodes| nodes.min(limit)).sum::<usize>() >= replicas)

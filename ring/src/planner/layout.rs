@@ -28,7 +28,7 @@ pub(super) struct NodeLayout {
     pub is_full: bool,
     /// The total size of the node's shards.
     pub bytes: u128,
-    /// The sizes of the node's shards, as they count for the balance.
+    /// The total size of the node's shards, as counted for balancing, and the node's share.
     pub usage: Usage,
     pub shards: Vec<usize>,
 }
@@ -42,7 +42,7 @@ impl NodeLayout {
 
 pub(super) struct GroupLayout<'a> {
     pub input: &'a Group,
-    /// What a replica counts for the balance.
+    /// The size that one replica counts as for balancing.
     pub size: u128,
     /// The voters before the plan.
     pub before: Vec<usize>,
@@ -52,7 +52,7 @@ pub(super) struct GroupLayout<'a> {
     pub wanted: usize,
     /// Most voters in one zone.
     pub zone_limit: usize,
-    /// Why the group's voters have to change, or `None` if they change at most to balance bytes.
+    /// Why the group's voters have to change. `None` if they stay, or change only to balance bytes.
     pub reason: Option<Reason>,
 }
 
@@ -132,7 +132,8 @@ impl<'a> Layout<'a> {
         }
         let nodes: usize = staying.iter().sum();
         let wanted = match input.kind {
-            // The shards can't leave their nodes, so a single voter would be a risk without a gain.
+            // Too few nodes remain for the shards to move off theirs. Shrinking to a single voter would add risk and
+            // gain nothing.
             GroupKind::Meta if nodes < cluster.replication_factor.min(3) => voters.len(),
             GroupKind::Meta => self.meta_voters(&voters, staying, cluster.resize_meta),
             GroupKind::Shard => cluster.replication_factor,
@@ -158,7 +159,7 @@ impl<'a> Layout<'a> {
         Ok(())
     }
 
-    /// How many voters the meta group should have if the zones keep these numbers of nodes.
+    /// Returns how many voters the meta group should have. `staying` has the number of remaining nodes in each zone.
     fn meta_voters(&self, voters: &[usize], staying: &[usize], resize: bool) -> usize {
         let max = (staying.iter().sum::<usize>().clamp(1, MAX_META_VOTERS) - 1) | 1;
         // More voters are worse than fewer if they give one zone a majority.
@@ -166,7 +167,8 @@ impl<'a> Layout<'a> {
         let odd = (1..=max).rfind(survives_a_zone).unwrap_or(max);
         let all_stay = voters.iter().all(|&node| self.nodes[node].leaves.is_none());
         let one_is_lost = voters.iter().any(|&node| self.nodes[node].health == Health::Lost);
-        // Two voters survive the loss of a disk, which one doesn't. So only a drain leads to a single voter.
+        // Two voters survive the loss of a disk, and a single voter doesn't. So only a drain reduces the group to one
+        // voter.
         let keeps = (all_stay && !resize) || (odd == 1 && (all_stay || one_is_lost));
         if keeps { voters.len() } else { odd }
     }

@@ -10,7 +10,7 @@ use super::shares::{Directions, Usage};
 
 /// Shards with fewer active series count as having this many, so that they are balanced by their number.
 const MIN_LOAD: u64 = 10_000;
-/// A leader changes only if one of the two nodes is further from its share than this.
+/// A leader moves only if the old or the new node deviates from its share by more than this.
 const TOLERANCE_PERCENT: u128 = 10;
 
 struct Led {

@@ -19,8 +19,8 @@ use crate::RingError;
 use layout::Layout;
 use rebalance::Scope;
 
-/// The moves that `cluster` needs: repairs, drains, the replication factor, zones, equal bytes for equal weights, and at last
-/// leaders. A group has at most one move in a plan.
+/// Plans the moves that `cluster` needs. In order, the goals are: repairs, drains, the replication factor, spreading
+/// over zones, balancing bytes by weight, and balancing leaders. A group has at most one move in a plan.
 ///
 /// # Errors
 /// Refuses a node that is listed twice, a weight or factor out of range, and a replica on a node that isn't listed.

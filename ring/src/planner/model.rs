@@ -1,4 +1,4 @@
-//! What the planner is given, and what it returns.
+//! The input and the output of the planner.
 
 use thiserror::Error;
 
@@ -14,9 +14,9 @@ pub struct Cluster {
     pub groups: Vec<Group>,
     /// How many voters a group other than the meta group should have.
     pub replication_factor: usize,
-    /// Whether replicas and leaders may move only to even out zones and nodes.
+    /// Whether replicas and leaders may be moved just to balance zones and nodes.
     pub rebalance: bool,
-    /// Whether the number of the meta group's voters follows the number of nodes even if none of them has to leave.
+    /// Whether the meta group's number of voters is adjusted to the number of nodes, even if no voter has to leave.
     pub resize_meta: bool,
 }
 
@@ -95,7 +95,7 @@ pub struct Plan {
     pub learners: Vec<Learners>,
     /// The changes of preferred leaders. There are none while any replica is moving or has to move.
     pub leaders: Vec<LeaderChange>,
-    /// What is needed and can't be done.
+    /// The changes that are needed but can't be made.
     pub blocked: Vec<Blocked>,
 }
 
@@ -163,7 +163,7 @@ pub struct Blocked {
 /// Why a change can't be made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum Obstacle {
-    /// Every node that may hold a replica has one.
+    /// Every node that could hold a replica of the group already has one.
     #[error(
         "{voters} replicas need as many nodes, and the cluster has {nodes} that can hold one; add or undrain a node, or lower \
          replication_factor"

@@ -7,7 +7,7 @@ use quorate_sorting::Order as _;
 use super::layout::Layout;
 use super::shares::Directions;
 
-/// A replica is copied only if one of the two nodes is further from its share than this.
+/// A replica is copied only if the source or the target node deviates from its share by more than this.
 const TOLERANCE_PERCENT: u128 = 5;
 
 /// The replicas that may move.
@@ -19,14 +19,15 @@ pub(super) enum Scope {
     AllReplicas,
 }
 
-/// Gives the emptiest node a replica of a fuller one, until no such move gains anything.
+/// Repeatedly moves a replica from a fuller node to the emptiest node, until no such move improves the balance.
 pub(super) fn even_out(layout: &mut Layout, scope: Scope) {
     let mut targets: Vec<usize> = (0..layout.nodes.len()).collect();
     targets.retain(|&node| layout.nodes[node].is_target());
     let mut directions = Directions::default();
     let mut has_moved = true;
     while std::mem::take(&mut has_moved) {
-        // A node that can get nothing is tried again only in the next pass, which bounds the time of a pass.
+        // If no shard can move to a node, the node is tried again only in the next pass. That bounds the time of a
+        // pass.
         let mut open = targets.clone();
         while let Some(&to) = open.iter().min_by_key(|&&node| layout.nodes[node].usage.fill()) {
             let sources = targets.iter().copied().filter(|&from| directions.allow(from, to));
@@ -58,7 +59,8 @@ fn best_move(layout: &Layout, mut sources: Vec<usize>, to: usize, scope: Scope) 
     fuller.find_map(|from| Some((best_shard(layout, from, to, scope)?, from)))
 }
 
-/// The largest shard that takes neither node past its share, or else the smallest one that gains something.
+/// Returns the largest shard whose move takes neither node past its share, or else the smallest shard whose move
+/// improves the balance.
 fn best_shard(layout: &Layout, from: usize, to: usize, scope: Scope) -> Option<usize> {
     let source = layout.nodes[from].usage;
     let target = layout.nodes[to].usage;
@@ -89,10 +91,10 @@ fn may_move(layout: &Layout, shard: usize, from: usize, to: usize, scope: Scope)
     // A move with a more urgent reason must not wait for a copy that only serves the balance.
     let is_free =
         scope == Scope::AllReplicas && placed.reason.is_none() && placed.voters.len() == placed.wanted;
-    // A full disk stops writes, so the balance leaves a node room to grow by a quarter.
+    // A full disk stops writes, so balancing leaves the target enough free space to grow by a quarter.
     let needed = u128::from(placed.input.bytes) + (target.bytes + u128::from(placed.input.bytes)) / 4;
-    // If a shard has a voter on a full disk, only its other voters can form a majority that has room. So the full voter
-    // has to move first.
+    // If a shard has a voter on a full disk, it needs its other voters for a majority that can still write. So the
+    // voter on the full disk has to move first.
     let is_full = |node: &usize| layout.nodes[*node].is_full;
     let is_needed = !is_full(&from) && placed.voters.iter().any(is_full);
     (is_planned || (is_free && !is_needed))

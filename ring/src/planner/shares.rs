@@ -7,7 +7,7 @@ use quorate_sorting::Order as _;
 /// The fill of a node that holds exactly its share.
 const FULL: u128 = 1 << 32;
 
-/// What a node holds, of bytes or of load, and what it should hold.
+/// The amount of bytes or load that a node holds, and the amount that it should hold.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Usage {
     pub held: u128,
@@ -42,10 +42,11 @@ impl Usage {
     }
 }
 
-/// The nodes that give and those that take in one plan. No node may do both.
+/// Records which nodes give and which nodes take in one plan. No node may do both.
 ///
-/// Only a part of a plan is carried out before the next one is made. A move that gains something only after another one
-/// would be undone by the next plan, again and again. Without such moves, every part of a plan is a gain.
+/// Only a part of a plan is carried out before the next plan is made. If a move improved the balance only together with
+/// a later move, the next plan would undo it, again and again. Without such moves, every part of a plan is an
+/// improvement.
 #[derive(Debug, Default)]
 pub(super) struct Directions {
     givers: BTreeSet<usize>,
@@ -71,7 +72,8 @@ pub(super) struct Holder {
     pub zone: usize,
 }
 
-/// Divides `copies` times `one_copy` by weight. No node gets more than one copy, and no zone more than `zone_limit`.
+/// Divides `copies` times `one_copy` among the holders by weight. No node gets more than one copy, and no zone more
+/// than `zone_limit` copies.
 pub(super) fn divide(holders: &[Holder], one_copy: u128, copies: usize, zone_limit: usize) -> Vec<u128> {
     let mut shares = vec![0; holders.len()];
     let mut open: Vec<usize> = (0..holders.len()).collect();

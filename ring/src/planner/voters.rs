@@ -1,4 +1,4 @@
-//! Gives each group the right number of voters, on nodes that stay, in enough zones.
+//! Gives each group the right number of voters, spread over enough zones, on nodes that aren't leaving.
 
 use std::cmp::Reverse;
 
@@ -7,7 +7,8 @@ use quorate_sorting::Order as _;
 use super::layout::Layout;
 use super::model::{Blocked, GroupKind, Health, Obstacle, Reason};
 
-/// Replaces the voters that have to leave, and follows the replication factor. Returns what can't be done.
+/// Replaces the voters that have to leave, and adjusts each group to the replication factor. Returns the changes that
+/// are blocked.
 pub(super) fn restore(layout: &mut Layout) -> Vec<Blocked> {
     let mut blocked = Vec::new();
     let mut changeable = Vec::new();
@@ -35,7 +36,7 @@ pub(super) fn restore(layout: &mut Layout) -> Vec<Blocked> {
     blocked
 }
 
-/// Moves voters out of zones that have too many of one group. Returns what can't be done.
+/// Moves voters out of zones that have too many voters of the same group. Returns the changes that are blocked.
 pub(super) fn spread_over_zones(layout: &mut Layout) -> Vec<Blocked> {
     let mut blocked = Vec::new();
     for group in largest_first(layout) {
@@ -142,7 +143,8 @@ fn grow(layout: &mut Layout, group: usize) -> Result<(), Blocked> {
             added.push(node);
         });
     }
-    // An even number of voters survives no more failures than one voter fewer, so the last one waits as a learner.
+    // An even number of voters tolerates no more failures than the odd number below it, so the last added node stays a
+    // learner for now.
     if outcome.is_err()
         && layout.groups[group].voters.len().is_multiple_of(2)
         && let Some(node) = added.pop()
@@ -182,7 +184,7 @@ fn target(layout: &Layout, group: usize, reason: Reason) -> Result<usize, Obstac
         return Err(Obstacle::TargetsDown);
     }
     nodes.retain(|&node| !placed.input.avoided.contains(&layout.nodes[node].id));
-    // A tenth more leaves room for what is written during the copy.
+    // The extra 10 % leaves room for data that is written during the copy.
     let bytes = placed.input.bytes;
     let needed = |node| {
         if placed.has_data_on(node) {

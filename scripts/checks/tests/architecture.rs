@@ -1,5 +1,5 @@
-//! The shape of the workspace, as `docs/internals/architecture.md` promises it: which crate may depend on which, and
-//! who may know of consensus, the disk, the runtime and the wire.
+//! Checks the structure that `docs/internals/architecture.md` describes: which crate may depend on which, and which
+//! crates may use consensus, the disk, the runtime and the network.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -237,7 +237,7 @@ fn imports_run_downwards() {
     }
 }
 
-/// What spans and lines share is in `attribute`.
+/// Code that spans and lines share belongs in `attribute`.
 #[test]
 fn lines_and_the_store_of_records_do_not_depend_on_spans() {
     for name in ["line", "logql", "records", "line-store"] {
@@ -270,7 +270,7 @@ fn the_server_and_the_commands_do_not_import_each_other() {
     }
 }
 
-/// Otherwise a change to a receiver would rebuild them.
+/// Otherwise a change to a receiver would rebuild the crates of both paths.
 #[test]
 fn the_write_path_and_the_read_path_do_not_depend_on_alerting() {
     for name in ["api", "config", "cluster", "write", "read"] {

@@ -11,7 +11,7 @@ use crate::repository::cargo_metadata;
 
 const PREFIX: &str = "quorate-";
 
-/// Each of our crates, and those of ours that its code, its tests and its build script import.
+/// Maps each of our crates to the crates of ours that its code, its tests and its build script import.
 pub(crate) static IMPORTS: LazyLock<BTreeMap<String, BTreeSet<String>>> = LazyLock::new(|| {
     let imports_of = |package| {
         let dependencies = items(package, "dependencies").iter();

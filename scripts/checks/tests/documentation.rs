@@ -1,4 +1,4 @@
-//! What the documents name must exist: files and folders, links and their anchors, targets of the Makefile.
+//! Checks that everything the documents name exists: files and folders, links and their anchors, and Makefile targets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

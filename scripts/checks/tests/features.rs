@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use crate::crates::host;
 use crate::repository::cargo;
 
-/// Each package with its features, as Cargo compiles it for these packages and kinds of dependencies.
+/// Returns each package with its features, as Cargo compiles it for the given packages and kinds of dependencies.
 fn builds(packages: &str, edges: &str) -> BTreeSet<String> {
     let options = ["--edges", edges, "--prefix", "none", "--format", "{p} [{f}]"];
-    // Without a target, the tree merges what is built for the program with what is built for its build scripts.
+    // Without `--target`, `cargo tree` merges the builds for the program with those for its build scripts.
     let tree = cargo(&[&["tree", "--locked", packages, "--target", &host()], &options[..]].concat());
     let lines = tree.lines().filter(|line| !line.is_empty());
     lines
@@ -17,9 +17,9 @@ fn builds(packages: &str, edges: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// Asserts that the build of the tests has all that these packages need.
+/// Asserts that the build of the tests already has every dependency that these packages need, with the same features.
 fn assert_shared_with_the_tests(packages: &str) {
-    // Build scripts and macros have features of their own, which could hide a difference among those of the others.
+    // Build scripts and macros get their own features, which could hide a difference in the features of other crates.
     for edges in ["normal,build", "normal,no-proc-macro"] {
         let needed = builds(packages, edges);
         let built = builds("--workspace", &format!("{edges},dev"));

@@ -1,4 +1,4 @@
-//! What a first build says and checks before it starts.
+//! Tests the messages and checks that come before a first build.
 
 use std::path::Path;
 use std::process::{Command, Output};

@@ -118,8 +118,8 @@ impl Modules {
         self.parse(own, &tokens(&source), &folder);
     }
 
-    /// The module that `user` depends on by naming `path`, and the item that it takes from there. That is the last
-    /// module in the path, except that imports of `user` and its ancestors are followed to their source.
+    /// Returns the module that `user` depends on by naming `path`, and the item that it takes from there. This is
+    /// usually the last module in the path. But imports of `user` and of its ancestors are followed to their source.
     pub(crate) fn source(&self, user: usize, path: &[String]) -> Option<(usize, Option<String>)> {
         self.follow(user, user, path, MAX_HOPS)
     }

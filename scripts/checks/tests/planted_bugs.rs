@@ -1,4 +1,5 @@
-//! Only the long tier builds the program with planted bugs, where a name that isn't listed is an error.
+//! Checks that every planted bug and crash point is listed. An unlisted name is an error in a build with planted bugs,
+//! but only the long tier of tests makes that build.
 
 use crate::repository::{files, read, root, shown};
 

@@ -1,4 +1,4 @@
-//! The build of a release takes hours, so this checks only what comes before its first compiler.
+//! A release build takes hours, so this tests only the steps before the first call of the compiler.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! Checkouts share a target directory, and each runs its own code all the same.
+//! Tests that each checkout runs its own code, although the checkouts share a target directory.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read};

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::modules::Modules;
 use crate::repository::{files, packages, read, shown};
 
-/// Every further program links the crate and all its dependencies again.
+/// Each additional test program would link the crate and all its dependencies again.
 #[test]
 fn a_crate_has_one_program_of_integration_tests() {
     for package in packages() {

@@ -23,7 +23,7 @@ pub struct Cluster<R: AsyncRuntime> {
     pub config: GroupConfig,
     pub options: LogOptions,
     nodes: BTreeMap<Node, NodeState<R>>,
-    /// What the hooks were called with.
+    /// The arguments of the calls of the error hooks.
     pub fatals: Arc<Mutex<Vec<String>>>,
     pub group_fatals: Arc<Mutex<Vec<String>>>,
     pub contradicted: tokio::sync::watch::Sender<Vec<ReplicaId>>,
@@ -43,7 +43,7 @@ struct Running<R: AsyncRuntime> {
 }
 
 impl<R: AsyncRuntime> Cluster<R> {
-    /// Nodes 1..=n with replicas 101..=100+n, not started.
+    /// Creates nodes 1..=n with replicas 101..=100+n, without starting them.
     pub fn new(nodes: u64, writer: WriterMode) -> Self {
         let mut cluster = Self {
             hub: Hub::new(),
@@ -79,14 +79,14 @@ impl<R: AsyncRuntime> Cluster<R> {
         );
     }
 
-    /// Gives all nodes machines with large snapshots. They must not have been started.
+    /// Gives each node a state machine whose snapshots are large. The nodes must not have been started.
     pub fn make_large(&mut self) {
         for node in self.nodes.values_mut() {
             node.machine_disk = MachineDisk::large();
         }
     }
 
-    /// A bootstrapped cluster, and its leader's node.
+    /// Returns a bootstrapped cluster and the node of its leader.
     pub async fn formed(nodes: u64, writer: WriterMode) -> (Self, Node) {
         let mut cluster = Self::new(nodes, writer);
         let leader = cluster.form().await;
@@ -216,7 +216,7 @@ impl<R: AsyncRuntime> Cluster<R> {
         self.running().into_iter().filter(|n| *n != node).collect()
     }
 
-    /// Waits until all running nodes agree on a running leader that leads.
+    /// Waits until all running nodes agree on one of them as leader, and that node has the leader's role.
     pub async fn leader(&self) -> Node {
         self.leader_among(&self.running()).await
     }

@@ -24,7 +24,7 @@ pub struct Applied {
 #[derive(Clone, Default)]
 pub struct MachineDisk(Arc<Mutex<Applied>>, Option<Staging>);
 
-/// What has arrived of a large snapshot.
+/// The bytes of a large snapshot that have arrived so far.
 type Staging = Arc<Mutex<BytesMut>>;
 
 impl MachineDisk {

@@ -1,4 +1,4 @@
-//! Changes of members, each decided for the membership that the group has now.
+//! Helpers that change a group's members. Each change is conditional on the group's current membership.
 
 use std::time::Duration;
 

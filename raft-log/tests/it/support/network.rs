@@ -1,4 +1,5 @@
-//! A network in memory: links can be cut, messages held back and recorded, bulk stalled, snapshots broken.
+//! An in-memory network. Tests can cut links, hold back and record messages, stall AppendEntries streams and break
+//! snapshots.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -126,7 +127,7 @@ impl<R: AsyncRuntime> Hub<R> {
         self.state.lock().unknown = kinds.iter().copied().collect();
     }
 
-    /// Holds back what is sent over these links from now on, each one way: it arrives when they are let go.
+    /// Holds back messages on these one-way links from now on. They arrive once the links are released.
     pub fn hold(&self, links: &[(Node, Node)]) {
         let state = self.state.lock();
         state.held.send_modify(|held| held.extend(links));
@@ -138,20 +139,20 @@ impl<R: AsyncRuntime> Hub<R> {
         state.held_responses.send_modify(|held| held.extend(links));
     }
 
-    /// Lets go of the responses that one link holds back.
+    /// Releases the responses that one link holds back.
     pub fn release_responses(&self, link: (Node, Node)) {
         let state = self.state.lock();
         state.held_responses.send_modify(|held| _ = held.remove(&link));
     }
 
-    /// Lets go of everything that is held back.
+    /// Releases all messages and responses that are held back.
     pub fn let_go(&self) {
         let state = self.state.lock();
         state.held_responses.send_modify(BTreeSet::clear);
         state.held.send_modify(BTreeSet::clear);
     }
 
-    /// How many AppendEntries were sent over each link, as the numbers change.
+    /// Returns a watch of the number of AppendEntries that were sent over each link.
     pub fn appends(&self) -> watch::Receiver<BTreeMap<(Node, Node), u64>> {
         self.state.lock().appends.subscribe()
     }

@@ -22,7 +22,7 @@ pub struct ArchivedDay {
     pub samples: u64,
     /// The number of row groups of native histograms.
     pub histogram_row_groups: u64,
-    /// The last log entry whose effect the item has. Later deletions can hide samples in it.
+    /// The index of the last log entry that the item reflects. Later deletions can hide samples in the item.
     pub as_of: u64,
     /// A hash of the tenants for which the day had expired when the item was written, or 0 if there were none.
     pub expired_tenants: u64,
@@ -60,12 +60,12 @@ impl ArchivedDay {
     }
 }
 
-/// Replaces all that a shard has of a day, on disk and in the archive.
+/// Replaces a shard's whole content for one day, both on disk and in the archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listing {
     /// The day, counted from the Unix epoch.
     pub day: i64,
-    /// The last log entry whose effect the listing has.
+    /// The index of the last log entry that the listing reflects.
     pub as_of: u64,
     /// The item that the day had at the entry `as_of`.
     pub replaces: Option<ItemRef>,

@@ -11,7 +11,7 @@ use super::{EntryError, KIND_DELETION, MAX_TENANT_BYTES, header, malformed, seal
 /// The maximum number of matchers in one deletion, over all sets.
 pub const MAX_DELETION_MATCHERS: usize = 1_000;
 
-/// Samples to be deleted: those that the shard holds when it applies the command.
+/// A deletion of samples. It affects only the samples that the shard holds when it applies the command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deletion {
     /// The tenant.

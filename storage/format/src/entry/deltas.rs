@@ -13,7 +13,7 @@ use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 
 use super::{EntryError, ORDINAL_BIT, histograms, malformed};
 
-/// The series that holds the sum of deltas, and its hidden series, which holds them one by one.
+/// The two series of a delta. The first holds the running sum. The second is hidden, and holds the individual deltas.
 #[derive(Clone, Copy, Debug)]
 pub enum DeltaSeries {
     /// The two series, by the ids that the shard gave them.
@@ -22,7 +22,7 @@ pub enum DeltaSeries {
     New([u32; 2]),
 }
 
-/// What is to be added.
+/// The amount that a delta adds.
 #[derive(Clone, Copy, Debug)]
 pub enum Delta<'a> {
     /// A number.

@@ -1,8 +1,8 @@
-//! Exemplars and metadata of a part, after its histograms.
+//! Encodes the exemplars and metadata of a part, which follow its histograms.
 //!
-//! Number of exemplars, and for each its series, `ordinal or id << 1 | ordinal`, its timestamp, 8 bytes of its value, and
-//! its canonical labels, which may be none. Then the number of metric families, and for each its name, `u8` type,
-//! help and unit.
+//! The section begins with the number of exemplars. Each exemplar has its series as `ordinal or id << 1 | ordinal`, its
+//! timestamp, the 8 bytes of its value, and its canonical labels, which may be empty. The number of metric families
+//! follows. Each family has its name, its type as a `u8`, its help and its unit.
 
 use quorate_series::varint::{Reader, put_u64};
 
