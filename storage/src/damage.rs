@@ -4,8 +4,8 @@ use parking_lot::Mutex;
 
 use crate::error::StorageError;
 
-/// The first damage that a reader of a replica has found. Selections share the note, because they outlive the call that
-/// created them.
+/// The first damage that a reader of a replica has found. Selections hold a shared reference to the note, because they
+/// outlive the call that created them.
 #[derive(Debug, Default)]
 pub(crate) struct DamageNote(Mutex<Option<StorageError>>);
 

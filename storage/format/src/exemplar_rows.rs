@@ -1,5 +1,5 @@
-//! The rows that hold the exemplars and the metadata of a shard. Both are bounded, lie in memory, and are
-//! written as a whole by every flush.
+//! The rows that hold the exemplars and the metadata of a shard. Both are bounded and kept in memory, and every flush
+//! writes them in full.
 //!
 //! Row: `version bytes crc32c`. The bytes of all rows together are the metadata, then the exemplars.
 

@@ -11,7 +11,7 @@ use quorate_series::{
     varint::{Reader, put_bytes, put_i64, put_u64},
 };
 
-/// The most canonical bytes of an exemplar's labels. Prometheus takes 128 characters of names and values.
+/// The maximum size of an exemplar's labels, in canonical bytes. Prometheus allows 128 characters of names and values.
 pub const MAX_EXEMPLAR_LABELS_BYTES: usize = 1024;
 
 /// An exemplar, in the form in which it is sent and stored.
@@ -50,8 +50,8 @@ impl StoredExemplar {
         Some(exemplar)
     }
 
-    /// Compares this exemplar with the last one of its series, in the order in which they must arrive. One that isn't
-    /// greater is late or a resend. As in Prometheus, no earlier exemplar is compared.
+    /// Compares this exemplar with the last one of its series, by timestamp, value and labels. An exemplar that isn't
+    /// greater is late or a resend. As in Prometheus, earlier exemplars are not considered.
     fn order(&self, last: &Self) -> Ordering {
         let value = |exemplar: &Self| f64::from_bits(exemplar.bits);
         let times = self.timestamp_ms.cmp(&last.timestamp_ms);

@@ -1,5 +1,5 @@
-//! What the encodings of rows, chunks and entries share: sets of ids, and a trailing little-endian CRC-32C of all
-//! preceding bytes.
+//! Helpers that the encodings of rows, chunks and entries share: sets of ids, and a trailing little-endian CRC-32C of
+//! all preceding bytes.
 
 use quorate_series::varint::{Reader, put_bytes};
 use roaring::RoaringBitmap;
@@ -38,7 +38,7 @@ pub fn unseal(bytes: &[u8]) -> Result<&[u8], Damage> {
     }
 }
 
-/// A reader after the version of a sealed row; the error describes the corruption.
+/// Checks the checksum and the version of a row, and returns a reader of the rest. The error describes the corruption.
 pub fn open_row(bytes: &[u8], version: u8) -> Result<Reader<'_>, &'static str> {
     let mut reader = Reader::new(unseal(bytes)?);
     match reader.u8() {

@@ -1,8 +1,8 @@
-//! A column of native histograms, bit for bit.
+//! Encodes a column of native histograms losslessly.
 //!
-//! Histograms of a series mostly have the same buckets, and a bucket changes little from one to the next. So the
-//! column holds each layout (schema, zero threshold, spans, custom bounds) once, and the counts bucket by bucket,
-//! each bucket over time as a column of values.
+//! Histograms of a series mostly have the same buckets, and a bucket changes little from one to the next. So the column
+//! holds each layout (schema, zero threshold, spans, custom bounds) once, and stores the counts of each bucket over
+//! time as a separate column of values.
 
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ pub fn fits(histogram: &Histogram) -> bool {
     cells(histogram) - FIXED_CELLS <= MAX_HISTOGRAM_CELLS
 }
 
-/// How many histograms, from the first on, fit one column; at least one.
+/// Returns how many of the first histograms fit into one column, and at least 1.
 pub fn column_len(histograms: &[Arc<Histogram>]) -> usize {
     let mut left = COLUMN_CELLS;
     let fitting = histograms.iter().take_while(|histogram| {

@@ -1,5 +1,5 @@
-//! What the log of a shard carries, as values and as bytes: entries, the limits that they set, exemplars, metadata and
-//! columns of native histograms.
+//! The types and encodings of a shard's Raft log: entries, the limits that they set, exemplars, metadata and columns of
+//! native histograms.
 //!
 //! `storage` applies the entries and stores the rows. This crate knows nothing of RocksDB, series in memory or flushes.
 

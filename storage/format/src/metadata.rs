@@ -49,7 +49,7 @@ pub struct MetadataTable {
 }
 
 impl MetadataTable {
-    /// Sets a family's metadata; `false` when the tenant has its `max` families already.
+    /// Sets a family's metadata. Returns `false` if the family is new and the tenant already has `max` families.
     pub fn set(&mut self, tenant: &str, row: &MetadataRow<'_>, max: u64) -> bool {
         let families = self.tenants.get_mut(tenant);
         let known = families.as_ref().map_or(0, |families| families.len() as u64);
@@ -79,7 +79,7 @@ impl MetadataTable {
         families.map(|(family, metadata)| (&**family, metadata))
     }
 
-    /// Keeps the families that `keep` accepts by tenant and name.
+    /// Keeps only the families for which `keep` returns true. `keep` gets the tenant and the family's name.
     pub fn retain(&mut self, keep: impl Fn(&str, &str) -> bool) {
         self.tenants.retain(|tenant, families| {
             families.retain(|family, _| keep(tenant, family));

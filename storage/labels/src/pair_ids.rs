@@ -18,7 +18,8 @@ fn set_of(mut ids: Vec<u32>) -> RoaringBitmap {
     RoaringBitmap::from_lsb0_bytes(0, &bits)
 }
 
-/// Ids that carry one label pair; most pairs of a churning label belong to few series.
+/// The ids of the series that carry one label pair. Small sets are stored compactly, because most pairs of a churning
+/// label belong to few series.
 #[derive(Debug)]
 pub(crate) enum Postings {
     /// An id, or 0 for none: ids begin at 1.

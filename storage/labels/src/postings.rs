@@ -17,7 +17,7 @@ use crate::pairs::{NameId, PairId, Pairs};
 pub const METRIC_NAME: &str = "__name__";
 /// Below this many candidates the labels of each are tested instead of scanning a label's values.
 const PROBE_MAX: u64 = 256;
-/// A look-up of the values with a given beginning costs as much as testing this many values.
+/// Looking up the values with a given prefix costs as much as testing this many values.
 const SEEK_COST: usize = 8;
 /// Reading the postings of a value costs as much as reading the labels of this many series.
 const SERIES_PER_VALUE: u64 = 8;
@@ -38,13 +38,13 @@ pub struct TenantIndex {
     pairs: Pairs,
     /// The postings of each pair, indexed by its number.
     postings: Vec<Postings>,
-    /// The pairs of the series that was registered last: the next one shares most of them.
+    /// The pairs of the series that was registered last. The next series usually shares most of them.
     last: Vec<PairId>,
 }
 
 impl TenantIndex {
-    /// The numbers of a series' pairs, given in canonical order; new pairs get new numbers. `None`
-    /// when the tenant has too many pairs.
+    /// Returns the numbers of a series' pairs, which must be given in canonical order. New pairs get new numbers.
+    /// Returns `None` if the tenant has too many pairs.
     pub fn intern<'l>(&mut self, labels: impl Iterator<Item = LabelPair<'l>>) -> Option<&[PairId]> {
         let mut numbers = std::mem::take(&mut self.last);
         let mut complete = true;
@@ -95,7 +95,8 @@ impl TenantIndex {
         self.dead += before - self.all.len();
     }
 
-    /// Returns `ids`, or `None` if they are all the series in the pairs and postings, so that no restriction is needed.
+    /// Returns `ids`, or `None` if no restriction is needed because `ids` includes every series in the pairs and
+    /// postings.
     pub fn unless_all<'i>(&self, ids: &'i RoaringBitmap) -> Option<&'i RoaringBitmap> {
         (self.dead > 0 || ids.len() != self.all.len()).then_some(ids)
     }
@@ -127,8 +128,8 @@ impl TenantIndex {
             .map(|(_, name)| name)
     }
 
-    /// Returns the values of a label, in any order, on those series of `within` that `wanted` accepts. `wanted` is
-    /// called for only a few series.
+    /// Returns the values, in any order, that a label has on the series that are in `within` and that `wanted` accepts.
+    /// `wanted` is called for only a few series.
     pub fn values<'p>(
         &self,
         name: &str,
@@ -152,8 +153,8 @@ impl TenantIndex {
         found.into_iter().map(|pair| self.pairs.value(pair)).collect()
     }
 
-    /// Calls `visit` with each value of a label and the number of series of `within` that have it,
-    /// where there are any.
+    /// Calls `visit` with each value of a label and the number of series in `within` that have it. Values without such
+    /// a series are skipped.
     pub fn count_values(&self, name: &str, within: &RoaringBitmap, mut visit: impl FnMut(&str, u64)) {
         for pair in self
             .pairs
@@ -177,8 +178,8 @@ impl TenantIndex {
         )
     }
 
-    /// The series that pass all matchers, of those in `within` if it is given. `pairs_of` gives the
-    /// pairs of an id of this index.
+    /// Returns the series that pass all matchers, restricted to `within` if that is given. `pairs_of` returns the pairs
+    /// of a series of this index.
     pub fn resolve<'p>(
         &self,
         matchers: &[Matcher],
@@ -191,7 +192,7 @@ impl TenantIndex {
             Some(within) => within & &self.all,
             None => self.all.clone(),
         };
-        // A few series are tested one by one, however many others have the labels.
+        // If `within` is small, its series are tested one by one, regardless of how many other series have the labels.
         let mut candidates = within
             .filter(|within| within.len() <= PROBE_MAX)
             .map(|_| everything());
@@ -266,8 +267,8 @@ impl TenantIndex {
         self.pairs.find(name, value).map(|pair| self.postings(pair))
     }
 
-    /// Ids whose label passes a matcher that does not match the empty text, of those in `within` if it
-    /// is given.
+    /// Returns the ids that pass `matcher`, restricted to `within` if that is given. The matcher must not match the
+    /// empty string.
     fn positive(&self, matcher: &Matcher, within: Option<&RoaringBitmap>) -> RoaringBitmap {
         let mut passing = Vec::new();
         self.visit(matcher, |postings| passing.push(postings));
@@ -286,7 +287,7 @@ impl TenantIndex {
         }
     }
 
-    /// Removes the ids that carry the label with a value that fails.
+    /// Removes the ids that have the matcher's label with a value that doesn't match.
     fn remove_failing(&self, matcher: &Matcher, set: &mut RoaringBitmap) {
         let Some(name) = self.pairs.find_name(matcher.name()) else {
             return;
@@ -305,7 +306,7 @@ impl TenantIndex {
         *set -= Postings::union(&failing, Some(set));
     }
 
-    /// Calls `visit` for each value of the label that passes, for some of them perhaps twice.
+    /// Calls `visit` with the postings of each value that passes the matcher. Some values may be visited twice.
     fn visit<'a>(&'a self, matcher: &Matcher, mut visit: impl FnMut(&'a Postings)) {
         let Some(name) = self.pairs.find_name(matcher.name()) else {
             return;
@@ -353,7 +354,8 @@ impl TenantIndex {
         }
     }
 
-    /// Calls `visit` for each value with a prefix that the positive form of a matcher accepts.
+    /// Calls `visit` with the postings of each value that starts with `prefix` and passes the positive form of
+    /// `matcher`.
     fn visit_with_prefix<'a>(
         &'a self,
         name: NameId,
@@ -387,7 +389,7 @@ impl TenantIndex {
         pairs_of: impl Fn(u32) -> PairIter<'p>,
     ) -> BTreeSet<Labels> {
         let mut first = FirstSeries::new(&self.pairs, pairs_of, limit);
-        // A label such as `Zone` sorts before the metric's name, and so do the series that have it.
+        // A label name such as `Zone` sorts before `__name__`, so series with such a label come before all others.
         let early_names = self.pairs.names().filter(|(_, name)| *name < METRIC_NAME);
         let early_pairs = early_names.flat_map(|(name, _)| self.pairs.values(name));
         let early: Vec<&Postings> = early_pairs.map(|pair| self.postings(pair)).collect();

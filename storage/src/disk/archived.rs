@@ -1,7 +1,7 @@
 //! Which days of a shard are in the archive. All of this state follows from the log, so it is the same on all replicas.
 //!
-//! A day is *closed* before it is archived, and accepts only backfill from then on. A listing replaces all that the
-//! shard had of a day, so it is invalid if the day has received backfill since the listing was prepared.
+//! A day is *closed* before it is archived, and accepts only backfill from then on. A listing replaces the shard's
+//! whole content for a day, so it is invalid if the day has received backfill since the listing was prepared.
 
 use std::collections::BTreeMap;
 
@@ -125,7 +125,8 @@ impl Archived {
         needed
     }
 
-    /// Whether a deletion from this time on concerns a listed day, or one that may be listed before the next opening.
+    /// Whether a deletion that starts at `start_ms` can affect a listed day, or a day that may be listed before the
+    /// next opening entry.
     pub(crate) fn is_reached_from(&self, start_ms: i64) -> bool {
         start_ms < self.closed_ms || Some(start_ms) < self.until_ms()
     }
@@ -169,7 +170,7 @@ impl Archived {
         is_valid
     }
 
-    /// Whether the first day lies before the watermark as a whole.
+    /// Whether all samples of the first archived day lie before the watermark.
     pub(crate) fn has_expired(&self, watermark_ms: i64) -> bool {
         self.days
             .first_key_value()

@@ -6,11 +6,11 @@ pub(crate) const BUCKET_MS: i64 = 24 * 3600 * 1000;
 /// The compaction level of a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Level {
-    /// What one flush wrote.
+    /// The block was written by one flush.
     Flush,
-    /// A few flushes.
+    /// The block was merged from a few flushes.
     Hours,
-    /// All that a bucket held.
+    /// The block was merged from all blocks of its bucket, or from many blocks that were merged before.
     Bucket,
 }
 

@@ -1,4 +1,4 @@
-//! What is in RocksDB as readers see it: immutable blocks.
+//! The readers' view of the data in RocksDB, which consists of immutable blocks.
 
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ impl Flushed {
         }
     }
 
-    /// The view of a meta row; ranges that `previous` has too are shared with it.
+    /// Creates the view for a meta row. Ranges that are also in `previous` are shared with it.
     pub(crate) fn of(key: ReplicaKey, meta: ShardMeta, metrics: Arc<Metrics>, previous: &Self) -> Self {
         let old: HashSet<Arc<RowRange>> = previous.ranges().cloned().collect();
         let share = |range: RowRange| old.get(&range).cloned().unwrap_or_else(|| Arc::new(range));

@@ -29,7 +29,7 @@ pub(crate) struct LookupSource<'a> {
     pub(crate) db: &'a Db,
     pub(crate) key: ReplicaKey,
     pub(crate) flushed: &'a Flushed,
-    /// The series' sort key, if it is an ended one that `flushed` may not know.
+    /// The series' sort key, if the series has ended. `flushed` may not know such a series.
     pub(crate) ended: Option<SeriesKey>,
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct LookupCache {
 }
 
 impl LookupCache {
-    /// The value bits of a series at a timestamp in any flushed block that does not hide it.
+    /// Returns the value bits of a series at a timestamp, from any flushed block in which that sample isn't deleted.
     pub(crate) fn float(
         &mut self,
         source: LookupSource<'_>,
@@ -57,7 +57,8 @@ impl LookupCache {
         Ok(found.map(f64::to_bits))
     }
 
-    /// The native histogram of a series at a timestamp in any flushed block that does not hide it.
+    /// Returns the native histogram of a series at a timestamp, from any flushed block in which that sample isn't
+    /// deleted.
     pub(crate) fn histogram(
         &mut self,
         source: LookupSource<'_>,
@@ -70,7 +71,7 @@ impl LookupCache {
     }
 }
 
-/// What decodes the columns of one kind of row groups.
+/// A decoder for the columns of one kind of row group.
 trait Decode {
     type Value: Clone;
     const KIND: RowGroupKind;
@@ -128,7 +129,7 @@ struct Columns<D: Decode> {
 
 #[derive(Debug)]
 struct Column<V> {
-    /// The series has no other samples at these times in the block.
+    /// The time range in which the block has no other samples of the series than those of this column.
     known_ms: RangeInclusive<i64>,
     timestamps: Arc<[i64]>,
     values: Vec<V>,

@@ -222,8 +222,8 @@ fn gaps(
     Ok(found)
 }
 
-/// Deletes rows that no meta row lists, and that reopening would delete again. No row may have the key at which the
-/// range ends.
+/// Deletes rows that no meta row lists, so that reopening the replica would delete them anyway. There must be no row at
+/// the range's end key.
 ///
 /// The rows of a block fill whole files, which are deleted at once. A range deletion, which costs space and time until
 /// RocksDB compacts it away, is written only if rows remain.

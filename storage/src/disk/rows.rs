@@ -36,7 +36,7 @@ pub(crate) fn column_families(cache: Option<&Cache>) -> Vec<ColumnFamilyDescript
     ]
 }
 
-/// Options of an ingested family, also those that its SST files are written with.
+/// Returns the options of a column family that is filled by ingestion. Its SST files are written with the same options.
 pub(crate) fn table_options(cache: Option<&Cache>) -> Options {
     let mut table = BlockBasedOptions::default();
     table.set_block_size(BLOCK_BYTES);
@@ -202,7 +202,7 @@ pub(crate) struct SeriesKey {
     pub(crate) series: u64,
 }
 
-/// What the key of a row group says of its first column.
+/// The fields in a row group's key, which describe its first column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RowGroupKey {
     pub(crate) metric: u32,

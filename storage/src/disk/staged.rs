@@ -1,4 +1,5 @@
-//! The staging row of a replica: which rows of samples it has kept of a snapshot that was interrupted.
+//! The staging row of a replica, which records the rows of samples that the replica has kept from an interrupted
+//! snapshot.
 //!
 //! `"QSS" version fields crc32c`. Staged blocks have numbers from a reserved range that no meta row lists. The row
 //! is only a claim: the rows that it describes are read and compared again before an install uses them.
@@ -19,7 +20,7 @@ const VERSION: u8 = 1;
 /// How many block numbers are reserved for the attempts to receive a snapshot.
 pub(crate) const RESERVED_NUMBERS: u64 = 1 << 24;
 
-/// Identifies the first rows of a block, whatever number and replica they are stored under.
+/// Identifies the first rows of a block by their content, regardless of the block number and replica in their keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Digest {
     pub(crate) rows: u64,

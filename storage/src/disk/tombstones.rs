@@ -1,14 +1,16 @@
-//! What was deleted and still lies in RocksDB.
+//! Tombstones, which hide samples that are deleted but still in RocksDB.
 //!
-//! A deletion removes samples from memory at once. Flushed rows are immutable, so there a tombstone hides the samples:
-//! those of its series, in its window, in blocks that are older than the deletion. Samples that are written later
-//! are in later blocks. The tombstone does not hide them, even at the same timestamps. Every reader of blocks
-//! asks [`Tombstones::over`]. A compaction leaves out hidden samples and gives the result a number above all bounds. If
-//! a deletion comes meanwhile, its bound is higher still, and it hides samples of the result too. A tombstone is
-//! dropped when every older block in its window is gone, or was found to hold nothing that it hides.
+//! A deletion removes samples from memory at once. Flushed rows are immutable, so a tombstone hides their samples
+//! instead. It hides the samples of its series and window in all blocks whose numbers are below its *bound*, which are
+//! the blocks that are older than the deletion. Samples that are written later are in later blocks. The tombstone does
+//! not hide them, even at the same timestamps. Every reader of blocks asks [`Tombstones::over`].
 //!
-//! Tombstones are the leaves of a few immutable trees, whose inner nodes know the series and the window of all below
-//! them. So a copy shares nearly everything, and a reader visits only the tombstones of its series.
+//! A compaction leaves out hidden samples and gives the result a number above all bounds. If a deletion comes
+//! meanwhile, its bound is higher still, and it hides samples of the result too. A tombstone is dropped when every
+//! older block in its window is gone, or was found to hold nothing that it hides.
+//!
+//! Tombstones are the leaves of a few immutable trees, whose inner nodes record the series and the window that their
+//! leaves cover. So a copy shares nearly everything, and a reader visits only the tombstones of its series.
 
 use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;
@@ -134,8 +136,8 @@ fn visit<'a>(
 pub(crate) struct Tombstones {
     /// The trees, oldest and highest first, with fewer than [`FANOUT`] of each height.
     trees: Vec<Arc<Node>>,
-    /// By a block's number, the bound up to which tombstones were found to hide nothing of it. This is not
-    /// stored: after a restart the block is read again.
+    /// Maps a block's number to the bound up to which tombstones were found to hide nothing in that block. This is not
+    /// stored, so after a restart the block is read again.
     unaffected: Arc<BTreeMap<u64, u64>>,
 }
 
@@ -213,7 +215,7 @@ impl Mask {
 }
 
 impl Tombstones {
-    /// What is hidden of a series.
+    /// Returns the mask that hides the deleted samples of a series.
     pub(crate) fn over(&self, series: u64) -> Mask {
         self.within(series, i64::MIN, i64::MAX)
     }
@@ -323,7 +325,7 @@ impl Tombstones {
             near.any(|(_, max_ms, bound)| *max_ms >= t.start_ms && *bound < t.before)
         };
         self.trees = self.trees.iter().filter_map(|t| t.filtered(&hides)).collect();
-        // A block that is not listed is gone, and one that no tombstone is left for needs no note.
+        // Drop the notes of blocks that no longer exist. If no tombstone is left, drop all notes.
         let noted = |g: &Block| Some((g.number, *self.unaffected.get(&g.number)?));
         let noted = blocks.iter().filter_map(noted);
         self.unaffected = Arc::new(noted.filter(|_| !self.trees.is_empty()).collect());

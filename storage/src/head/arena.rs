@@ -56,8 +56,8 @@ pub(crate) struct Arena {
 }
 
 impl Arena {
-    /// Whether the address space of 16 GiB is running out. Then only one chain at a time may still grow, and it has to
-    /// be freed.
+    /// Whether the address space of 16 GiB is running out. From then on, only one chain at a time may grow, and it has
+    /// to be freed afterwards.
     #[inline]
     pub(crate) fn is_full(&self) -> bool {
         self.top >= FULL_CELLS
@@ -121,7 +121,7 @@ impl Arena {
         Some((place, words.as_flattened()))
     }
 
-    /// The words of a chain and then `last`, big endian.
+    /// Returns the words of a chain, followed by `last`, as big-endian bytes.
     pub(crate) fn read(&self, mut chain: Chain, last: u64) -> Vec<u8> {
         let sizes = (0..chain.blocks).map(|number| usize::from(BLOCK_WORDS[class_of(number)]));
         let mut end = (sizes.sum::<usize>() - usize::from(chain.room)) * 8;
@@ -164,7 +164,7 @@ impl Arena {
         *self = Self::default();
     }
 
-    /// Bytes of blocks in use, and of the ends of pages that were too short for one.
+    /// Returns the bytes of the blocks in use, plus the ends of pages that were too short for a block.
     pub(crate) fn bytes(&self) -> u64 {
         let classes = self.free.iter().zip(BLOCK_WORDS);
         let free: u32 = classes
@@ -179,7 +179,7 @@ fn page_of(place: u32) -> (usize, usize) {
     ((place / PAGE_CELLS) as usize, (place % PAGE_CELLS) as usize)
 }
 
-/// Asks for a cache line without waiting for it. Nearly every sample touches lines that are in no cache.
+/// Prefetches a cache line without waiting for it. Nearly every sample touches lines that are in no CPU cache.
 #[cfg(target_arch = "x86_64")]
 #[allow(unsafe_code)]
 #[inline]

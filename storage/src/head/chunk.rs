@@ -19,7 +19,7 @@ use crate::head::arena::{Arena, Chain};
 /// A chunk is sealed when it has this many samples.
 pub(crate) const SAMPLES_MAX: usize = 240;
 const CODEC_XOR: u8 = 1;
-/// A window this much wider than needed is replaced although it would fit.
+/// A window that is this many bits wider than needed is replaced, even though the value would fit into it.
 const WINDOW_SLACK_BITS: u32 = 14;
 /// Bytes of the first timestamp before an open chunk's bits.
 const FIRST_BYTES: usize = 8;
@@ -54,8 +54,8 @@ pub(crate) struct Chunk {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenChunk {
     pub(super) chain: Chain,
-    /// The newest bits, filled from the highest bit on, until they make a whole word. So most samples don't touch the
-    /// chain.
+    /// The newest bits, which stay here until they fill a whole word, starting at the highest bit. So most samples
+    /// don't touch the chain.
     word: u64,
     /// The number of bits in `word`, which is less than 64.
     word_bits: u8,
@@ -154,7 +154,7 @@ impl OpenChunk {
         last_ms - i64::from(self.delta) * (i64::from(self.count) - 1)
     }
 
-    /// Gives a run its chain, with the bits that its samples would have got one by one.
+    /// Converts a run to a chain, with the same bits as if its samples had been encoded one by one.
     #[inline(never)]
     fn encode_run(&mut self, arena: &mut Arena, last_ms: i64) {
         let first_ms = self.run_first_ms(last_ms);
@@ -166,7 +166,8 @@ impl OpenChunk {
         let delta = std::mem::take(&mut self.delta);
         let time = self.time_code(arena, delta);
         self.put(arena, time);
-        // One bit says that the second value is the same, and two that a further sample is.
+        // The second sample needs one zero bit for its unchanged value. Each further sample needs two: one for its time
+        // and one for its value.
         let mut zeros = 2 * u32::from(self.count) - 3;
         while zeros > 0 {
             let count = zeros.min(64);
@@ -443,8 +444,8 @@ fn decode_xor(
             return None;
         }
         timestamp = next;
-        // After the longest timestamp code that was taken from `word`, enough bits remain for the value's prefix and
-        // window, though not for the value itself.
+        // Even after the longest timestamp code, `word` has enough bits left for the value's prefix and window, though
+        // not for the value itself.
         let word = if used == 0 { bits.peek() } else { word << used };
         if word >> 63 == 0 {
             bits.skip(used + 1)?;

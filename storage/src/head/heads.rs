@@ -15,7 +15,7 @@ struct Page {
     live: usize,
 }
 
-/// The heads of all series of a shard by slot, which is the id less one.
+/// The heads of all series of a shard, indexed by slot. A series' slot is its id minus 1.
 #[derive(Debug, Default)]
 pub(crate) struct Heads {
     pages: Vec<Page>,

@@ -32,7 +32,8 @@ pub(crate) struct HistogramWindow {
 }
 
 impl HistogramWindow {
-    /// Takes a histogram, unless it lies after the inclusive window.
+    /// Adds a histogram that lies in the inclusive window. An earlier one may become the `lead`, and a later one is
+    /// ignored.
     pub(crate) fn take(&mut self, start_ms: i64, end_ms: i64, sample: HistogramSample) {
         let t = sample.0;
         if t >= start_ms {

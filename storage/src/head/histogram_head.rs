@@ -1,8 +1,8 @@
 //! The unflushed native histograms of one series.
 //!
-//! Histograms are kept beside the floats of a series everywhere: in a section of their own in a part, here in chunks
-//! of their own, on disk in row groups of their own. So series without histograms pay nothing for them. Whether a sample is
-//! in order or a duplicate is decided over both.
+//! Histograms are always kept apart from a series' floats: they have their own section in a part, their own chunks
+//! here, and their own row groups on disk. So series without histograms pay nothing for them. The checks for order and
+//! for duplicates consider both floats and histograms.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -92,7 +92,7 @@ impl HistogramHead {
         Ok(histogram_chunk::encode_all(&samples))
     }
 
-    /// Puts chunks back that [`Self::into_chunks`] gave.
+    /// Puts back chunks from [`Self::into_chunks`].
     pub(crate) fn put_back(&mut self, chunks: &[Chunk]) {
         self.sealed.splice(0..0, chunks.iter().cloned());
     }

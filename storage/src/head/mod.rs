@@ -216,7 +216,7 @@ impl Head {
         Ok(chunk::encode_in(&samples, arena))
     }
 
-    /// Puts chunks back that [`Self::take`] gave.
+    /// Puts back chunks from [`Self::take`].
     pub(crate) fn put_back(&mut self, chunks: &[Chunk]) {
         self.rest
             .get_or_insert_default()
@@ -224,7 +224,7 @@ impl Head {
             .splice(0..0, chunks.iter().cloned());
     }
 
-    /// Puts chunks of histograms back that [`Self::take`] gave.
+    /// Puts back chunks of histograms from [`Self::take`].
     pub(crate) fn put_back_histograms(&mut self, chunks: &[Chunk]) {
         self.histograms_mut().put_back(chunks);
     }
@@ -329,7 +329,7 @@ impl HeadCopy {
                 out.values.extend_from_slice(&values[from..to]);
             }
         };
-        // Arrays, so that the decoder's loop keeps its state in registers.
+        // Decode into arrays, so that the decoder's loop keeps its state in registers.
         let mut timestamps = [0; SAMPLES_MAX];
         let mut values = [0.0; SAMPLES_MAX];
         for sealed in self.chunks.iter().map(Some).chain([None]) {

@@ -17,17 +17,17 @@ use crate::index::postings::TenantIndex;
 /// The maximum number of series that a shard ever registers, whatever its limits say, because postings hold 32-bit ids.
 pub(crate) const SERIES_MAX: u64 = u32::MAX as u64 - 1;
 
-/// The index is rebuilt once at least this many series, and at least a quarter of the number of live ones, were retired
-/// since the last rebuild.
+/// The minimum number of series that must be retired since the last rebuild before the index is rebuilt. They must also
+/// amount to a quarter of the number of live series.
 const REBUILD_MIN: u64 = 1024;
 
-/// How many series ahead the bucket in the hash table is prefetched.
+/// The bucket in the hash table is prefetched this many series ahead.
 const LOOK_AHEAD: usize = 4;
 
 /// Chunks of series, ascending by id; those of a series are disjoint and in time order.
 pub(crate) type SeriesChunks = Vec<(u64, Vec<Chunk>)>;
 
-/// The id of each series of a part that has one.
+/// The id of each series in a part, or `None` for a series without an id.
 pub(crate) type SeriesIds = SmallVec<Option<u64>, 1>;
 
 /// What apply needs of a series besides its samples.
@@ -44,9 +44,8 @@ struct Tenant {
     index: TenantIndex,
 }
 
-/// All series of a shard. Ids start at 1 and are given out in order; those of retired series are never
-/// used again. What is kept of a series lies in columns: heads for apply, pairs for its labels, the hash table
-/// for finding its id.
+/// All series of a shard. Ids start at 1 and are assigned in order, and the ids of retired series are never reused. The
+/// data is stored in columns: heads for applying samples, pairs for the labels, and a hash table for finding ids.
 #[derive(Debug, Default)]
 pub(crate) struct SeriesTable {
     tenants: Vec<Tenant>,
@@ -454,8 +453,8 @@ impl SeriesTable {
         }
     }
 
-    /// Rebuilds the index and the pairs, without what only retired series had. The numbers of pairs change, but they
-    /// are not visible outside.
+    /// Rebuilds the index and the pairs, dropping the pairs that only retired series had. The numbers of pairs change,
+    /// but they are not visible outside.
     fn rebuild(&mut self) {
         let mut pairs = PairLists::default();
         let mut tenants: Vec<TenantIndex> = Vec::new();

@@ -1,13 +1,16 @@
 //! Which series were active when: a set of ids for each span of time.
 //!
-//! A query about now looks at series that are active now, however many there were before. A series is
-//! active in every span that it got a sample in, and in that of the log's time when it takes room under the limits. Bits
-//! stay while a series is in memory, also after deletions: a span may name more series than have samples there, never
-//! fewer. Spans that lie before the retention watermark are dropped, and with its last span a series is retired (`retire.rs`).
-//! All of this follows from the log alone, so replicas agree on it for all series that have not ended.
+//! A query of recent times only looks at the series that are active then, however many there were before. A series is
+//! active in every span in which it has a sample. When it is admitted under the limits, it also becomes active in the
+//! span of the log's time.
 //!
-//! From format level 6 on, limits count the series of the *current* spans: that of the log's time, the one before,
-//! and later ones.
+//! A series stays in its spans while it is in memory, even after deletions. So a span may list series that have no
+//! samples in it, but it never misses a series. Spans before the retention watermark are dropped, and a series is
+//! retired when its last span is dropped (`retire.rs`). All of this follows from the log alone, so replicas agree on it
+//! for all series that have not ended.
+//!
+//! From format level 6 on, limits count the series of the *current* spans: the span of the log's time, the span before
+//! it, and all later spans.
 //!
 //! The sets are stored with the state rows of a flush. Row: `version ids crc32c`.
 
@@ -45,10 +48,10 @@ struct Span {
     grew: bool,
 }
 
-/// What has happened since series last ended (`end.rs`).
+/// The changes since the last round of ending series (`end.rs`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SinceEnding {
-    /// The id of the first series that was registered since series last ended.
+    /// The id of the first series that was registered since that round.
     pub(crate) first_id: u64,
     /// The spans before the current ones in which series became active.
     pub(crate) written: BTreeSet<i64>,
@@ -129,7 +132,8 @@ impl Activity {
         self.since = since;
     }
 
-    /// Notes that series end now. Returns the spans before the current ones that were written since the last time.
+    /// Notes that a round of ending series begins. Returns the spans, other than the current ones, that were written
+    /// since the previous round.
     pub(crate) fn take_written(&mut self, next_id: u64) -> BTreeSet<i64> {
         self.since.first_id = next_id;
         std::mem::take(&mut self.since.written)
@@ -162,7 +166,7 @@ impl Activity {
             (Some((_, first)), Some((_, second))) => {
                 let ids = [first, second].into_iter().chain(touched.map(|(_, span)| span));
                 let mut sets: Vec<&RoaringBitmap> = ids.map(|span| &*span.ids).collect();
-                // A month has 300 spans, and most are like the one before.
+                // A month has 300 spans, and most of them have the same series as the span before.
                 sets.dedup();
                 Cow::Owned(sets.union())
             }
@@ -205,8 +209,8 @@ impl Activity {
         self.spans.iter().map(|(number, span)| (*number, &*span.ids))
     }
 
-    /// Compresses the sets that have changed, which pays because series that are registered together have consecutive
-    /// ids. The span of `now_ms` and later ones are still growing, and are left alone.
+    /// Compresses the sets that have changed. That is effective because series that are registered together have
+    /// consecutive ids. The span of `now_ms` and later ones are still growing, and are left alone.
     pub(crate) fn pack(&mut self, now_ms: i64) {
         for (_, span) in self.spans.range_mut(..span_of(now_ms)) {
             if std::mem::take(&mut span.grew) {

@@ -1,4 +1,4 @@
-//! The metric number of every series that a flush has contained, by id.
+//! Maps the id of every series that has been flushed to its metric number.
 
 use std::sync::Arc;
 

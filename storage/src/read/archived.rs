@@ -24,8 +24,8 @@ pub(super) struct ArchiveLookup {
 }
 
 impl ArchiveLookup {
-    /// Returns the indexes of the `days`, which are ascending, that overlap the life of the series. `times` returns the
-    /// first and the last time of a day.
+    /// Returns the indexes of the days that overlap the series' time range. `days` must be ascending, and `times`
+    /// returns the first and the last time of a day.
     fn days_among<T>(&self, days: &[T], times: impl Fn(&T) -> (i64, i64)) -> Range<usize> {
         let first = days.partition_point(|day| times(day).1 < self.life_ms.0);
         first..first + days[first..].partition_point(|day| times(day).0 <= self.life_ms.1)
@@ -141,7 +141,7 @@ impl ArchivedView {
         let (Some(first), Some(last)) = (days.first(), days.last()) else {
             return Ok(true);
         };
-        // Ascending for each day, so that neighbours share a request.
+        // Each day's frames are collected in ascending order, so that adjacent frames share a request.
         let mut by_day = vec![Vec::new(); days.len()];
         let mut add = |at: usize, range: Range<usize>| {
             let frames: &mut Vec<usize> = &mut by_day[at];

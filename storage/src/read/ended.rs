@@ -71,7 +71,8 @@ impl<'l> Joined<'l> {
         }
     }
 
-    /// The series in order of their labels, or in any order with only some of their labels.
+    /// Returns the series, sorted by labels. If `names` is given, the series have only those labels and are in no
+    /// particular order.
     fn finish(self, names: Option<&[String]>) -> Vec<SelectedSeries> {
         let mut series = self.series;
         let Some(names) = names else {
@@ -95,7 +96,7 @@ impl<'l> Joined<'l> {
     }
 }
 
-/// What a selection has taken of the series in memory, and needs to find those on disk.
+/// A selection in progress: the series that it has copied from memory, and what it needs to find the series on disk.
 pub(super) struct Begun<'a> {
     series: Joined<'a>,
     matchers: Vec<Matcher>,

@@ -1,4 +1,5 @@
-//! What a selection copies of a series, and how its samples are merged from the archive, RocksDB and memory.
+//! The data that a selection copies for each series, and the merging of its samples from the archive, RocksDB and
+//! memory.
 
 use std::sync::Arc;
 
@@ -22,10 +23,10 @@ use crate::head::histogram_chunk::HistogramWindow;
 use crate::head::histogram_head::HistogramCopy;
 use crate::shard::{Shard, State};
 
-/// Bytes of rows that a thread keeps between the series that it reads of a selection.
+/// The maximum size of the rows that a thread caches while it reads the series of a selection.
 const READER_BYTES_MAX: usize = 16 << 20;
 
-/// What a selection copies of a series. Small, because instant queries select very many.
+/// The data that a selection copies for one series. It is kept small, because instant queries select very many series.
 #[derive(Clone, Debug)]
 pub(super) enum Held {
     /// The newest sample, which is all that the query needs, and how many series it stands for.
@@ -38,7 +39,7 @@ pub(super) enum Held {
     Joined(Box<Vec<Held>>),
 }
 
-/// What is unflushed of a series; the rest is read when it is asked for.
+/// A copy of a series' unflushed samples. Its other samples are read on demand.
 #[derive(Clone, Debug)]
 pub(super) struct SeriesWindow {
     id: u64,
@@ -237,7 +238,8 @@ impl SeriesWindow {
             };
             view.with_reader(|reader| {
                 for block in &view.blocks {
-                    // Finding that a series is absent costs more than reading it, and many series are short-lived.
+                    // Skip blocks outside of the series' time range. Searching a block for an absent series costs more
+                    // than reading a series, and many series are short-lived.
                     if block.max_ms < self.life_ms.0 || block.min_ms > self.life_ms.1 {
                         continue;
                     }
@@ -271,7 +273,7 @@ impl SeriesWindow {
         Ok(())
     }
 
-    /// Appends the native histograms in the window; whether there are any.
+    /// Appends the native histograms in the window, and returns whether there are any.
     fn histograms(&self, unflushed: &HistogramCopy, out: &mut SampleColumns) -> Result<bool, StorageError> {
         let view = &self.view;
         let start_ms = view.start_ms;
@@ -312,8 +314,8 @@ impl SeriesWindow {
     }
 }
 
-/// Returns the newest sample of a series if it is in the window. The head knows that sample, unless it is a histogram
-/// or was deleted.
+/// Returns the newest sample of a series, if it is in the window and the head knows it. The head doesn't know that
+/// sample if it may be a histogram or may have been deleted.
 #[inline(always)]
 pub(super) fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
     let is_in = |set: &RoaringBitmap| !set.is_empty() && set.contains(id);
@@ -359,7 +361,7 @@ fn unflushed_key(state: &State, view: &View, id: u64) -> Option<SeriesKey> {
     })
 }
 
-/// Copies what memory holds of a series in the window, frozen chunks first.
+/// Copies a series' samples in the window that are in memory, frozen chunks first.
 pub(crate) fn copy_head(state: &State, id: u64, start_ms: i64, end_ms: i64) -> HeadCopy {
     let mut copy = HeadCopy::default();
     if let Some(frozen) = &state.frozen {

@@ -113,7 +113,7 @@ impl Shard {
             .is_some();
         let wants_starts = !needs.without_starts && needs.labels.is_none();
         let any_starts = wants_starts && state.table.index_of(tenant).is_some_and(starts::any);
-        // The hidden series with the start timestamps may have ended before their series.
+        // A hidden series with start timestamps may have ended before the series that it belongs to.
         let starts_ended = any_starts && state.table.ended_ms() >= Some(start_ms);
         if on_disk || starts_ended || !ids.is_disjoint(state.table.ended()) {
             let view = View::new(self, &state, window_ms, limits.fills_block_cache);
@@ -192,8 +192,9 @@ impl Shard {
     }
 }
 
-/// Fills `counted`, which must be empty, with one series for each group of series that `reduced` gives the same labels.
-/// Returns the series that can't be counted this way, whose samples have to be read instead.
+/// Counts series without reading their samples. `counted`, which must be empty, gets one series for each distinct label
+/// set that `reduced` produces. Returns the series that can't be counted this way, whose samples have to be read
+/// instead.
 fn count(
     state: &State,
     view: &View,

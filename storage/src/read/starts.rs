@@ -1,9 +1,9 @@
-//! Start timestamps: since when a counter counts, as its sender says with each sample.
+//! Start timestamps: the time at which a counter started counting, which its sender reports with each sample.
 //!
-//! A series whose samples have them has a hidden series: a series with the same labels and one more,
-//! [`START_TIMESTAMP_LABEL`], whose samples lie at the same times and hold the start in Unix milliseconds. So starts are
-//! replicated, flushed, merged and deleted as samples are; while they stay the same, they take next to nothing, and where
-//! nobody sends them, nothing at all. Selections leave hidden series out, unless a matcher names the label.
+//! They are stored in a *hidden series*, which has the same labels plus [`START_TIMESTAMP_LABEL`]. Its samples have the
+//! same timestamps, and their values are the starts in Unix milliseconds. So starts are replicated, flushed, merged and
+//! deleted like samples. They take almost no space while they stay the same, and none if nobody sends them. Selections
+//! leave hidden series out, unless a matcher names the label.
 //!
 //! A series that sums deltas has such a hidden series too, with [`DELTA_LABEL`].
 
@@ -14,18 +14,18 @@ use roaring::RoaringBitmap;
 
 use crate::index::postings::TenantIndex;
 
-/// Name and value of the label that a hidden series has beyond those of its series.
+/// The name and value of the extra label of the hidden series that holds start timestamps.
 pub const START_TIMESTAMP_LABEL: (&str, &str) = ("__start_timestamp__", "ms");
 
 /// The name and value of the extra label of the hidden series that holds a series' deltas as they were sent.
 pub const DELTA_LABEL: (&str, &str) = ("__delta__", "raw");
 
-/// The labels of the series that holds the start timestamps of the series with these labels.
+/// Given the labels of a series, returns those of the hidden series that holds its start timestamps.
 pub fn hidden_start_labels(labels: &Labels) -> Labels {
     with_label(labels.as_bytes(), START_TIMESTAMP_LABEL)
 }
 
-/// The labels of the series that holds the deltas of the series with these canonical labels.
+/// Given the canonical labels of a series, returns the labels of the hidden series that holds its deltas.
 pub fn hidden_delta_labels(canonical: &[u8]) -> Labels {
     with_label(canonical, DELTA_LABEL)
 }

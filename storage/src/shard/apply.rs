@@ -295,7 +295,7 @@ struct Rules {
     is_closed: bool,
     ahead_ms: i64,
     ooo_window_ms: u64,
-    /// No ended series of the tenant has a later sample.
+    /// An upper bound on the timestamps of the tenant's ended series.
     ended_ms: i64,
     /// The log's time.
     now_ms: i64,
@@ -419,8 +419,8 @@ struct PartRun<'a> {
     histogram_bytes: u64,
 }
 
-/// Whether a series accepts a sample with this time by its id. If not, the sender is asked for the labels. That happens
-/// if the series is not the tenant's, has ended, or first has to be admitted under the limits.
+/// Whether a sample with this time can be written by its series' id. If not, the sender is asked for the labels. That
+/// happens if the series belongs to another tenant, has ended, or first has to be admitted under the limits.
 fn takes_by_id(
     (table, activity): (&mut SeriesTable, &Activity),
     (tenant, id): (Option<u32>, u64),

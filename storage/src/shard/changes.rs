@@ -26,7 +26,7 @@ const NONE: (i64, i64) = (i64::MAX, i64::MIN);
 pub(crate) struct Changes {
     /// Ordinary writes, of all tenants together.
     written: Spans,
-    /// Backfills, of all tenants together. They count for the tenants that have made one.
+    /// The backfills of all tenants together. They count as changes only for tenants that have made a backfill.
     backfilled: Spans,
     tenants: BTreeMap<String, OfTenant>,
     /// The entry that is being applied.
@@ -62,7 +62,7 @@ impl Spans {
         }
     }
 
-    /// Forgets the quarter of the spans that changed longest ago. Most callers ask about a later state.
+    /// Forgets the quarter of the spans that changed longest ago. Most callers only ask about more recent changes.
     fn forget(&mut self) {
         let mut entries: Vec<u64> = self.spans.values().copied().collect();
         let (_, newest_forgotten, _) = entries.select_nth_unstable(SPANS_MAX / 4);

@@ -26,8 +26,8 @@ impl Lives {
 }
 
 impl Shard {
-    /// Deletes what the shard holds of the series that match, in the window. Which series and samples
-    /// those are follows from the log alone; only where they lie differs between replicas.
+    /// Deletes the samples of the matching series in the window. The log alone determines which series and samples are
+    /// affected. Replicas differ only in where they store them.
     pub(crate) fn apply_deletion(&self, state: &mut State, deletion: &Deletion) -> Result<(), StorageError> {
         let start_ms = deletion.start_ms;
         let end_ms = deletion.end_ms;
@@ -101,7 +101,8 @@ impl Shard {
         Ok(())
     }
 
-    /// Notes the series in index blocks that are deleted whole. Returns all that may lose samples.
+    /// Records the series in index blocks that the deletion removes completely. Returns all series in index blocks that
+    /// may lose samples.
     fn delete_from_index(
         &self,
         state: &mut State,

@@ -10,9 +10,11 @@ use crate::error::StorageError;
 use crate::index::activity::span_of;
 use crate::shard::{Shard, State};
 
-/// Series are also ended after this many registrations, if these are at least a quarter of the number of series,
-/// because a backfill can arrive much faster than the log's time passes. Series that were registered since the last
-/// round mostly stay, so with a half instead of a quarter the number of series would never fall.
+/// Series are also ended after this many registrations, if these are at least a quarter of the number of series. That
+/// is needed because a backfill can arrive much faster than the log's time passes.
+///
+/// Series that were registered since the last round mostly stay. So with a half instead of a quarter, the number of
+/// series would never fall.
 const REGISTERED_MIN: u64 = 16_384;
 
 impl Shard {

@@ -1,5 +1,5 @@
-//! The commands of a shard's log: batches of samples built by receiving nodes, changes of limits and
-//! retentions, deletions, quotas, the removal time, and those that move days to the archive.
+//! The commands of a shard's log. They write the batches of samples that receiving nodes have built, delete samples,
+//! move days to the archive, and set limits, retentions, quotas and the removal time.
 //!
 //! Entry: `"QE" version kind zigzag(now_ms) body crc32c`. A write's body is a sequence of parts, each
 //! with its length before it; the leader concatenates parts without looking into them.
@@ -37,7 +37,7 @@ pub use part::{PartBuilder, PartInfo, check_part};
 /// The largest entry accepted, in bytes.
 pub const MAX_ENTRY_BYTES: usize = 64 << 20;
 
-/// Set in a decoded series reference whose low bits are the ordinal of a series that came with labels.
+/// Set in a decoded series reference if its low bits are not an id, but the ordinal of a series that came with labels.
 const ORDINAL_BIT: u64 = 1 << 63;
 
 const MAGIC: [u8; 2] = *b"QE";
@@ -122,17 +122,18 @@ pub fn encode_quota_return_entry(now_ms: i64, tenant: &str, epoch: u64) -> Bytes
     seal(out)
 }
 
-/// An entry that replaces the retentions that tenants have of their own. `now_ms` is the leader's clock,
-/// Unix milliseconds.
+/// Encodes an entry that replaces the per-tenant retentions. `now_ms` is the leader's clock, Unix milliseconds.
 pub fn encode_retentions_entry(now_ms: i64, retentions: &TenantRetentions) -> Bytes {
     let mut out = header(KIND_RETENTIONS, now_ms, 32 + retentions.len() * 32);
     put_retentions(&mut out, retentions);
     seal(out)
 }
 
-/// An entry that lets the shard remove what has expired by `removal_ms`. From the first one on, the time of entries only
-/// hides samples, and can go back. Only from format level 7 on, and for shards with [`Limits::active_series`]. `now_ms` is
-/// the leader's clock. Both are Unix milliseconds.
+/// Encodes an entry that lets the shard remove the samples that have expired by `removal_ms`. `now_ms` is the leader's
+/// clock. Both are Unix milliseconds.
+///
+/// After the first such entry, the time of entries only hides samples, and can go back. This needs format level 7, and
+/// a shard with [`Limits::active_series`].
 pub fn encode_time_entry(now_ms: i64, removal_ms: i64) -> Bytes {
     let mut out = header(KIND_TIME, now_ms, 32);
     put_i64(&mut out, removal_ms);

@@ -4,7 +4,7 @@ use quorate_series::varint::{Reader, put_bytes, put_u64};
 
 use super::{EntryError, malformed};
 
-/// Stands in [`PartOutcome::new_ids`] for a series that was not registered.
+/// The value in [`PartOutcome::new_ids`] for a series that was not registered.
 pub const UNREGISTERED: u64 = u64::MAX;
 
 /// The version for an outcome without histograms. The next version adds the number of histograms.
@@ -12,7 +12,7 @@ const VERSION: u8 = 1;
 const VERSION_WITH_HISTOGRAMS: u8 = 2;
 const FIRST_BYTES_MAX: usize = 2048;
 
-/// Why samples were refused for good: sending them again gives the same answer.
+/// Why samples were refused permanently. Sending them again gives the same answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum RejectReason {
@@ -78,8 +78,8 @@ pub struct PartOutcome {
     pub rejections: Vec<Rejection>,
     /// The id of each series that came with labels, by ordinal; [`UNREGISTERED`] if it got none.
     pub new_ids: Vec<u64>,
-    /// Ids in the part that this shard does not have for the tenant: their samples must be sent with
-    /// labels. Sorted, each once.
+    /// The ids in the part that this shard doesn't know for the tenant, sorted and without duplicates. Their samples
+    /// must be sent again with labels.
     pub unknown_ids: Vec<u64>,
 }
 

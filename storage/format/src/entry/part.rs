@@ -168,8 +168,8 @@ impl PartBuilder {
         self.delta_over(series, timestamp_ms, 0, delta);
     }
 
-    /// Adds a delta whose interval began `interval_ms` before its timestamp. If its sum is a new series, that gets a
-    /// zero at the start of the interval. Needs format level 7, unless the interval is 0.
+    /// Adds a delta whose interval began `interval_ms` before its timestamp. If the series of its sum is new, that
+    /// series gets a zero sample at the start of the interval. Needs format level 7, unless the interval is 0.
     pub fn delta_over(&mut self, series: DeltaSeries, timestamp_ms: i64, interval_ms: u32, delta: Delta<'_>) {
         self.deltas.push(series, timestamp_ms, interval_ms, delta);
     }
@@ -298,8 +298,8 @@ impl PartBuilder {
                     return guess as u64;
                 }
             }
-            // When every series has its own timestamp, repeating an earlier one is cheaper than referring to it, which
-            // would end the run.
+            // When every series has its own timestamp, it is cheaper to store a known timestamp again. A reference to
+            // the earlier copy would end the run.
             let each_its_own = run.len == 1 || run.series_step == 1 && run.time_step == 1;
             if each_its_own
                 && reference == run.first.wrapping_add(run.len)

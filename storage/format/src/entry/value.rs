@@ -1,4 +1,4 @@
-//! Values of an entry: each stands alone, most take one to four bytes, every `f64` keeps its bits.
+//! Encodes the values of an entry. Each is encoded independently and losslessly, and most take one to four bytes.
 //!
 //! - First byte `0x00..=0x7f`: the integer itself.
 //! - First byte `0x80 | exponent << 3 | length`, exponent 0..=14, length 1..=7: a zigzag mantissa of
@@ -45,7 +45,7 @@ fn put_decimal(out: &mut Vec<u8>, mantissa: i64, exponent: usize) {
     let coded = zigzag(mantissa);
     let length = (8 - coded.leading_zeros() as usize / 8).max(1);
     out.push(0x80 | (exponent as u8) << 3 | length as u8);
-    // A copy of a fixed length is one instruction.
+    // Copy all 8 bytes and truncate, because a copy of a fixed length is a single instruction.
     out.extend_from_slice(&coded.to_le_bytes());
     out.truncate(out.len() - (8 - length));
 }
@@ -63,8 +63,8 @@ fn decimal(value: f64) -> Option<(i64, usize)> {
         if mantissa.abs() >= MANTISSA_MAX {
             return None;
         }
-        // Division is what the decoder does; IEEE 754 rounds it the same way everywhere. Negative
-        // zero fails here, because an integer mantissa has no sign of zero.
+        // Divide as the decoder does. IEEE 754 rounds a division the same way on every machine. Negative zero fails
+        // this check, because an integer mantissa can't represent it.
         let mantissa = mantissa as i64;
         if (mantissa as f64 / power).to_bits() == value.to_bits() {
             return Some((mantissa, exponent));

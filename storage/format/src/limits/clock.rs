@@ -52,8 +52,8 @@ impl Clock {
             .unwrap_or(self.now_ms)
     }
 
-    /// Returns the time against which samples are refused as too old. While the log's time may be wrong, that is the
-    /// removal time, because the senders' clocks may be right.
+    /// Returns the time that decides which samples are refused as too old. Normally that is the log's time. While the
+    /// log's time may be wrong, it is the removal time, because the senders' clocks may be right.
     #[inline]
     pub(crate) fn admission_ms(&self) -> i64 {
         if self.now_ms.saturating_sub(self.expiry_ms()) > MAX_NORMAL_DELAY_MS {

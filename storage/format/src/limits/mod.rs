@@ -24,8 +24,8 @@ pub struct Limits {
     pub max_exemplars_per_shard: u64,
     /// The maximum number of a tenant's metric families whose metadata a shard keeps. Later families are dropped.
     pub max_metadata_per_shard: u64,
-    /// The epoch of the quotas. With 0, tenants may have any number of series. Otherwise a tenant may have as many as
-    /// its quota of this epoch says, and none without a quota.
+    /// The epoch of the quotas. If it is 0, tenants may have any number of series. Otherwise a tenant is limited by its
+    /// quota for this epoch, and may have no series without a quota.
     pub quota_epoch: u64,
     /// Whether the shard follows format level 6: limits count active series, series end, the retention watermark can go
     /// back, and a shorter retention can be undone for a while. Once set, it stays set.

@@ -1,6 +1,6 @@
-//! How many series a shard may register for each tenant. The cluster's limit of a tenant is shared out
-//! to shards as quotas, whose sum never exceeds it. Quotas come by the log, so every replica of a shard
-//! refuses the same series.
+//! How many series a shard may register for each tenant. The cluster's limit of a tenant is shared out to shards as
+//! quotas, whose sum never exceeds it. Quotas are set by log entries, so every replica of a shard refuses the same
+//! series.
 //!
 //! A quota is the difference of two totals that only grow within an epoch: what the meta group has granted, and what
 //! the shard has returned. So no late or repeated grant undoes a return.
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use quorate_fault::mutant;
 use quorate_series::varint::{Reader, put_bytes, put_u64};
 
-/// What a shard was granted of a tenant's limit.
+/// The share of a tenant's series limit that was granted to a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quota {
     /// The epoch of the limits that the quota belongs to; see [`super::Limits::quota_epoch`].
@@ -20,7 +20,7 @@ pub struct Quota {
     pub series: u64,
 }
 
-/// What a shard holds of a tenant's limit.
+/// The share of a tenant's series limit that a shard holds, as the totals that were granted and returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeldQuota {
     /// The epoch that the totals belong to.
@@ -29,8 +29,8 @@ pub struct HeldQuota {
     pub granted: u64,
     /// The total number of granted series that the shard has returned.
     pub returned: u64,
-    /// Whether the quota only covers the series that existed when the epoch began. These may exceed the limit, so no
-    /// new series may replace one that ends.
+    /// Whether the quota only covers the series that existed when the epoch began. Their number may exceed the limit,
+    /// so a series that ends must not be replaced by a new one.
     pub is_inherited: bool,
 }
 
@@ -49,12 +49,12 @@ impl HeldQuota {
         self.granted.saturating_sub(self.returned)
     }
 
-    /// The number of series up to which new ones are registered.
+    /// Returns the limit for registering new series. It is 0 for an inherited quota.
     pub fn max_series(&self) -> u64 {
         if self.is_inherited { 0 } else { self.series() }
     }
 
-    /// What the shard can return while it has `active` series.
+    /// Returns how much of the quota the shard can give back while it has `active` series.
     pub fn unused(&self, active: u64) -> u64 {
         match self.granted {
             u64::MAX => 0,
@@ -75,7 +75,7 @@ pub struct Quotas {
 }
 
 impl Quotas {
-    /// What the shard holds of a tenant in an epoch.
+    /// Returns the quota that the shard holds for a tenant in an epoch.
     pub fn held(&self, tenant: &str, epoch: u64) -> Option<HeldQuota> {
         self.by_tenant
             .get(tenant)
@@ -97,8 +97,8 @@ impl Quotas {
         }
     }
 
-    /// Applies a grant if it belongs to the current epoch. Grants never go below the `registered` series: the meta
-    /// group has to count those when it shares the limit out.
+    /// Applies a grant if it belongs to the current epoch. The granted total is at least the number of `registered`
+    /// series, because the meta group has to count those when it divides the limit among the shards.
     pub fn set(&mut self, tenant: &str, quota: Quota, epoch: u64, registered: u64) {
         if quota.epoch == epoch
             && let Some(held) = self.held_or(tenant, HeldQuota::new(epoch, registered))

@@ -61,7 +61,7 @@ impl Own {
     }
 }
 
-/// The retentions of all tenants that have their own, which say where their samples begin.
+/// The per-tenant retentions, which determine where each tenant's samples begin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Retentions {
     by_tenant: BTreeMap<String, Own>,
@@ -101,7 +101,7 @@ impl Retentions {
         }
     }
 
-    /// The tenants whose samples may begin later than those of others, with the watermark.
+    /// Returns each tenant that has its own retention, with its watermark, which may be later than the common one.
     pub fn watermarks(&self, clock: &Clock) -> impl Iterator<Item = (&str, i64)> {
         let own = self.by_tenant.iter();
         own.map(move |(tenant, own)| {
@@ -120,7 +120,7 @@ impl Retentions {
             .unwrap_or(clock.watermark_ms)
     }
 
-    /// The [`Clock::expiry_ms`] at which a tenant's watermark reaches a time.
+    /// Returns the value of [`Clock::expiry_ms`] at which a tenant's watermark reaches `time_ms`.
     pub fn reaches(&self, tenant: &str, time_ms: i64) -> i64 {
         let own = self.by_tenant.get(tenant).unwrap_or(&Own::NONE);
         let reached_ms = own.retention_ms.map(|ms| time_ms.saturating_add_unsigned(ms));

@@ -89,7 +89,8 @@ impl IndexBlocks {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct EndedState {
     pub(crate) index_blocks: IndexBlocks,
-    /// Series in blocks that are deleted whole. Readers skip them until their blocks are rewritten.
+    /// Series that are completely deleted, but still in index blocks. Readers skip them until their blocks are
+    /// rewritten.
     pub(crate) deleted: RoaringBitmap,
     /// Ended series that are in no block yet, and still have rows of labels, states and activity.
     pub(crate) waiting: RoaringBitmap,

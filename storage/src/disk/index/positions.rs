@@ -1,11 +1,11 @@
-//! A set of series of one index block. A block is small enough for a plain bit for each.
+//! A set of series of one index block. A block is small enough that an uncompressed bitset will do.
 
 use std::ops::Range;
 
 #[derive(Clone, Debug)]
 pub(super) struct Positions(Vec<u64>);
 
-/// The words that a range of positions touches, each with the bits of the range.
+/// Returns the index of each word that a range of positions touches, with a mask of the range's bits in that word.
 fn words(range: Range<u32>) -> impl Iterator<Item = (usize, u64)> {
     (range.start / 64..range.end.div_ceil(64)).map(move |word| {
         let from = range.start.saturating_sub(word * 64);

@@ -203,7 +203,8 @@ impl<'a> IndexBlockReader<'a> {
         let positions = self.selected(selection)?;
         let rows = 0..self.block.series.div_ceil(ROW_SERIES);
         let rows = Vec::from_iter(rows.filter(|number| positions.intersects(self.row_range(*number))));
-        // The postings of a label such as `pod` name every series of the block, however few are selected.
+        // For a label such as `pod`, the postings list every series of the block. If few series are selected, reading
+        // their rows is cheaper.
         let cost = u64::from(positions.len()) * POSTINGS_PER_SERIES + rows.len() as u64 * POSTINGS_PER_ROW;
         if cost <= self.block.series.into() {
             return rows.into_iter().try_for_each(|number| {
@@ -275,7 +276,8 @@ impl<'a> IndexBlockReader<'a> {
         Ok(())
     }
 
-    /// The series that pass the matchers and lie in a row that overlaps the window, and the bounds of all rows.
+    /// Returns the series that pass the matchers and whose row overlaps the window. Also returns the time bounds of all
+    /// series rows.
     fn matching(&self, selection: Selection<'_>) -> Result<(Positions, Vec<Bounds>), StorageError> {
         let row = self.get(&[KIND_BOUNDS])?;
         let mut reader = rows::open(&row).map_err(|detail| self.damaged(detail))?;
@@ -301,7 +303,8 @@ impl<'a> IndexBlockReader<'a> {
         Ok((positions, bounds))
     }
 
-    /// The series of a selection. A series row is read only if its bounds don't decide.
+    /// Returns the series of a selection. A series row is read only if it may have deleted series, or series outside of
+    /// the window.
     fn selected(&self, selection: Selection<'_>) -> Result<Positions, StorageError> {
         let (mut positions, bounds) = self.matching(selection)?;
         let any_deleted = self.block.may_hold(selection.deleted);

@@ -98,7 +98,7 @@ pub(super) fn postings_key(name: &[u8], value: &[u8]) -> Vec<u8> {
     [&[KIND_POSTINGS], name, &[0xff], value].concat()
 }
 
-/// The lowest and the highest of the bounds of the series in a series row.
+/// The minimum and the maximum of `oldest_ms` and of `newest_ms` over the series in a series row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Bounds {
     oldest_ms: [i64; 2],
@@ -146,7 +146,7 @@ pub(super) fn hash_rows(series: u32) -> u32 {
     series.div_ceil(HASH_ROW_SERIES)
 }
 
-/// The number of the hash row with a hash, in a block of this many series.
+/// Returns the number of the hash row that holds `hash`, in a block of `series` series.
 pub(super) fn hash_row_of(hash: u32, series: u32) -> u32 {
     ((u64::from(hash) * u64::from(hash_rows(series))) >> 32) as u32
 }
@@ -262,7 +262,8 @@ pub(super) fn decode_series(row: &[u8]) -> Result<(Vec<EndedSeries>, RowLabels<'
     Ok((series, labels))
 }
 
-/// Calls `visit` with the id and the labels of each series in a row, if its key within the block is that of a series row.
+/// Calls `visit` with the id and the labels of each series in a row. Does nothing unless `key`, the row's key within
+/// its block, is that of a series row.
 pub(crate) fn each_series_of(
     key: &[u8],
     row: &[u8],

@@ -140,7 +140,7 @@ proptest! {
         let mut all = Vec::new();
         for copy in 0..copies {
             for (pairs, metric, oldest_ms, length) in &kinds {
-                // Values that fill several rows, in every other copy.
+                // Every other copy gets a long value, so that the values fill several rows.
                 let long = (copy % 2 == 1).then(|| ("long".to_owned(), format!("a{copy}{}", "b".repeat(600))));
                 let oldest_ms = oldest_ms + i64::from(copy);
                 let series = EndedSeries {

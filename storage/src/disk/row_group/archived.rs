@@ -14,8 +14,8 @@ use crate::error::StorageError;
 
 /// A scan requests this many frames together.
 const SCAN_FRAMES: usize = 128;
-/// Up to this many frames with rows of timestamps are all requested at once, because only a series' row groups show
-/// which of them it needs.
+/// If a day's rows of timestamps take at most this many frames, all of them are requested at once. Which frames a
+/// series needs is known only after its row groups are read.
 const MAX_TIMES_FRAMES: usize = 32;
 
 /// An archived day whose directory is read.
@@ -34,7 +34,7 @@ pub(crate) fn name_of_day(time_ms: i64) -> String {
     time.split('T').next().unwrap_or_default().to_owned()
 }
 
-/// The error for the days from the first time to the second.
+/// Returns the error for unreadable days, from `first_ms` to `last_ms`.
 pub(crate) fn unreadable(shard: u32, (first_ms, last_ms): (i64, i64), cause: ArchiveError) -> StorageError {
     let first = name_of_day(first_ms);
     let last = name_of_day(last_ms);
@@ -47,7 +47,7 @@ pub(crate) fn unreadable(shard: u32, (first_ms, last_ms): (i64, i64), cause: Arc
 }
 
 impl ArchivedRows {
-    /// Reads the directories of ascending days together.
+    /// Reads the directories of `days`, which must be ascending, in one batch.
     pub(crate) fn open(
         archive: &Arc<dyn Archive>,
         shard: u32,
@@ -128,12 +128,13 @@ pub(super) struct ArchivedCursor<'a> {
     frame: Option<Frame>,
     /// Where the row begins in the frame.
     offset: usize,
-    /// The row's key, as that of a local block would be.
+    /// The row's key, in the form that it would have in a local block.
     key: Vec<u8>,
 }
 
 impl<'a> ArchivedCursor<'a> {
-    /// A cursor at the last row at or before a key of a block, or else at the first row.
+    /// Returns a cursor at the last row whose key is at most `target`, or at the first row if there is none. `target`
+    /// has the form of a key in a local block.
     pub(super) fn seek(rows: &'a ArchivedRows, target: &[u8], is_scan: bool) -> Result<Self, StorageError> {
         let (prefix, target) = target.split_at(BLOCK_PREFIX_BYTES);
         let mut cursor = Self {

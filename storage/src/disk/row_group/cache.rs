@@ -70,7 +70,8 @@ impl TimesCache {
     fn make_room(&mut self, bytes: usize) {
         if self.kept + bytes > self.budget {
             self.columns.clear();
-            // Rows are small beside their decoded columns, and cost much more to get again.
+            // Keep the rows if possible. They are small compared to their decoded columns, and much more expensive to
+            // fetch again.
             self.kept = self.rows.values().map(|row| row.memory_bytes()).sum();
             if self.kept + bytes > self.budget / 4 * 3 {
                 self.rows.clear();

@@ -111,8 +111,8 @@ impl RowGroupReader {
         )
     }
 
-    /// Calls `visit` with timestamps and encoded column of each column of a series in a block that
-    /// overlaps the window of time, in order of time.
+    /// Calls `visit` for each of a series' columns in a block that overlaps the time window, in time order. `visit`
+    /// gets the column's timestamps and its encoded values.
     pub(crate) fn visit(
         &mut self,
         source: Source<'_>,
@@ -147,7 +147,8 @@ impl RowGroupReader {
             first_ms: start_ms,
         };
         let of = (source.cache_key(block.number), kind);
-        // If the series ends in a cached row group that begins before the window, no other row group has more of it.
+        // If a cached row group begins before the window and has the series' last column, no other row group needs to
+        // be read.
         if let Some((_, row_group)) = self
             .row_groups
             .get(&of)

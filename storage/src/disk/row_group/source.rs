@@ -38,7 +38,8 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// A cursor over the row groups with this prefix, at the last that begins at or before the target, else at the first.
+    /// Returns a cursor over the row groups with this prefix. It starts at the last row group that begins at or before
+    /// the target, or at the first one if there is none.
     pub(super) fn seek(
         self,
         shard: u32,

@@ -18,7 +18,7 @@ pub(crate) const ROW_COLUMNS: u64 = 256;
 /// The maximum size of the columns that are remembered in order to find equal ones. Beyond it, equal columns are stored
 /// again.
 const KNOWN_BYTES: usize = 64 << 20;
-/// About what remembering a column takes besides its bytes.
+/// The approximate memory of a remembered column, not counting its bytes.
 const KNOWN_ENTRY_BYTES: usize = 80;
 const MALFORMED_COLUMN: &str = "a column of it is malformed";
 

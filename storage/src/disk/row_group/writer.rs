@@ -16,8 +16,8 @@ use crate::disk::rows::{CF_CHUNKS, ReplicaKey, RowGroupKey, RowGroupKind};
 use crate::disk::sst::{Destination, SstFile};
 use crate::error::StorageError;
 
-/// Rows of timestamps wait in memory up to this size, so that they come last in the file of the row groups.
-/// Beyond it they get a file of their own.
+/// Rows of timestamps are buffered in memory up to this size, so that they can be appended to the file of the row
+/// groups. If they exceed it, they get a file of their own.
 const WAITING_BYTES: usize = 4 << 20;
 /// Columns end at multiples of one of these times, so that series that began at different times still share their
 /// columns of timestamps.
@@ -51,7 +51,7 @@ impl WrittenBlock {
     }
 }
 
-/// The row groups of one kind: their file and the one that is not full yet.
+/// The row groups of one kind: their file, and the row group that is still being filled.
 struct RowGroups {
     kind: RowGroupKind,
     file: SstFile,
@@ -278,7 +278,8 @@ fn column_end(timestamps: &[i64], window_ms: i64) -> usize {
         .min(COLUMN_SAMPLES)
 }
 
-/// The longest window in which a series with these timestamps has about as many samples as fit a column.
+/// Returns the longest of the `WINDOWS_MS` in which a series with these timestamps has, on average, no more samples
+/// than fit into a column.
 fn window_ms(timestamps: &[i64]) -> i64 {
     let (Some(first), Some(last)) = (timestamps.first(), timestamps.last()) else {
         return BUCKET_MS;

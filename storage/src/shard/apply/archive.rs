@@ -75,8 +75,8 @@ impl State {
 }
 
 impl Shard {
-    /// Lists days, and deletes their local samples as of this entry. So what later entries find doesn't depend on when
-    /// a replica drops its blocks.
+    /// Lists days, and deletes their local samples as of this entry. That way, the outcome of later entries doesn't
+    /// depend on when a replica drops its blocks.
     pub(super) fn apply_listings(&self, state: &mut State, listings: &[Listing]) -> Result<(), StorageError> {
         let index = state.next_index();
         let durable_index = state.durable_position().map_or(0, |position| position.index);

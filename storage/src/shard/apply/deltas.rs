@@ -1,7 +1,7 @@
 //! Summing deltas (STO-21).
 //!
-//! A delta is first decided as a plain sample of the hidden series. Only if it is new there is it added to the
-//! series. So a resend changes nothing, and deltas may come in any order and from several senders.
+//! A delta is first written to the hidden series as a plain sample. It is added to the sum only if the hidden series
+//! didn't have it yet. So a resend changes nothing, and deltas may come in any order and from several senders.
 
 use std::sync::Arc;
 
@@ -78,8 +78,8 @@ impl PartRun<'_> {
         Ok(sums.stored)
     }
 
-    /// Returns the newest time of a series, and its sample there if a delta like `row` can be added to it. If an ended
-    /// series with the same labels has a later sample, the sum continues from that one.
+    /// Returns the time of a series' newest sample, and that sample if a delta like `row` can be added to it. If an
+    /// ended series with the same labels has a later sample, the sum continues from that sample instead.
     fn newest_sum(
         &mut self,
         table: &SeriesTable,
@@ -111,8 +111,10 @@ impl PartRun<'_> {
         Ok((newest_ms, stored))
     }
 
-    /// Returns the zero with which a new sum begins, so that `increase` sees its first delta: the time, and the encoded
-    /// bytes if it is a histogram. The zero is later than all samples of the series, so no out-of-order window applies.
+    /// Returns the zero sample with which a new sum begins, so that `increase` sees the first delta. The result is the
+    /// zero's time and, for a histogram, its encoded bytes.
+    ///
+    /// The zero is later than all samples of the series, so no out-of-order window applies.
     fn zero_before(
         &self,
         row: &DeltaRow<'_>,
@@ -148,7 +150,7 @@ impl PartRun<'_> {
         row: &DeltaRow<'_>,
         (newest_ms, before): (i64, Option<Stored>),
     ) -> Result<(Verdict, Seen), StorageError> {
-        // Stored samples never change, so a late delta counts from just after the newest.
+        // Stored samples never change, so a late delta is added just after the newest sample.
         let timestamp_ms = row.timestamp_ms.max(newest_ms.saturating_add(1));
         match (row.value, before) {
             (Value::Float(delta), Some(Stored::Float(before))) if f64::from_bits(before).is_finite() => {

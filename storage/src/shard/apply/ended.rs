@@ -1,5 +1,5 @@
-//! Handles samples at times at which an ended series with the same labels may have one. A resend stays harmless, and a
-//! stored sample never changes, even though the labels have a new id.
+//! Handles a sample whose timestamp may already exist in a *predecessor*, which is an ended series with the same
+//! labels. A resend stays harmless, and a stored sample never changes, even though the labels have a new id.
 //!
 //! A current sample is later than all ended series, so it takes this path only after the log's time was set back.
 
@@ -37,8 +37,10 @@ pub(crate) struct PredecessorCache {
     current: Unshared,
 }
 
-/// The series whose predecessors have no sample after `after_ms` in one bucket of the log's time. While ended series
-/// have samples in the future, every series is looked up, and there may be far more of them than [`CACHED_MAX`].
+/// The series whose predecessors are known to have no sample after `after_ms` in one bucket of the log's time.
+///
+/// This set is needed while ended series have samples in the future. Every series is looked up then, and there may be
+/// far more series than [`CACHED_MAX`].
 #[derive(Debug, Default)]
 struct Unshared {
     bucket: i64,
@@ -128,8 +130,8 @@ impl PartRun<'_> {
         Ok(None)
     }
 
-    /// Returns the newest time of a series' predecessors that a delta at `timestamp_ms` can continue from, and the
-    /// sample there unless it is deleted.
+    /// Finds the newest sample of a series' predecessors that a delta at `timestamp_ms` can continue from. Returns its
+    /// time, and the sample itself unless it is deleted.
     pub(super) fn newest_of_ended(
         &mut self,
         table: &SeriesTable,
@@ -143,7 +145,7 @@ impl PartRun<'_> {
         let predecessors = self.predecessors_in(table, id, (start_ms, i64::MAX))?;
         let Some(last) = predecessors
             .iter()
-            // A sum from before the log's time was set back would move this one into the future.
+            // Ignore sums from before the log's time was set back. They would move the new sum into the future.
             .filter(|series| series.newest_ms <= self.rules.now_ms)
             .max_by_key(|series| (series.newest_ms, series.id))
         else {

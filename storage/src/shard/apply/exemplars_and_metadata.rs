@@ -7,7 +7,9 @@ use crate::exemplars::{ExemplarVerdict, StoredExemplar};
 use crate::shard::State;
 
 /// Applies the exemplars and metadata of a part whose series are registered. `time` is the range of timestamps that may
-/// be stored. Those that are not kept are only counted, not rejected: exemplars are an addition to samples, and
+/// be stored.
+///
+/// Dropped exemplars and metadata are only counted, not rejected. Exemplars are just an addition to samples, and
 /// metadata is sent again.
 pub(super) fn apply(
     state: &mut State,

@@ -1,4 +1,4 @@
-//! The path of nearly every sample: a float of a known, active series that comes in order.
+//! The fast path, which nearly every sample takes: an in-order float of a known, active series.
 
 use quorate_fault::mutant;
 
@@ -8,8 +8,8 @@ use crate::head::series::SeriesTable;
 use crate::index::activity::in_two_spans;
 use crate::shard::changes::Changes;
 
-/// How many samples ahead the end of a chunk is prefetched. The head, which says where that end is, is prefetched twice
-/// as far ahead.
+/// The end of a chunk is prefetched this many samples ahead. The head, which says where that end is, is prefetched
+/// twice as far ahead.
 const LOOK_AHEAD: usize = 12;
 
 /// Stores the samples from index `from` on, up to the first that needs the slow path. Returns how many it stored.
@@ -26,7 +26,7 @@ pub(super) fn append_plain(
     let ids = &columns.refs[..];
     let timestamps = &columns.timestamps[..ids.len()];
     let values = &columns.values[..ids.len()];
-    // A sample at a time that ended series may have must be compared with theirs, so leave it to the slow path.
+    // If an ended series may have a sample at the same time, the two must be compared, so leave that to the slow path.
     let rules = Rules {
         watermark_ms: rules.watermark_ms.max(rules.ended_ms.saturating_add(1)),
         ..rules

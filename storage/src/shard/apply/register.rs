@@ -141,8 +141,8 @@ fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Res
     Ok(ids)
 }
 
-/// By ordinal, the newest timestamp of each series, or the watermark if that is later. A series without samples counts as
-/// one with the latest.
+/// Returns the newest timestamp of each series, indexed by ordinal, or the watermark if that is later. A series without
+/// samples gets `i64::MAX`.
 fn newest_times(part: &PartView<'_>, columns: &Columns, watermark_ms: i64) -> Vec<i64> {
     let floats = columns
         .refs

@@ -66,7 +66,8 @@ impl Shard {
     }
 }
 
-/// The days with local blocks that have ended by `before_ms`. One that is expiring is not worth the upload.
+/// Returns the days that have local blocks and have ended by `before_ms`. A day that has begun to expire is left out,
+/// because it is not worth the upload.
 fn local_days<'a>(
     meta: &'a ShardMeta,
     blocks: &'a [Block],
@@ -162,7 +163,7 @@ impl Archiver {
         Ok((!writer.is_stopped()).then_some(listing))
     }
 
-    /// The state for reading a day, with the series that have ended.
+    /// Returns a copy of `begun` that also knows the ended series with samples in `day`.
     fn for_day(&self, begun: &Begun, day: i64) -> Result<Begun, StorageError> {
         begun.with_ended(&self.0, &[spanning(0, window_of(day))])
     }
@@ -296,7 +297,7 @@ impl Archivable for Archiver {
                 state.archived.clone(),
             )
         };
-        // The blocks of listed days go with the next flush.
+        // The blocks of listed days are dropped by the next flush.
         let mut blocks = flushed.blocks().to_vec();
         tombstones.drop_hidden(&mut blocks);
         // Backfill is already old when it arrives, so it doesn't count as overdue until a backup has had a chance to

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use super::plan;
 use crate::shard::Shard;
 
-/// A guard that announces a backup. While it exists, the flushes that no backup has are due for compaction, however few
-/// they are.
+/// A guard that announces a backup. While it exists, flushed blocks that are in no backup yet are due for compaction,
+/// even if there are only a few.
 #[derive(Debug)]
 pub struct UpcomingBackup(Arc<Shard>);
 
 impl UpcomingBackup {
-    /// Whether the flushes that no backup has are compacted.
+    /// Whether the flushed blocks that are in no backup yet have been compacted.
     pub fn is_compacted(&self) -> bool {
         let backups = *self.0.backups.lock();
         let state = self.0.state.read();
@@ -32,8 +32,8 @@ impl Shard {
         UpcomingBackup(self.clone())
     }
 
-    /// Notes that a backup takes the blocks that are durable now. They stay as they are until their day is over,
-    /// unless they become too many. A restart forgets this, which only costs an upload.
+    /// Notes that a backup includes the blocks that are durable now. They aren't compacted until their day is over,
+    /// unless there are too many of them. A restart forgets this, which only costs an upload.
     pub fn note_backup(&self) {
         let newest = self.state.read().flushed.blocks().last().map(|g| g.number);
         self.backups.lock().newest = newest;

@@ -12,8 +12,8 @@ use crate::disk::rows::RowGroupKind;
 use crate::error::StorageError;
 use crate::head::histogram_head::encoded;
 
-/// Returns a hash of everything that may have changed the day since the last opening entry. `retired` are the day's
-/// series whose tenant the replica has forgotten, which means that it counts their expired samples too.
+/// Returns a hash of everything that may have changed the day since the last opening entry. `retired` has the day's
+/// series whose tenant the replica no longer knows. The digest includes the expired samples of those series.
 fn basis(inputs: &Inputs<'_>, day: i64, retired: &RoaringBitmap) -> u64 {
     let meta = inputs.meta;
     let window_ms = window_of(day);

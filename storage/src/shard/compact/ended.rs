@@ -1,4 +1,4 @@
-//! What a compaction has to know of the series in index blocks.
+//! Loads the information that a compaction needs about the series in index blocks.
 
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use crate::error::StorageError;
 use crate::shard::Shard;
 
 impl Shard {
-    /// The durable state with the metric numbers of the ended series that may have samples in `blocks`. Adds those
-    /// of tenants with a shorter retention to `shorter`.
+    /// Returns the durable state, extended by the metric numbers of the ended series that may have samples in `blocks`.
+    /// Ended series of tenants with a shorter retention are also added to `shorter`.
     pub(super) fn with_ended(
         &self,
         flushed: &Flushed,

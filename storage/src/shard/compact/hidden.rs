@@ -1,4 +1,4 @@
-//! Rewrites blocks without what deletions and the retentions of tenants hide.
+//! Rewrites blocks to remove the samples that deletions and per-tenant retentions hide.
 //!
 //! Tombstones and watermarks say which blocks may hold such samples. The timestamps of each such block are read up to
 //! the first hidden one, and the block is rewritten only if there is one. Blocks that turn out to be clean are
@@ -42,13 +42,13 @@ pub struct Rewrites {
     pub bytes: u64,
 }
 
-/// The tenants whose expired samples a block is known not to contain.
+/// Records the tenants for which a block is known to have no expired samples.
 #[derive(Clone, Copy, Debug)]
 struct Expiry {
     /// See [`Watermarks::passed`].
     tenants: u64,
-    /// The block has to be read again after a flush with a higher number than this, which will know of more retired
-    /// series.
+    /// The block has to be read again after any flush with a higher number than this, because that flush knows of more
+    /// retired series.
     until_flush: u64,
 }
 
@@ -56,8 +56,8 @@ struct Expiry {
 #[derive(Debug, Default)]
 pub(crate) struct Expiries(HashMap<u64, Expiry>);
 
-/// The durable watermarks of tenants that are later than the common one, latest first. Each comes with a hash of the names of
-/// its tenant and of all before it.
+/// The durable watermarks of tenants that are later than the common one, latest first. Each is paired with a combined
+/// hash of the names of its tenant and of all tenants before it in the list.
 pub(super) struct Watermarks(Vec<(i64, u64)>);
 
 impl Watermarks {
@@ -127,8 +127,8 @@ impl Shard {
         own.map_or(common_ms, |(_, own_ms)| own_ms.min(common_ms))
     }
 
-    /// The time before which a tenant's samples have expired, once the removal time is at least `removal_ms`. `None`
-    /// unless the shard may still keep such samples.
+    /// Returns the time before which a tenant's samples have expired, assuming that the removal time is at least
+    /// `removal_ms`. Returns `None` if the shard certainly has no such samples left.
     pub fn expired_before(&self, tenant: &str, retention_ms: u64, removal_ms: i64) -> Option<i64> {
         let state = self.state.read();
         let watermark_at = |now_ms: i64| now_ms.saturating_sub_unsigned(retention_ms);

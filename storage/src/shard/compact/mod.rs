@@ -55,7 +55,7 @@ pub struct CompactedBlock {
     block: Option<Block>,
     inputs: Vec<Block>,
     epoch: u64,
-    /// The highest bound of the tombstones by which samples were left out.
+    /// The highest bound among the tombstones whose samples were left out.
     bound: u64,
     listed: bool,
 }
@@ -182,7 +182,7 @@ impl Shard {
         rewritten.find_map(Result::transpose).transpose()
     }
 
-    /// What replaces `inputs`, before anything is written.
+    /// Returns the `CompactedBlock` that will replace `inputs`. It has no rows yet.
     fn replacement(self: &Arc<Self>, begun: &Begun, inputs: Vec<Block>) -> CompactedBlock {
         CompactedBlock {
             shard: self.clone(),

@@ -1,7 +1,7 @@
-//! Which blocks are compacted next.
+//! Decides which blocks are compacted next.
 //!
-//! Flushes are compacted a few at a time, results of that again, and once a bucket is over, all that it holds. So every
-//! sample is rewritten about twice, and a bucket that is over is one block.
+//! Flushed blocks are compacted a few at a time, and the results are compacted again. Once a bucket is over, all its
+//! blocks are compacted into one. So every sample is rewritten about twice.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ const MERGED: usize = 12;
 const CLOSED_AFTER_MS: i64 = 2 * 3600 * 1000;
 /// The maximum number of small blocks with late samples that a bucket keeps beside its large block.
 const LATE: usize = 4;
-/// Small blocks are compacted with a large one once their total size, times this number, reaches its size.
+/// Small blocks are compacted with a large one once the large block is at most this many times their total size.
 const WORTHWHILE: u64 = 4;
 /// The maximum number of blocks in a growing bucket that are left alone because backups have them: one for each hour,
 /// and a few more.
@@ -78,7 +78,7 @@ fn buckets(blocks: &[Block], now_ms: i64) -> impl Iterator<Item = (Vec<Block>, b
         .map(move |(bucket, blocks)| (blocks, is_over(bucket)))
 }
 
-/// Whether a growing bucket has several flushes that no backup has.
+/// Whether a growing bucket has several flushed blocks that are in no backup yet.
 pub(super) fn has_new_flushes(blocks: &[Block], now_ms: i64, backups: Backups) -> bool {
     let is_new = |g: &&Block| g.level == Level::Flush && !backups.have(g);
     buckets(blocks, now_ms).any(|(all, closed)| !closed && all.iter().filter(is_new).count() > 1)

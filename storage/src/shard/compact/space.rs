@@ -13,8 +13,9 @@ use crate::error::StorageError;
 use crate::shard::Shard;
 
 impl Shard {
-    /// Has RocksDB compact the labels, and the files with rows that no meta row lists. Rows that a reader needed until
-    /// now are deleted by [`Self::begin_flush`], so call that first. Blocks for as long as it takes.
+    /// Makes RocksDB compact the labels, and the files with rows that no meta row lists. Blocks until that is done.
+    ///
+    /// Call [`Self::begin_flush`] first, because it deletes the rows that readers no longer need.
     pub fn compact_deleted_rows(&self) -> Result<(), StorageError> {
         self.check_poison()?;
         for family in [CF_CHUNKS, CF_SERIES] {
