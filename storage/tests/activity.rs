@@ -1,5 +1,5 @@
-//! A selection over a window looks only at the series that were active in the spans it touches, and still returns the
-//! same as if it looked at all series.
+//! Tests that a selection looks only at the series that were active in the spans of its window, and still returns the
+//! same result as if it looked at all series.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -469,7 +469,8 @@ fn a_deletion_that_is_not_flushed_is_not_taken_for_different_data() {
     group.replicas.iter().for_each(|replica| replica.node.flush());
     let items = group.prepare(0);
     assert_eq!(items.len(), 3);
-    // Memory forgets the series, and with it that its flushed samples have expired for their tenant.
+    // The deletion removes the series from memory. The shard then no longer knows that the series' flushed samples have
+    // expired for their tenant.
     group.delete(0, 0..200);
     for Prepared { draft, .. } in &items {
         let own = draft.digest.unwrap();

@@ -1,4 +1,4 @@
-//! Cardinality of shards, churn and chunks: what counts, and for how much.
+//! Tests the statistics of cardinality, churn and chunks.
 
 use crate::support::{BASE_MS, Disk};
 use quorate_series::Labels;
@@ -97,7 +97,7 @@ fn churn_names_what_came_and_went() {
     let disk = Disk::new();
     let node = disk.open();
     let start_ms = BASE_MS / SPAN_MS * SPAN_MS;
-    // `pod` is replaced once a span, `host` stays, `gone` is only there in the beginning.
+    // The value of `pod` changes in every span, `host` stays the same, and `gone` exists only in the first span.
     let pods: Vec<String> = (0..20).map(|span| format!("pod-{span}")).collect();
     for (span, pod) in (0i64..).zip(&pods) {
         let mut series = vec![("up", "host"), ("load", "host"), ("up", pod), ("load", pod)];
@@ -113,7 +113,7 @@ fn churn_names_what_came_and_went() {
     let churn = |window_ms| Churn::of(&shards, "acme", window_ms, HOUR_MS).unwrap();
 
     let recent = churn(2 * SPAN_MS);
-    // Two pods of two series each ended, and as many began: pod-17, 18 and 19.
+    // Six series count: pod-17 and pod-18 began and ended, pod-19 began, and each has two series.
     assert_eq!(recent.series, 6);
     let span = |active, began, ended| SpanChurn { active, began, ended };
     let expected = [(17, span(4, 2, 2)), (18, span(4, 2, 2)), (19, span(4, 2, 0))];

@@ -1,5 +1,5 @@
-//! Time ranges that a shard doesn't report as changed read as before, whatever was written, deleted, expired or moved
-//! since.
+//! Tests that a time range which a shard doesn't report as changed still has the same samples, regardless of what was
+//! written, deleted, expired or moved since.
 
 use std::collections::BTreeMap;
 

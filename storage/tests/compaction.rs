@@ -1,4 +1,4 @@
-//! Merging blocks: what it keeps, what it drops, and what a crash at each step leaves.
+//! Tests the merging of blocks: which samples are kept and dropped, and the state after a crash at each step.
 
 use std::ops::ControlFlow;
 
@@ -39,7 +39,7 @@ fn write(node: &Node, times: impl Iterator<Item = i64>) {
     node.shard.apply(LogPosition { term: 1, index }, &entry).unwrap();
 }
 
-/// Flushes of some minutes each; late samples in every second one.
+/// Makes flushes of a few minutes each. Every second flush also has late samples.
 fn fill(node: &Node, flushes: i64) {
     for flush in 0..flushes {
         let from = MORNING_MS + flush * 600_000;

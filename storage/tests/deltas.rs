@@ -41,7 +41,7 @@ fn read(node: &Node, matchers: &[Matcher]) -> Vec<SampleColumns> {
     selected.unwrap().into_iter().map(samples).collect()
 }
 
-/// Returns what a replica reads that has only applied the log and never flushed.
+/// Returns the samples that a replica reads if it has only applied the log and never flushed.
 fn without_disk(replica: &Replica) -> Vec<SampleColumns> {
     let disk = Disk::new();
     let node = disk.open();
@@ -171,7 +171,7 @@ proptest! {
         let mut replica = Replica::new();
         let mut sent = BTreeSet::new();
         for (number, event) in steps {
-            // A bit for each delta: the sum says which were added.
+            // Each delta is a different power of two, so the bits of the sum show which deltas were added.
             let value = f64::from(1 << number);
             let histogram = Histogram {
                 schema: number % 3,

@@ -130,7 +130,7 @@ fn history_in_fast_motion_leaves_memory_while_a_sender_that_catches_up_keeps_its
     }
     let stats = replica.node.shard.stats();
     assert!(stats.series <= 40_000 && stats.active_series == 0, "{stats:?}");
-    // 60,000 series, a few at a time, again and again.
+    // Each round writes the same 60,000 series, 10,000 at a time.
     let mut round = |at: i64| -> Vec<u64> {
         let parts = (10..16).map(|part| write(&mut replica, BASE_MS, part * 10_000..(part + 1) * 10_000, at));
         parts.flat_map(|outcome| outcome.new_ids).collect()

@@ -1,5 +1,6 @@
-//! Random histories of short-lived series at format level 6, against a map. One replica never flushes; another flushes,
-//! merges, crashes and moves to other disks at random. Both decide alike, and hold what the map holds.
+//! Tests random histories of short-lived series at format level 6 against a map. One replica never flushes. Another
+//! flushes, merges, crashes and moves to other disks at random. Both must make the same decisions, and hold the same
+//! samples as the map.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +34,8 @@ struct Write {
 enum Op {
     Write(Write),
     Wait(i64),
-    /// Deletes samples of one series of a tenant or of all, from this many steps ago and for this many steps.
+    /// Deletes samples of one series of a tenant, or of all its series, from this many steps ago and for this many
+    /// steps.
     Delete(usize, Option<usize>, i64, i64),
     Retention(i64),
     /// Sets or removes the first tenant's own retention.

@@ -1,4 +1,5 @@
-//! Metadata and exemplars: kept within their bounds, through flushes, restarts and snapshots, alike on all replicas.
+//! Tests that metadata and exemplars stay within their limits, survive flushes, restarts and snapshots, and are the
+//! same on all replicas.
 
 use crate::support::{BASE_MS, Disk, Node, labels};
 use proptest::prelude::*;

@@ -48,7 +48,7 @@ fn write(node: &Node, series: usize, fill: impl FnOnce(&mut PartBuilder, u32)) -
     outcome.parts.into_iter().next().unwrap()
 }
 
-/// Steps of floats and of histograms in turn, fifty each, and a stale marker at the end of each run.
+/// Writes alternating runs of fifty floats and fifty histograms. Each run ends with a stale marker.
 fn fill(node: &Node, series: usize, steps: std::ops::Range<i64>) {
     for step in steps {
         let outcome = write(node, series, |part, ordinal| match (step / 50 % 2, step % 50) {
@@ -61,7 +61,7 @@ fn fill(node: &Node, series: usize, steps: std::ops::Range<i64>) {
     }
 }
 
-/// Time, and what is there: a number or a histogram.
+/// The time and the value of a sample, which is a number or a histogram.
 type Row = (i64, Result<u64, Histogram>);
 
 fn expected(steps: std::ops::Range<i64>) -> Vec<Row> {

@@ -1,4 +1,4 @@
-//! Looking at a database from outside finds what is wrong with it, and nothing when nothing is.
+//! Tests that inspecting a database finds its problems, and reports none in an intact database.
 
 use std::ops::ControlFlow;
 
@@ -7,7 +7,7 @@ use quorate_series::{MatchOp, Matcher};
 use quorate_storage::inspect::{self, ReplicaReport};
 use quorate_storage::{CF_CHUNKS, CF_SERIES, CF_SHARD_META, LogPosition, PartBuilder, encode_write_entry};
 
-/// Three flushes of 20 series, whose timestamps differ in every second one.
+/// Makes three flushes of 20 series. The timestamps of every second series are shifted by 1 ms.
 fn fill(node: &Node) {
     for flush in 0..3i64 {
         let mut part = PartBuilder::new("acme", 1);
@@ -51,7 +51,7 @@ fn a_sound_database_has_no_problems() {
     assert_eq!((report.series, report.generations, report.samples), (20, 3, 1800));
     assert!(report.leftovers.is_empty());
     let merged = node.compact().unwrap();
-    // The result of a merge that has not taken effect is left over.
+    // A merge that has not taken effect leaves its rows behind.
     assert_eq!(verify(&node).leftovers, [CF_CHUNKS]);
     node.commit(node.shard.begin_swap(merged).unwrap().unwrap());
     let report = verify(&node);

@@ -26,8 +26,8 @@ fn write(replica: &mut Replica, tenant: &str, series: usize, hours: Range<i64>) 
     replica.append(encode_write_entry(NOW_MS, &[part.finish()]));
 }
 
-/// Four days of one block each. Tenant `a` has series 0 on all of them and series 1 on the second; tenant `b` has
-/// a series from the second on.
+/// Returns a replica with four days of one block each. Tenant `a` has series 0 on all days, and series 1 on the second
+/// day. Tenant `b` has one series from the second day on.
 fn four_days() -> Replica {
     let mut replica = Replica::new();
     write(&mut replica, "a", 0, 0..96);
@@ -93,7 +93,7 @@ fn a_deletion_between_two_samples_rewrites_nothing() {
     let mut replica = four_days();
     delete(&mut replica, 0, START_MS + 1, START_MS + HOUR_MS - 1);
     assert_eq!(round(&replica, Urgency::Background), [0; 0]);
-    // That the day was found clean says nothing about a later deletion.
+    // The day was found clean before, but a later deletion must still cause a rewrite.
     delete(&mut replica, 0, START_MS + 1, START_MS + HOUR_MS);
     assert_eq!(round(&replica, Urgency::Background), [0]);
 }

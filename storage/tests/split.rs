@@ -22,7 +22,7 @@ const HOUR_MS: i64 = 3_600_000;
 const TENANTS: [&str; 2] = ["acme", "other"];
 const ALL: (i64, i64) = (0, i64::MAX);
 
-/// One of `count` children, which take what a hash gives them.
+/// One of `count` children. A hash decides which series and families each child takes.
 #[derive(Clone, Copy)]
 struct Part {
     number: usize,
@@ -93,7 +93,7 @@ fn add_series(part: &mut PartBuilder, series: usize, timestamp_ms: i64) {
 }
 
 impl Op {
-    /// What the log of a shard with this part of the series gets.
+    /// Returns the entry for the log of a shard that has only the series of the part `of`.
     fn entry(&self, now_ms: i64, of: Part) -> Bytes {
         match self {
             Op::Write(tenant, series, hours) => {
@@ -284,7 +284,7 @@ impl Family {
         );
     }
 
-    /// Compacts all of them, and asserts that the children have each sample once on their disks.
+    /// Compacts the parent and the children, and asserts that each sample is on the disk of exactly one child.
     fn assert_compacted(&mut self) {
         compact_unasked(&self.parent);
         for (_, child) in &mut self.children {

@@ -1,5 +1,5 @@
-//! A tenant that keeps samples for a shorter time than others sees no older ones, on every replica alike,
-//! and merges drop them.
+//! Tests that a tenant with a shorter retention sees no older samples on any replica, and that merges drop those
+//! samples.
 
 use std::collections::BTreeMap;
 
@@ -212,7 +212,7 @@ fn merges_drop_what_a_tenant_does_not_keep() {
         (9, 4, 15)
     );
     world.check();
-    // The bucket may end in between.
+    // Compact twice, because the samples may lie in two buckets.
     world.step(&Op::Compact);
     world.step(&Op::Compact);
     assert_eq!(world.replica.node.shard.stats().flushed_samples, 11);

@@ -110,7 +110,7 @@ fn nothing_is_lost_to_a_clock_that_was_years_ahead() {
         replica.crash();
         replica.move_to_another_disk();
 
-        // The series of the future take no room under the limit of four.
+        // The series with samples in the future don't count toward the limit of four.
         for timestamp_ms in [BASE_MS + 2 * HOUR, BASE_MS + 2 * HOUR + 1] {
             let outcome = write(&mut replica, timestamp_ms, timestamp_ms);
             assert_eq!((outcome.stored, outcome.rejections), (4, vec![]));

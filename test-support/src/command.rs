@@ -1,4 +1,4 @@
-//! Runs commands to their end. A command that fails is an error with its message.
+//! Runs commands to completion. If a command fails, the error includes its message.
 
 use std::ffi::OsStr;
 use std::io::Write as _;

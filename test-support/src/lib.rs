@@ -1,7 +1,7 @@
 //! The one launcher of `quorate` for tests and benchmarks. It knows the program only by its command line.
 //!
-//! A [`DevCluster`] is a whole cluster that `quorate dev` runs. A [`Server`] is one `quorate server`, for those who
-//! choose its flags and the moment of its start. Both run as a [`process::Process`] on reserved [`ports`], so tests can
+//! A [`DevCluster`] is a whole cluster that `quorate dev` runs. A [`Server`] is one `quorate server`, for tests that
+//! need to choose its flags and when it starts. Both run as a [`process::Process`] on reserved [`ports`], so tests can
 //! run in parallel and leave nothing behind.
 
 pub mod command;

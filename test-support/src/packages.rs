@@ -1,4 +1,4 @@
-//! Installs the packages that tests need, once for each list. They are kept beside the running program.
+//! Installs the packages that tests need, once for each list of packages. They are kept next to the running program.
 
 use std::hash::{DefaultHasher, Hasher as _};
 use std::path::{Path, PathBuf};

@@ -9,8 +9,8 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 use anyhow::{Result, bail};
 
-/// The ports to choose from. They are below the kernel's range for outgoing connections, so that none of those takes a
-/// port between its choice and its use.
+/// The ports to choose from. They are below the kernel's range for outgoing connections, so that no outgoing connection
+/// takes a port between its reservation and its use.
 const RANGE: std::ops::Range<u16> = 20_000..32_000;
 const ATTEMPTS: usize = 1_000;
 

@@ -60,7 +60,8 @@ pub struct PendingFlush {
     moved: RoaringBitmap,
     /// The deleted series that are in none of the flush's index blocks.
     left_out: RoaringBitmap,
-    /// What a flush took out of the head. This reference keeps the commit from freeing it while the state is locked.
+    /// The samples that the flush took out of the head. This reference keeps the commit from freeing them while the
+    /// state is locked.
     frozen: Option<Arc<Frozen>>,
     shard: Weak<Shard>,
     resolved: bool,
@@ -485,8 +486,8 @@ impl Shard {
         result
     }
 
-    /// Removes from memory what a flush has made durable. At this point, `state.flushed` is still the previous durable
-    /// state.
+    /// Removes the data that a flush has made durable from memory. At this point, `state.flushed` is still the previous
+    /// durable state.
     fn forget_flushed(&self, state: &mut State, pending: &PendingFlush) {
         state.frozen = None;
         state.retired -= &pending.retired;

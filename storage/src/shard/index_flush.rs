@@ -1,5 +1,5 @@
-//! The part of a flush that moves ended series to index blocks, and rewrites those. In this file, a block is an index
-//! block.
+//! The part of a flush that moves ended series to index blocks, and rewrites existing index blocks. In this file, a
+//! block is an index block.
 //!
 //! A new block absorbs the tenant's blocks that are at most twice as large, up to the size of a full block. So there
 //! are few small blocks, and a series is rewritten only a few times. Blocks with deleted series are rewritten without

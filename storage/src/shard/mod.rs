@@ -50,7 +50,7 @@ use crate::shard::changes::Changes;
 use crate::shard::compact::{Backups, Expiries};
 use crate::shard::retire::StaleLabels;
 
-/// What a restart finds without the log.
+/// The state that a restart finds without replaying the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DurableState {
     /// The last entry contained; the log replays from the next one.
@@ -64,7 +64,7 @@ pub struct DurableState {
 pub struct ShardStats {
     /// Registered series that have not ended.
     pub series: u64,
-    /// The series that count for the limits: the active ones, and before format level 6 all.
+    /// The number of series that count toward the limits: the active series, or all series before format level 6.
     pub active_series: u64,
     /// Ended series that wait in memory for a flush.
     pub ended_series: u64,
@@ -134,7 +134,7 @@ fn chunks_of(series: &[(u64, Vec<Chunk>)], id: u64) -> &[Chunk] {
     }
 }
 
-/// Everything that applying changes and reading reads, under one lock.
+/// All state that entries change and that queries read. It is protected by one lock.
 #[derive(Debug)]
 pub(crate) struct State {
     pub(crate) applied: Option<LogPosition>,
@@ -161,8 +161,8 @@ pub(crate) struct State {
     pub(crate) deleted: Arc<RoaringBitmap>,
     pub(crate) tombstones: Arc<Tombstones>,
     pub(crate) archived: Arc<Archived>,
-    /// Series whose newest sample may have been deleted: `newest_bits` is not to be trusted. May hold
-    /// more series than need be.
+    /// The series whose newest sample may have been deleted, so that their `newest_bits` can't be trusted. The set may
+    /// have more series than necessary.
     pub(crate) vacant: RoaringBitmap,
     pub(crate) quotas: Quotas,
     pub(crate) retentions: Retentions,
@@ -171,7 +171,7 @@ pub(crate) struct State {
     /// Series retired since the last flush: their label rows are still there.
     pub(crate) retired: RoaringBitmap,
     pub(crate) retired_series: u64,
-    /// Series that ever got a native histogram; others are not looked for among histograms.
+    /// The series that ever got a native histogram. Histograms are only looked up for these series.
     pub(crate) with_histograms: RoaringBitmap,
 }
 
@@ -219,7 +219,8 @@ impl State {
             .unwrap_or(i64::MIN)
     }
 
-    /// An index above those of all earlier entries, and at most that of the entry that is being applied.
+    /// Returns the index after the last applied entry. It is above the indexes of all earlier entries, and at most the
+    /// index of the entry that is being applied.
     pub(crate) fn next_index(&self) -> u64 {
         self.applied.map_or(1, |applied| applied.index + 1)
     }
@@ -346,7 +347,8 @@ impl Shard {
             .eq(retentions.iter().map(|(tenant, ms)| (tenant.as_str(), *ms)))
     }
 
-    /// The series of a tenant that count for its limit, and the quota that it has in the epoch in force, if any.
+    /// Returns how many of a tenant's series count toward its limit, and the tenant's quota in the current epoch, if
+    /// any.
     pub fn tenant_series(&self, tenant: &str) -> (u64, Option<u64>) {
         let state = self.state.read();
         let epoch = state.clock.limits().quota_epoch;
@@ -361,7 +363,7 @@ impl Shard {
         }
     }
 
-    /// What the shard holds of a tenant's limit in an epoch.
+    /// Returns the quota that the shard holds for a tenant in an epoch.
     pub fn held_quota(&self, tenant: &str, epoch: u64) -> Option<HeldQuota> {
         self.state.read().quotas.held(tenant, epoch)
     }
@@ -376,8 +378,8 @@ impl Shard {
         self.state.read().clock.removal_ms
     }
 
-    /// Whether an entry of this time would set the log's time back. Until then, the shard hides what has expired by
-    /// the log's time.
+    /// Whether an entry with this time would set the log's time back. Until such an entry is applied, the shard hides
+    /// the samples that have expired by the log's time.
     pub fn is_set_back_by(&self, now_ms: i64) -> bool {
         self.state.read().clock.is_set_back_by(now_ms)
     }

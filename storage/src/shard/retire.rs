@@ -1,5 +1,5 @@
-//! Retires series: a series in memory that has no sample left within the retention is forgotten. From format level 6
-//! on, so is one that is deleted completely.
+//! Retires series, which removes them from memory. A series is retired when it has no sample left within the retention,
+//! and from format level 6 on also when it is deleted completely.
 //!
 //! Which series are retired, and when, follows from the log alone: retention drops whole spans of activity
 //! (`activity.rs`), and a series is retired with the last span that contains it. Its id is never used again. A write
@@ -90,7 +90,7 @@ impl Shard {
             let samples = chunks.map(|chunk| u64::from(chunk.samples)).sum();
             state.head_samples = state.head_samples.saturating_sub(samples);
         }
-        // A flush may be writing them to an index block.
+        // Mark the ended series as deleted, because a flush may be writing them to an index block.
         let ended = gone & state.table.ended();
         if !ended.is_empty() {
             *Arc::make_mut(&mut state.deleted) |= ended;

@@ -1,7 +1,8 @@
 //! Applying entries that change a retention.
 //!
-//! From format level 6 on, a longer retention moves the watermark back. Replicas drop what has expired at different times, so
-//! all that lies before the old watermark is deleted at that entry: no replica shows what another has lost.
+//! From format level 6 on, a longer retention moves the watermark back. Replicas drop what has expired at different
+//! times, so that entry also deletes everything before the old watermark. Otherwise one replica could show samples that
+//! another has already dropped.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +25,7 @@ impl Shard {
         self.change_watermarks(state, |state| {
             state.clock.set_limits(limits);
             if limits.active_series {
-                // The watermarks of tenants may still stand where an earlier level left them.
+                // Recompute the tenants' watermarks, which may still be where an earlier format level left them.
                 let wanted = state.retentions.wanted();
                 let wanted = wanted.map(|(tenant, ms)| (tenant.to_owned(), ms)).collect();
                 state.retentions.replace(wanted, &state.clock);

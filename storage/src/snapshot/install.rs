@@ -1,5 +1,6 @@
-//! Receiving a snapshot: its rows go to a fresh epoch and fresh blocks, which nothing refers to
-//! until one synced meta row switches to them. A crash before leaves the old state, after it the new.
+//! Receives a snapshot. Its rows go to a fresh epoch and fresh blocks, which nothing refers to until a synced meta row
+//! switches to them. So a crash leaves either the old state or the new one.
+//!
 //! A snapshot of version 2 keeps its blocks for the next attempt, see [`staging`](super::staging).
 
 use std::sync::Arc;
@@ -50,7 +51,7 @@ pub struct SnapshotInstall {
 
 /// What the first frame sets up.
 struct Incoming {
-    /// The sender's meta row with our numbers.
+    /// The sender's meta row, with the receiver's epoch and block numbers.
     meta: ShardMeta,
     source: ShardMeta,
     /// Maps the sender's block numbers to ours.
@@ -271,7 +272,8 @@ impl SnapshotInstall {
 }
 
 impl Drop for SnapshotInstall {
-    /// Deletes what an unfinished transfer ingested and didn't stage; reopening would do so otherwise.
+    /// Deletes the rows that an unfinished transfer ingested but didn't stage. Otherwise they would stay until the
+    /// shard is reopened.
     fn drop(&mut self) {
         if self.rows > 0 {
             self.shard.received_bytes.store(0, Relaxed);
@@ -379,7 +381,7 @@ impl Incoming {
     }
 }
 
-/// The meta row of the first frame, and from version 2 on the offsets of the blocks' numbers.
+/// Parses the first frame into the meta row and, from version 2 on, the offsets of the block numbers.
 fn parse_meta_frame(payload: &[u8]) -> Option<(&[u8], Option<Vec<u64>>)> {
     match payload.split_first()? {
         (&VERSION, row) => Some((row, None)),
@@ -417,7 +419,8 @@ fn switch(shard: &Shard, incoming: &mut Incoming) -> Result<(), StorageError> {
     let mut batch = WriteBatch::default();
     batch.put_cf(&handle, shard.key.prefix(), meta.encode());
     if incoming.staging.is_some() {
-        // Delete the staging row in the same write, because whoever found it later would delete blocks that are live.
+        // Delete the staging row in the same write. If it stayed, its blocks would later be deleted although they are
+        // live.
         batch.delete_cf(&handle, shard.key.staging());
     }
     let written = shard
@@ -440,7 +443,7 @@ fn switch(shard: &Shard, incoming: &mut Incoming) -> Result<(), StorageError> {
     shard.or_poison(shard.retire(old, &flushed))
 }
 
-/// The rows that an install may have written, and that no later one can use.
+/// Returns the ranges of rows that this install may have written, and that no later install can reuse.
 fn cleanup_ranges(shard: &Shard, incoming: &Incoming) -> Vec<RowRange> {
     let epoch = shard.key.block(incoming.meta.epoch);
     let blocks = incoming.meta.blocks.iter();

@@ -145,8 +145,8 @@ impl ShardSnapshot {
             .sum()
     }
 
-    /// Makes the receiver keep what arrives, and skips what it has kept before. `description` comes from the receiver's
-    /// [`Shard::staged_rows`].
+    /// Makes the transfer resumable: the receiver stages the rows that arrive, and rows that it has already staged are
+    /// skipped. `description` comes from the receiver's [`Shard::staged_rows`].
     ///
     /// Returns `false` and changes nothing if a chunk was already read, or below format level 6, where the receiver
     /// must store nothing that older versions don't know.
@@ -298,8 +298,8 @@ impl ShardSnapshot {
         Ok((rows > 0).then(|| frame(KIND_ROWS, &payload)))
     }
 
-    /// Offers `take` the rows of a range from a key on, and returns the key of the first that it refuses. Their checksums
-    /// are checked here, because a receiver that finds damage can do nothing about it.
+    /// Passes the rows of a range to `take`, starting at a key, and returns the key of the first row that `take`
+    /// refuses. The rows' checksums are checked here, because a receiver that finds damage can do nothing about it.
     fn read_rows(
         &self,
         range: usize,

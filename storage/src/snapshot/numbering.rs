@@ -38,8 +38,8 @@ pub(super) fn offsets(fingerprints: &[u64], staged: &Staged) -> Vec<u64> {
     (0..fingerprints.len() as u64).map(offset_of).collect()
 }
 
-/// Finds the sequence of candidates with the most bytes that leaves room for the other blocks between them. Returns
-/// their offsets by the index of the block.
+/// Finds the sequence of candidates that reuses the most bytes, while leaving room between them for the sender's other
+/// blocks. Returns the offsets of those candidates, keyed by the index of the block.
 fn kept_in_place(fingerprints: &[u64], staged: &Staged) -> HashMap<u64, u64> {
     let all = staged.blocks.iter();
     let by_fingerprint: HashMap<_, _> = all
@@ -92,7 +92,8 @@ mod tests {
         let three = staged([(15, 5), (31, 6), (47, 7)]);
         assert_eq!(offsets(&[5, 6, 7, 8], &three), [15, 31, 47, 63]);
         assert_eq!(offsets(&[1, 5, 2, 3, 7], &three), [0, 15, 16, 17, 47]);
-        // The two smaller ones together outweigh the one that has moved before them.
+        // The two smaller blocks keep their offsets, because together they are larger than the block that has moved
+        // before them.
         assert_eq!(offsets(&[7, 5, 6], &three), [0, 15, 31]);
         // There is no room between neighbours.
         assert_eq!(offsets(&[5, 1, 6], &staged([(3, 5), (4, 6)])), [0, 1, 4]);

@@ -1,4 +1,4 @@
-//! A snapshot as sections of rows, for backups. [`Seed`](super::seed::Seed) makes a snapshot of them again.
+//! Splits a snapshot into sections of rows, for backups. [`Seed`](super::seed::Seed) turns them back into a snapshot.
 
 use std::ops::ControlFlow;
 
@@ -19,7 +19,7 @@ const LABEL_RUN_IDS: u64 = 8_192;
 /// A block, an index block, or all rows of one other kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Section {
-    /// The column family, followed by the prefix that the keys of all the section's rows have after shard and replica.
+    /// The column family, followed by the common prefix of the section's keys, without shard and replica.
     pub prefix: Vec<u8>,
     /// Set for rows that never change. They are the same in every snapshot of this replica that has a section with this
     /// prefix and fingerprint.

@@ -230,7 +230,7 @@ pub(super) struct ChildRows {
 }
 
 impl ChildRows {
-    /// The rows that the child has in place of a section, if it has others.
+    /// Takes the rows that replace a section in the child. Returns `None` if the section isn't replaced.
     pub(super) fn take_replacement(&mut self, prefix: &[u8]) -> Option<Rows> {
         self.replacements.remove(&kind_of(prefix)?)
     }

@@ -45,7 +45,8 @@ impl Shard {
         })
     }
 
-    /// Deletes the staged rows if the shard is durable up to their snapshot, so that it has no use for them.
+    /// Deletes the staged rows if the shard's durable state has reached the index of their snapshot, which makes them
+    /// useless.
     pub(crate) fn discard_overtaken(&self, durable_index: u64) -> Result<(), StorageError> {
         if self.is_staging.swap(true, SeqCst) {
             return Ok(());
@@ -224,7 +225,7 @@ impl Staging {
     }
 
     fn store(&self) -> Result<(), StorageError> {
-        // A replica that was dropped must get no row again.
+        // Never write a row for a replica that was dropped.
         self.shard.check_poison()?;
         self.staged.store(&self.shard.db, self.shard.key)
     }

@@ -1,4 +1,4 @@
-//! What the series of shards look like: how many per metric and label, and where their memory goes.
+//! Cardinality statistics of shards: the number of series per metric and label, and their memory usage.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap};
@@ -155,8 +155,8 @@ impl Cardinality {
     }
 }
 
-/// Calls `visit` with each value of a label and how many series of `within` have it, where there are any.
-/// The shard is locked meanwhile.
+/// Calls `visit` with each value of a label and the number of series in `within` that have it. Values without such a
+/// series are skipped. The shard is locked meanwhile.
 pub(crate) fn count_values(
     shard: &Shard,
     tenant: &str,

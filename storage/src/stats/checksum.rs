@@ -1,5 +1,5 @@
-//! A checksum of what a shard holds logically, equal on all replicas at the same log position whatever
-//! they have flushed and whichever ids their series have.
+//! A checksum of a shard's logical content. It is equal on all replicas at the same log position, regardless of what
+//! they have flushed and of the ids of their series.
 
 use quorate_series::{Labels, SampleColumns, varint::put_bytes};
 use quorate_sorting::Order as _;

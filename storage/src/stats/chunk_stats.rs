@@ -1,4 +1,4 @@
-//! What flushed chunks look like: how large they are, and what each codec makes of its samples.
+//! Statistics of flushed chunks: their sizes, and how well each codec compresses its samples.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,8 @@ impl Sizes {
         self.0.values().sum()
     }
 
-    /// The smallest number that at least this percentage of all do not exceed; 0 if there are none.
+    /// Returns the smallest number that is greater than or equal to `percent` percent of all numbers, or 0 if there are
+    /// none.
     pub fn percentile(&self, percent: u64) -> u64 {
         let wanted = self.count() * percent;
         let mut met = 0;
@@ -71,8 +72,8 @@ pub struct ChunkStats {
 }
 
 impl ChunkStats {
-    /// Adds the chunks of a shard's newest block, and those of older ones while all together have at
-    /// most `bytes_max`.
+    /// Adds the chunks of a shard's newest block, and then those of older blocks as long as the total size stays within
+    /// `bytes_max`.
     pub fn add(&mut self, shard: &Shard, bytes_max: u64) -> Result<(), StorageError> {
         // Pins the rows.
         let flushed = shard.state.read().flushed.clone();

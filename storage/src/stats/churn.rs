@@ -20,7 +20,7 @@ pub struct SpanChurn {
     pub active: u64,
     /// The active series that were in no earlier span.
     pub began: u64,
-    /// Series whose newest sample lies in the span, if that is long ago.
+    /// The series whose newest sample lies in the span, and is old enough for them to count as ended.
     pub ended: u64,
 }
 
@@ -197,8 +197,8 @@ impl Churn {
         top(limit, pairs, |(name, value)| format!("{name}={value}"))
     }
 
-    /// Returns the labels with the most values that only series that began or ended have, most first. These labels are
-    /// what makes series new.
+    /// Returns the labels that cause the churn, worst first. A label's count is the number of its values that occur
+    /// only on series that began or ended.
     pub fn values_by_label(&self, limit: usize) -> Vec<(String, u64)> {
         let labels = self.labels.iter().map(|(name, values)| {
             let own = values.values().filter(|pair| !pair.lasting).count();

@@ -1,5 +1,5 @@
-//! Random operations against a map, over a real RocksDB: the store holds and decides what the rules
-//! say, whatever is flushed, lost in a crash, or copied to another store.
+//! Tests random operations on a real RocksDB against a map. The store's content and decisions must follow the rules,
+//! regardless of flushes, crashes and copies to another store.
 
 #![allow(unreachable_pub, reason = "modules of one test")]
 
@@ -31,7 +31,7 @@ proptest! {
             world.step(op);
             world.check_reads();
         }
-        // A store that never flushed and was never interrupted decides and holds the same.
+        // A store that never flushed or crashed must make the same decisions and have the same content.
         let disk = Disk::new();
         let fresh = disk.open();
         for (index, (logged, outcome)) in world.log.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! What may happen to a store.
+//! The operations that the model test runs on a store.
 
 use proptest::prelude::*;
 use quorate_series::{MatchOp, Matcher};

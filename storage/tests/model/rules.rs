@@ -7,7 +7,7 @@ use quorate_storage::{ACTIVITY_SPAN_MS, Limits, Quota, RejectReason};
 use super::ops::{Delete, Write};
 use super::value::{Value, same};
 
-/// What a store has to hold and to decide.
+/// The model of a store's expected content and decisions.
 #[derive(Default)]
 pub struct Model {
     pub series: BTreeMap<(usize, usize), BTreeMap<i64, Value>>,

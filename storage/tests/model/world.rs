@@ -1,4 +1,4 @@
-//! The store under test beside the rules.
+//! The store under test, together with the model of the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -66,7 +66,7 @@ impl Disk {
         }
     }
 
-    /// What a crash of the process would leave right now, while the database is open.
+    /// Returns the disk as a crash of the process would leave it right now, while the database is open.
     pub fn after_a_crash(&self) -> Self {
         let copy = Self::beside(&self.archive);
         for sub in ["db", "scratch"] {
@@ -147,14 +147,14 @@ impl Node {
         }
     }
 
-    /// Merges what can be, without making it visible.
+    /// Merges the blocks that can be merged, without making the result visible.
     pub fn compact(&self) -> Option<CompactedBlock> {
         self.shard
             .compact(Compaction::All, &mut |_| ControlFlow::Continue(()))
             .unwrap()
     }
 
-    /// Merges what can be; says whether that took effect.
+    /// Merges the blocks that can be merged, and returns whether the result took effect.
     pub fn compact_and_swap(&self) -> bool {
         let pending = self
             .compact()

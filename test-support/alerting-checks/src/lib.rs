@@ -1,4 +1,5 @@
-//! What must hold for any bytes that a tenant gives to alerting. The fuzzer and `make test` share it.
+//! Checks the invariants that must hold for any bytes that a tenant gives to alerting. The fuzzer and `make test` share
+//! these checks.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

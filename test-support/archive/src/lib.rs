@@ -72,7 +72,7 @@ impl MemoryArchive {
         })
     }
 
-    /// Has a replica prepare all that is due, and stores the items.
+    /// Lets a replica prepare all items that are due, and stores them.
     pub fn prepare_all(&self, replica: &dyn Archivable, before_ms: Option<i64>) -> Vec<Prepared> {
         let mut all: Vec<Prepared> = Vec::new();
         loop {

@@ -59,7 +59,7 @@ pub struct Fake {
     pub pending: Mutex<Vec<String>>,
     /// What all requests fail with, if it is set.
     pub failure: Mutex<Option<ApiError>>,
-    /// Dropped when the endless stream is.
+    /// This sender is dropped when the endless stream is dropped.
     pub streaming: Mutex<Option<oneshot::Sender<()>>>,
 }
 

@@ -19,7 +19,7 @@ pub const SCANNED: Scanned = Scanned { lines: 7, bytes: 70 };
 pub struct FakeLines {
     /// The stored lines, in the order of their arrival.
     pub entries: Mutex<Vec<Entry>>,
-    /// A page, and what `follow` returns, ends after this many lines, as if they were large.
+    /// If set, a page or a result of `follow` ends after this many lines, as if the lines were large.
     pub page_lines: Option<usize>,
     /// The results of the next metric queries. Further ones are empty.
     pub values: Mutex<VecDeque<Value>>,

@@ -331,7 +331,7 @@ impl TraceApi for FakeTraces {
         self.listed(values)
     }
 
-    /// Each service has an operation of its own name, in two kinds.
+    /// Returns two operations that are named after the service, and differ in their kind.
     fn operations(
         &self,
         _: &Caller,

@@ -1,4 +1,5 @@
-//! What has to hold for any bytes: no panic, bounded memory, and the same samples by two ways of reading.
+//! Checks the invariants that must hold for any request body: no panic, bounded memory, and the same samples when the
+//! body is read in two ways.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -25,7 +26,8 @@ const LIMITS: DecodeLimits = DecodeLimits {
     max_samples_per_request: 200,
     ..DecodeLimits::DEFAULT
 };
-/// A decoder may take this much for what is within [`LIMITS`], and [`MAX_GROWTH`] bytes for each byte of its body.
+/// The memory that a decoder may take for content within [`LIMITS`]. In addition, it may take [`MAX_GROWTH`] bytes for
+/// each byte of its body.
 const BASE_BYTES: usize = 256 << 10;
 /// The memory that a decoder may take for each byte of its body. A bucket of one byte becomes several numbers of eight
 /// bytes, in lists that double their capacity.
@@ -99,7 +101,7 @@ pub const DECODERS: &[(&str, Decoder)] = &[
 impl Decoder {
     /// Panics if something is wrong. Returns how many samples, spans or lines were read.
     pub fn check(self, body: &[u8]) -> usize {
-        // The length chooses the settings, so that a seed is nothing but a body.
+        // The bits of the body's length select the settings, so that a seed can be a plain body.
         let is_on = |bit: u32| body.len() >> bit & 1 == 1;
         let naming = Naming {
             otlp: Translation {

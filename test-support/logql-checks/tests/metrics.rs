@@ -88,7 +88,7 @@ fn instant_queries() {
             "{app=z} 1",
         ),
         ("absent_over_time(S | json [1m])", ""),
-        // A parser stops when it has what the query uses, and so doesn't see that a line is cut.
+        // A parser stops once it has the fields that the query uses, so it doesn't notice that a line is truncated.
         ("sum(count_over_time(S | json [10s]))", "{} 4"),
         (
             "sum by (k) (count_over_time(S | json [10s]))",
@@ -115,7 +115,7 @@ fn instant_queries() {
             "sum(sum_over_time(S | json | unwrap duration(took) | __error__=`` [10s]))",
             "{} 1.5",
         ),
-        // The counter gains 5 in two seconds. A second before and half a second after them make that 8.75.
+        // The counter gains 5 in two seconds. Extrapolating by one second before and half a second after gives 8.75.
         (
             "rate_counter({app=`a`} | json n | unwrap n [10s]) > bool 0.87499 < 2",
             "{app=a, env=x} 1",

@@ -40,7 +40,7 @@ fn find(query: &str, groups: &[&[Line]]) -> Patterns {
     Patterns::of(groups.iter().map(count).collect(), false)
 }
 
-/// The patterns of at most 11,000 lines, after a check that each matches the lines that are counted under it.
+/// Returns the patterns of at most 11,000 lines. Asserts that each pattern matches the lines that are counted under it.
 fn checked(lines: &[Line]) -> Patterns {
     let found = find(ALL, &[lines]);
     for one in &found.patterns {

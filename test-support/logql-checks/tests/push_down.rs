@@ -1,4 +1,4 @@
-//! What the store is asked to check.
+//! Tests which filters are pushed down to the store.
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -119,7 +119,7 @@ proptest! {
         let lines: Vec<_> = (0..).zip(&lines).map(|(time, (stream, own, text))| line(stream, own, time, text)).collect();
         let stages = stages.join(" ");
         let pushed = parse_lines(&format!("{{}} {stages}"), true).unwrap();
-        // These two change nothing, but no later stage is pushed past them.
+        // The two added stages change nothing, but they keep all later stages from being pushed down.
         let plain = parse_lines(&format!("{{}} | line_format `{{{{__line__}}}}` | label_format x=y {stages}"), true).unwrap();
         prop_assert_eq!(shown(&plain.filter()), "");
         let expected = entries(&plain, &lines);

@@ -8,7 +8,8 @@ use quorate_logql::{Query, Times, parse};
 use quorate_logql_checks::{line, samples};
 use quorate_promql::value::{EvalOptions, Value};
 
-/// What a function makes of the values in a range, sorted by time, and of the range in seconds.
+/// Computes a function's expected result from the values in a range, sorted by time, and the length of the range in
+/// seconds.
 type Model = fn(&[f64], f64) -> f64;
 
 fn sum(values: &[f64]) -> f64 {

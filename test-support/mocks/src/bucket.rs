@@ -1,4 +1,5 @@
-//! A bucket in memory with the XML API of GCS, which is that of S3 for all that a store uses. A rule can refuse requests.
+//! A bucket in memory with the XML API of GCS. For everything that a store uses, this API is the same as that of S3. A
+//! rule can refuse requests.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -104,7 +104,7 @@ pub async fn serve<F>(listener: TcpListener, respond: impl Fn(Incoming) -> F + C
 where
     F: Future<Output = Response> + Send + 'static,
 {
-    // A connection that refuses the option is closed already.
+    // Ignore errors: setting the option fails only if the connection is already closed.
     let listener = listener.tap_io(|stream| _ = stream.set_nodelay(true));
     axum::serve(listener, router(respond))
         .await

@@ -1,4 +1,4 @@
-//! An in-memory network. Tests can cut links, hold back and record messages, stall AppendEntries streams and break
+//! An in-memory network. Tests can cut links, hold back and record messages, stall `AppendEntries` streams and break
 //! snapshots.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -152,7 +152,7 @@ impl<R: AsyncRuntime> Hub<R> {
         state.held.send_modify(BTreeSet::clear);
     }
 
-    /// Returns a watch of the number of AppendEntries that were sent over each link.
+    /// Returns a watch of the number of `AppendEntries` that were sent over each link.
     pub fn appends(&self) -> watch::Receiver<BTreeMap<(Node, Node), u64>> {
         self.state.lock().appends.subscribe()
     }

@@ -28,8 +28,8 @@ pub struct DumpedSeries<'a> {
     pub samples: &'a SampleColumns,
 }
 
-/// Calls `visit` with every series that passes all matchers, until it breaks off: ended ones first, then the others in
-/// order of ids.
+/// Calls `visit` with every series that passes all matchers, until `visit` breaks. Ended series come first, and then
+/// the others in order of ids.
 pub fn dump(
     db: &Db,
     replica: &StoredReplica,

@@ -1,4 +1,4 @@
-//! What an entry of the log says.
+//! Summarizes an entry of a shard's log.
 
 use crate::entry::{self, Command, EntryError, check_part};
 

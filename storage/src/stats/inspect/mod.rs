@@ -37,8 +37,8 @@ pub struct StoredReplica {
 pub struct StoredBlock {
     /// The number of the block.
     pub number: u64,
-    /// The compaction level: 0 for a flush, 1 for merged flushes, and 2 for a block that was merged with all of its
-    /// bucket.
+    /// The compaction level: 0 for a flush, 1 for merged flushes, and 2 for a block that was merged from its whole
+    /// bucket, or from many blocks that were merged before.
     pub level: u8,
     /// Earliest sample, Unix milliseconds.
     pub min_ms: i64,
@@ -163,7 +163,7 @@ fn stored(db: &Db, key: ReplicaKey) -> Result<StoredReplica, StorageError> {
     })
 }
 
-/// Tenant and labels of every series of a replica that is `live`, by id, until `visit` breaks off.
+/// Calls `visit` with the id, tenant and labels of each series in `live`, in order of ids, until `visit` breaks.
 fn labels_rows(
     db: &Db,
     replica: &StoredReplica,

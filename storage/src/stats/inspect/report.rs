@@ -16,7 +16,8 @@ pub struct ReplicaReport {
     pub problems: Vec<String>,
     /// The total number of problems.
     pub problems_total: u64,
-    /// Families with rows that a crash left over; opening deletes them. Not a problem.
+    /// The column families with rows that a crash has left behind. This is not a problem, because opening the replica
+    /// deletes them.
     pub leftovers: Vec<&'static str>,
 }
 

@@ -21,8 +21,8 @@ use crate::head::series::SeriesState;
 use crate::index::activity::{self, span_of};
 use crate::index::metrics::Metrics;
 
-/// Checks all rows of a replica: every checksum, that labels, states, row groups and timestamps are there and agree
-/// with each other and with the meta row. An error means that the database could not be read.
+/// Checks all rows of a replica. Every checksum must be correct. Labels, states, row groups and timestamps must be
+/// present, and must agree with each other and with the meta row. An error means that the database could not be read.
 pub fn verify(db: &Db, replica: &StoredReplica) -> Result<ReplicaReport, StorageError> {
     let mut report = ReplicaReport {
         leftovers: unlisted(db, replica.key(), replica.meta.as_ref())?
@@ -133,7 +133,7 @@ fn check_labels(
         let mut identity = tenant.as_bytes().to_vec();
         identity.push(0xff);
         identity.extend_from_slice(labels.as_bytes());
-        // Ids fit, since `live` has them.
+        // The id fits into 32 bits, because it is in the bitmap `live`.
         if !meta.ended.waiting.contains(id as u32) && !seen.insert(xxhash_rust::xxh3::xxh3_128(&identity)) {
             problems.add(format!("series {id}: another one has the labels {labels}"));
         }
