@@ -18,7 +18,7 @@ use crate::starts::Start;
 use crate::symbols::Request2;
 use crate::{CanonicalLabels, DecodeError, DecodeLimits, SeriesError, canonicalize};
 
-/// Whether the sender waits for a write. This decides whether the write may be delayed.
+/// How much a delay of a write would hold up its sender. This decides whether the write may be delayed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Pace {
     /// The sender may have more to send as soon as this write has ended.

@@ -79,7 +79,8 @@ fn requests_wait_for_the_relay_of_a_broken_link() -> Result<()> {
     })
 }
 
-/// Node 3 can't dial its peers. It still confirms reads of its shards when they ask, but it can't commit a write.
+/// One node can't dial its peers: node 3 in the first cut, and node 2 in the second. It still confirms reads of its
+/// shards when they ask, but it can't commit a write.
 #[test]
 #[ignore = "long: make test-long"]
 fn nodes_are_not_ready_while_a_leader_can_only_be_dialled() -> Result<()> {

@@ -268,7 +268,8 @@ async fn wiped_nodes_do_not_found_a_second_cluster() -> Result<()> {
         async || cluster_of(second).await.is_some() || cluster_of(third).await.is_some(),
     )
     .await?;
-    // The node with data comes back. It can't know what the others had stored, and no new cluster may be bootstrapped.
+    // The node with data comes back. On its own, it can't know what the others had stored, so no new cluster may be
+    // bootstrapped.
     let _first = first.start()?;
     never("a second cluster", async || {
         let other = async |server: &Server| cluster_of(server).await.is_some_and(|other| other != id);

@@ -10,8 +10,8 @@ use super::origin::with_origin_of;
 use super::own_keys::without_own_keys;
 use super::receivers::{MASK, is_secret_key, without_exponent};
 
-/// The mask of a secret URL. It looks like a URL, because `amtool` refuses a configuration in which a URL field holds
-/// anything else.
+/// The mask of a secret URL. It looks like a URL, because `amtool` refuses a configuration if a URL field doesn't hold
+/// a URL.
 pub(super) const MASKED_URL: &str = "https://<secret>";
 /// The start of a named mask. It contains the plain mask, so that a node of 0.7.0 refuses a named mask instead of
 /// storing it as the secret.

@@ -2,7 +2,7 @@
 //!
 //! A new id is a hash of the revision and of the integration's location (`Place`). When the integration is saved again
 //! with its masks, a comment in the stored text maps its new location to the old id. Without that comment, the id is
-//! unknown in the next revision. So an id can never refer to the secrets of another integration.
+//! unknown in the next revision. So an id never stands for other secrets than those it was made for.
 
 use std::collections::BTreeMap;
 

@@ -529,8 +529,8 @@ impl<'a, 'b> Stored<'a, 'b> {
         let renamed = self.gone.first().copied().filter(|_| self.gone.len() == 1);
         let stored = namesake.or(renamed).and_then(|kinds| kinds.get(kind));
         let stored = stored.map_or(&[][..], Vec::as_slice);
-        // An integration may resemble one of a removed receiver, and none of the stored receiver with this name. Its
-        // receiver may then have been renamed, so it is unclear which secrets are meant.
+        // Refuse an integration that looks like one in a removed receiver, unless the stored receiver of this name has
+        // such an integration too. Its receiver may have been renamed, so it is unclear which secrets are meant.
         let own_looks = BTreeSet::from_iter(stored.iter().map(Unit::appearance));
         let is_of_another = |unit: &&&Unit<'a>| {
             let looks = unit.appearance();

@@ -143,8 +143,9 @@ impl Sender {
     /// Whether a node has rejected the content itself. A proxy or a wrong port can also respond with 400 or 413, and
     /// then another address may accept the request.
     ///
-    /// A node responds in plain text, which for a 413 begins with its error code, and it accepts an empty request. For
-    /// lines, a 413 from a proxy counts as a rejection too, because the request can be split.
+    /// A node is recognized by two signs. It responds in plain text, which for a 413 begins with its error code, and it
+    /// accepts an empty request. For lines, a 413 from a proxy counts as a rejection too, because the request can be
+    /// split.
     async fn rejects_content(&self, response: &Response) -> bool {
         let is_text = has_type(response, "text/plain");
         let is_rejection = match response.status {

@@ -159,7 +159,7 @@ pub(super) fn decode(
     let mut only_missing = true;
     let mut lines = text.lines().zip(1u64..);
     let mut buffer = Vec::new();
-    // Detects repeated items. After a failure, rsyslog sends a request that has each of its items twice.
+    // Detects repeated items. After a failure, rsyslog appends a copy of a request's items to that same request.
     let mut with_ids = HashSet::new();
     while let Some((line, number)) = lines.find(|(line, _)| !line.trim_ascii().is_empty()) {
         let wrong = |what: &str| {

@@ -41,8 +41,8 @@ pub struct LineContext<'a> {
 pub struct DecodedLines {
     /// The lines, in the order of the request.
     pub lines: Vec<Line>,
-    /// A hash of the request, for detecting resends. It is set only if an identical request can't be new data: every
-    /// line has its own time, and the times either differ or have sub-millisecond precision.
+    /// A hash of the request, for detecting resends. It is set only if an identical request can't be new data. For
+    /// that, every line must have its own time, and either two times differ or one is finer than a millisecond.
     pub fingerprint: Option<u64>,
     /// Whether to skip lines that are already stored with the same stream, time, text and metadata, whichever request
     /// brought them and however long ago. This costs a read. It is set when such duplicates can only be resends, as for

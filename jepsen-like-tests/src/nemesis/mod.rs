@@ -122,7 +122,7 @@ impl<'a> Nemesis<'a> {
     }
 
     /// Retries the kinds of faults that have had no effect, and returns the number of retries of each kind. Each retry
-    /// runs alone, because a fault usually has no effect due to other faults.
+    /// runs alone, because when a fault has no effect, the usual cause is another fault.
     fn redraw(&self) -> BTreeMap<FaultKind, u64> {
         let mut redrawn = BTreeMap::new();
         while let Some(planned) = self.next_redraw() {

@@ -29,7 +29,8 @@ impl Testbed {
         self.host(id)?.lock().cpu.throttled()
     }
 
-    /// Limits the current process to file descriptors below `max`. With a small `max`, it can't open any file.
+    /// Limits the node's process to file descriptors below `max`. With a small `max`, it can't open any file. The limit
+    /// ends with the process.
     pub fn limit_files(&self, id: u64, max: u64) -> Result<()> {
         self.host(id)?.lock().limit(id, Resource::Nofile, Some(max))
     }
@@ -65,7 +66,8 @@ impl Testbed {
         Ok(sum)
     }
 
-    /// Limits the address space of the current process to its present size plus `headroom_bytes`.
+    /// Limits the address space of the node's process to its present size plus `headroom_bytes`. The limit ends with
+    /// the process.
     pub fn limit_memory(&self, id: u64, headroom_bytes: u64) -> Result<()> {
         let mut state = self.host(id)?.lock();
         let pid = state.running_pid(id)?;

@@ -48,7 +48,7 @@ impl Certificate {
 
     /// Returns the reason why the certificate may not sign others, or `None` if it may. A certificate without the
     /// relevant extensions may sign. Go refuses such a root if it has version 3, but existing configurations rely on
-    /// them.
+    /// such roots.
     pub(crate) fn ban_on_signing(&self) -> Option<SigningBan> {
         let is_marked = self.extension(BASIC_CONSTRAINTS, |reader| {
             reader.read_sequence(|reader| {

@@ -74,8 +74,8 @@ impl Trend {
             // The series was absent for the last week.
             trend.level = level(&history.values);
         } else if repeats_weekly {
-            // An unusual last day may be a holiday or the start of a new level, so the level is set halfway between the
-            // two.
+            // An unusual last day is as often a holiday as the start of a new level. So the level is set halfway
+            // between the last day's median and the whole week's.
             trend.level = trend
                 .level
                 .midpoint(median(&mut present(residuals.iter().copied())));

@@ -52,7 +52,7 @@ pub(super) fn inhibited_by(source: &quorate_series::Labels) -> String {
 }
 
 /// Assumes that `last`, whose outcome is unknown, was delivered, and returns why another notification would then be
-/// due. That is the case if one of its alerts fires again or has been resolved since.
+/// due. One is due if an alert that `last` reported as resolved fires again, or if any of its alerts is resolved now.
 fn reason_in_doubt(last: &Intent, unmuted: &Unmuted, send_resolved: bool) -> Option<Reason> {
     let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
     if !last.resolved.is_disjoint(&unmuted.firing) {

@@ -281,8 +281,8 @@ fn check_clean(name: &str, trial: &Result<Trial>) -> u64 {
     u64::from(alarm.is_some())
 }
 
-/// Prints the result of a trial. `words` has the word for success and the word for failure. `why` is the reason of a
-/// failure.
+/// Prints the result of a trial. `words` has the word for success and the word for failure. `why` is the reason if the
+/// trial failed.
 fn print(name: &str, place: &str, trial: &Result<Trial>, words: (&str, &str), why: Option<&str>) {
     let word = why.map_or(words.0, |_| words.1);
     match trial {

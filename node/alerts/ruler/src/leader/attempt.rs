@@ -59,8 +59,8 @@ pub(super) struct Sending {
     pub(super) threads: [Arc<Semaphore>; 2],
     pub(super) config: Arc<NotifyConfig>,
     pub(super) notification: Notification,
-    /// Cancelled when an acknowledgement makes the notification unnecessary. For an escalation, it is also cancelled
-    /// when the worker ends, because no acknowledgement could reach it after that.
+    /// Cancelled when an acknowledgement or an override makes the notification unnecessary. For an escalation, it is
+    /// also cancelled when the worker ends, because no acknowledgement could reach it after that.
     pub(super) needless: CancellationToken,
 }
 
