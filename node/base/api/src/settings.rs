@@ -126,7 +126,7 @@ settings! {
     }
 
     /// Whether replicas and leaders are moved automatically to even out the nodes. A cluster whose nodes have never
-    /// changed is only rebalanced if this is set explicitly.
+    /// changed is rebalanced only after this has been explicitly set to `true`.
     REBALANCE(rebalance) {
         id: 2, name: "rebalance", help: "true or false",
         kind: SettingKind::Switch, default: 1, level: 6,

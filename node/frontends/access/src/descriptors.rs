@@ -33,7 +33,7 @@ pub struct Descriptors {
     limit: u64,
     /// The limit that the configuration needs.
     needed: u64,
-    /// The number of nodes up to which a cluster's connections fit within the limit.
+    /// The cluster size, in nodes, for whose connections descriptors are reserved.
     pub nodes: u64,
     /// HTTP connections.
     pub http: u32,

@@ -56,8 +56,8 @@ impl Kind {
         Kind::CUSTOM.into_iter().chain([Kind::ConfigMap])
     }
 
-    /// Whether it is normal for this kind that its CRD, or the permission to list it, is missing. Neither counts as a
-    /// failure then.
+    /// Whether this kind's CRD, or the permission to list it, may be missing without counting as a failure. Many
+    /// clusters lack the CRDs of these kinds, and many roles lack the permission.
     pub(crate) fn is_optional(self) -> bool {
         matches!(self, Kind::Probe | Kind::ScrapeConfig | Kind::AlertmanagerConfig)
     }

@@ -136,8 +136,8 @@ impl Watched {
             0 => u64::MAX,
             _ => newest.saturating_sub(survey.usage(slowest).applied_index),
         };
-        // A node receives only a few snapshots at once, so this copy may be waiting behind another group's snapshot. So
-        // any progress on the target node counts.
+        // Any progress on the target node counts. A node receives only a few snapshots at once, so this copy may be
+        // waiting behind another group's snapshot.
         let is_receiving = info
             .joining()
             .iter()

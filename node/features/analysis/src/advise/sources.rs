@@ -187,8 +187,8 @@ impl Sources {
             .map(|(name, _)| name)
     }
 
-    /// Adds a series with its latest samples to `origin`. Returns `false` if the series is pushed and the cleaning file
-    /// now drops it.
+    /// Adds a series with its latest samples to `origin`. Returns `false` if the series has no samples or has just
+    /// ended: it was pushed, and the cleaning file now drops it or one of its labels.
     pub(super) fn note(&self, origin: &mut Origin, series: &RawSeries) -> bool {
         let label = |name| series.labels.get(name).unwrap_or_default();
         let times_ms = &series.samples.timestamps;

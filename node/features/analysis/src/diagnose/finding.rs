@@ -151,7 +151,7 @@ impl Finder {
     /// failures may have begun a little earlier.
     ///
     /// `own_apart` is the distance in points from that time to a change of the series' values. If that change is nearer
-    /// than the beginning, it takes precedence and this returns `None`.
+    /// than the beginning, it takes precedence, unless the beginning is within `focus.exact` points of the time.
     fn beginning(&self, course: &Course, own_apart: Option<usize>) -> Option<Finding> {
         let focus = self.focus;
         let at = self.nearest_edge(course, true)?;
@@ -180,8 +180,8 @@ impl Finder {
         Some(found)
     }
 
-    /// Returns a finding for the end of the series, or for a gap in it, if its samples stopped shortly before the
-    /// diagnosed time.
+    /// Returns a finding for the end of the series, or for a gap in it. The series must be missing at about the
+    /// diagnosed time, and must not have been missing for long.
     fn end(&self, course: &Course) -> Option<Finding> {
         let focus = self.focus;
         let len = self.grid.len;

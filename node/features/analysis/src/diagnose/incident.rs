@@ -157,7 +157,8 @@ impl Incident {
             && next.shift.surprise < STRONG_SURPRISE
             && (next.shift.after - next.shift.before).abs() < (after - before).abs() / 4.0;
         // Even a series that wanders is calm over some short stretch, so a later change can look clear against a short
-        // baseline. It replaces this change only if it is at least as certain.
+        // baseline. So the points up to this change are left out only if this change is at least as certain as the
+        // later one.
         let is_meant = next.distance < self.distance
             && self.certainty() >= next.certainty()
             && next.shift.baseline >= MIN_HISTORY.max(focus.delay)

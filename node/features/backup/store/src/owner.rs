@@ -8,7 +8,7 @@ use crate::store::{BackupStore, rows_of};
 pub(crate) const OWNER: &str = "owner";
 
 impl BackupStore {
-    /// Whether a cluster has claimed the store. One that only `quorate backup copy` has written has no owner.
+    /// Whether a cluster has claimed the store. A store that only `quorate backup copy` has written has no owner.
     pub async fn has_owner(&self) -> Result<bool, StoreError> {
         Ok(self.backend.find(OWNER).await?.is_some())
     }

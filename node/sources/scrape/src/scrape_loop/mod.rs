@@ -147,8 +147,8 @@ impl ScrapeLoop {
         let interval_ms = self.target.interval_ms;
         let current_ms = self.target.cycle_ms(self.shared.backend.now_ms());
         // If one of the last two cycles is stored, fill the current one, because a late sample is better than a gap.
-        // (The previous cycle may still be under way.) A new target waits for its first cycle instead. If the last
-        // cycle can't be read, try the current one too, and let the claim decide.
+        // Two cycles count because the previous one may still be under way. A new target waits for its first cycle
+        // instead. If the last cycle can't be read, try the current one anyway, and let the claim decide.
         let is_in_doubt = self.load_last_cycle(self.grace()).await.is_err();
         let is_open = [1, 2]
             .map(|cycles| Some(current_ms - cycles * interval_ms))

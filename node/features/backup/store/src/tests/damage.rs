@@ -113,7 +113,8 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
             let inventory = store.inventory(&store.backups().await.unwrap()).await.unwrap();
             assert_eq!(inventory.problems, [], "request {failing}");
         }
-        // A failed read leaves the store in the same state as the preceding change, so only changes need this check.
+        // After a failed read, the store is still as the preceding change left it. So only failed changes need this
+        // check.
         if was_change {
             work(&place).await.unwrap();
             assert_eq!(problems(&fixture.open().await.unwrap()).await, [""; 0]);
