@@ -23,9 +23,9 @@ pub struct GroupConfig {
     pub bootstrap: Option<Bootstrap>,
     /// The lane in which the group's entries are written, sent and applied. Default: the high one.
     pub lane: Lane,
-    /// The interval between a leader's heartbeats after one of them got no response within this time. While all
-    /// heartbeats get responses, the leader waits up to four times as long. A response counts if it arrives within the
-    /// lease. Default 100 ms.
+    /// The shortest interval between a leader's heartbeats. The leader uses it once a heartbeat has had no response
+    /// within this time. While all heartbeats get responses, it waits up to four times as long. A response counts if it
+    /// arrives within the lease. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
@@ -42,7 +42,8 @@ pub struct GroupConfig {
     /// is unknown. Default 10 s.
     pub propose_timeout_ms: u64,
     /// If no majority has acknowledged a leader for this long, it returns [`ProposeError::QuorumLost`] and
-    /// [`ReadError::QuorumLost`] instead of waiting. Other replicas also allow for two elections. Default 1 s.
+    /// [`ReadError::QuorumLost`] instead of waiting. Other replicas wait two maximum election timeouts longer before
+    /// they do so. Default 1 s.
     ///
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost

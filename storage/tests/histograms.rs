@@ -48,7 +48,7 @@ fn write(node: &Node, series: usize, fill: impl FnOnce(&mut PartBuilder, u32)) -
     outcome.parts.into_iter().next().unwrap()
 }
 
-/// Writes alternating runs of fifty floats and fifty histograms. Each run ends with a stale marker.
+/// Writes alternating runs of fifty floats and fifty histograms. The last histogram of each run is a stale marker.
 fn fill(node: &Node, series: usize, steps: std::ops::Range<i64>) {
     for step in steps {
         let outcome = write(node, series, |part, ordinal| match (step / 50 % 2, step % 50) {

@@ -308,7 +308,8 @@ fn start_elections<R: AsyncRuntime>(
     let group = Arc::downgrade(group);
     async move {
         if let Some(votes_from) = votes_from {
-            // A restarted replica must not vote for one lease, and campaigning would be a vote for itself.
+            // After a restart, a replica must not vote until a lease has passed. Campaigning would be a vote for
+            // itself.
             R::sleep_until(votes_from).await;
         } else if let Some(delay) = first_election_delay {
             bootstrap::first_election(raft, delay).await;

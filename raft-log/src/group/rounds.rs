@@ -1,8 +1,8 @@
 //! Batches concurrent reads into rounds of leadership confirmation.
 //!
 //! A caller joins the round that has not started yet, because a running round may have taken its index before the call.
-//! A round belongs to all its callers, and runs while any of them waits. It must not end when the caller that began it
-//! gives up. That caller has the least time left, so on a slow link no round would ever finish.
+//! A round belongs to all its callers, and runs while any of them waits. If it ended when the caller that began it gave
+//! up, the caller with the least time left would begin each new round. On a slow link, no round would then ever finish.
 
 use std::sync::Arc;
 

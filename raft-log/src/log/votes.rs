@@ -1,9 +1,10 @@
 //! How votes are persisted, so that elections finish on a slow disk too.
 //!
 //! openraft waits one election timeout for a vote, and then begins the next election. A replica whose sync takes longer
-//! would be late in every election. So in the second consecutive election, a replica stores a term that lies in the
-//! future. It can then vote in all earlier terms without a sync. After a crash it starts in the stored term and refuses
-//! to vote in an earlier one. Preventing such a second vote is the only purpose of a stored vote (RFT-2).
+//! would be late in every election. So from the second consecutive election on, a replica stores a term that lies in
+//! the future. It can then vote in the terms before that one without a sync. After a crash it starts in the stored term
+//! and refuses to vote in an earlier one. So it never votes twice in a term, which is the only purpose of a stored vote
+//! (RFT-2).
 //!
 //! The vote in the first election is stored as it is, because a replica that starts in a future term unseats its
 //! leader.

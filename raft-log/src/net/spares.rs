@@ -59,8 +59,8 @@ impl<R: AsyncRuntime> Spares<R> {
 
     /// Returns the end of a spare's pause, in which it gets no further messages, or `None` if there is no pause.
     ///
-    /// `idle` is how long the follower's last entries took to arrive. If that is at least the lag, a pause would
-    /// collect nothing and only cost a wake-up.
+    /// `idle` is how long the leader waited before it had the latest entries for this follower. If that is at least the
+    /// lag, entries are so rare that a pause would collect nothing and only cost a wake-up.
     pub(super) fn pause_of(&self, follower: ReplicaId, idle: Duration) -> Option<R::Instant> {
         let pauses = idle < self.lag && self.replicas.lock().contains(&follower);
         pauses.then(|| self.beats.next(R::Instant::now(), self.lag))

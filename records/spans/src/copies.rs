@@ -13,8 +13,8 @@ use quorate_sorting::Order as _;
 
 use crate::fields::{SPAN_IDS, property};
 
-/// The minimum number of tracked entries at which those that the scan has passed are pruned. If the last pruning left
-/// more than half of this number, the threshold is twice what it left.
+/// Once this many traces and spans are tracked, the ones that the scan has passed are forgotten. The next threshold is
+/// twice the number that remain, but at least this number.
 const MIN_FORGOTTEN: usize = 4_096;
 
 /// The trace, start, id and kind of a span.

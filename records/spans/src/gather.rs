@@ -22,7 +22,7 @@ pub struct TraceLimits<'a> {
     pub max_spans: usize,
     /// The memory limit of one trace. It also limits the total memory of the traces that are only partly read.
     pub max_bytes: usize,
-    /// If set, only the attributes with these keys are read.
+    /// If set, spans have only the attributes with these keys, and no events, links, trace state or status message.
     pub only: Option<&'a [&'a str]>,
 }
 

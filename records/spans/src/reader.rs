@@ -130,7 +130,8 @@ impl Reader {
     }
 
     /// Like [`Reader::trace`], but for a search, so a missing parent is not looked up in the archive. If `only` is set,
-    /// the spans are reduced to those attributes, as in [`Spans::visit_arrivals`](crate::Spans::visit_arrivals).
+    /// spans have only the attributes with those keys, and no events, links, trace state or status message, as in
+    /// [`Spans::visit_arrivals`](crate::Spans::visit_arrivals).
     pub fn trace_with(
         &self,
         id: TraceId,

@@ -132,8 +132,8 @@ impl<'a> Layout<'a> {
         }
         let nodes: usize = staying.iter().sum();
         let wanted = match input.kind {
-            // Too few nodes remain for the shards to move off theirs. Shrinking to a single voter would add risk and
-            // gain nothing.
+            // With so few nodes staying, the shards can't move off the leaving nodes anyway. So shrinking the meta
+            // group to a single voter would add risk and gain nothing.
             GroupKind::Meta if nodes < cluster.replication_factor.min(3) => voters.len(),
             GroupKind::Meta => self.meta_voters(&voters, staying, cluster.resize_meta),
             GroupKind::Shard => cluster.replication_factor,

@@ -420,7 +420,8 @@ struct PartRun<'a> {
 }
 
 /// Whether a sample with this time can be written by its series' id. If not, the sender is asked for the labels. That
-/// happens if the series belongs to another tenant, has ended, or first has to be admitted under the limits.
+/// happens if the tenant has no series with this id, or if the series has ended or first has to be admitted under the
+/// limits.
 fn takes_by_id(
     (table, activity): (&mut SeriesTable, &Activity),
     (tenant, id): (Option<u32>, u64),

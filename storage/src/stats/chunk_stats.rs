@@ -27,8 +27,7 @@ impl Sizes {
         self.0.values().sum()
     }
 
-    /// Returns the smallest number that is greater than or equal to `percent` percent of all numbers, or 0 if there are
-    /// none.
+    /// Returns the nearest-rank percentile of the numbers, or 0 if there are none. `percent` is from 0 to 100.
     pub fn percentile(&self, percent: u64) -> u64 {
         let wanted = self.count() * percent;
         let mut met = 0;

@@ -1,8 +1,10 @@
 //! Encodes the exemplars and metadata of a part, which follow its histograms.
 //!
-//! The section begins with the number of exemplars. Each exemplar has its series as `ordinal or id << 1 | ordinal`, its
-//! timestamp, the 8 bytes of its value, and its canonical labels, which may be empty. The number of metric families
-//! follows. Each family has its name, its type as a `u8`, its help and its unit.
+//! The section begins with the number of exemplars. Each exemplar has its series, its timestamp, the 8 bytes of its
+//! value, and its canonical labels, which may be empty. The series is an id or an ordinal, stored as
+//! `number << 1 | is_ordinal`.
+//!
+//! The number of metric families follows. Each family has its name, its type as a `u8`, its help and its unit.
 
 use quorate_series::varint::{Reader, put_u64};
 

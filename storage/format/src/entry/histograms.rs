@@ -1,9 +1,9 @@
 //! The native histograms of a part, after its floats.
 //!
-//! The section has the number of groups, which may be 0, and then the groups. A group holds histograms of one series.
-//! It begins with `length << 1 | ordinal` and the series. The series is stored as a signed distance from where the
-//! previous group of the same kind left off. The two kinds are groups with an id and groups with an ordinal. Each
-//! histogram then has the signed difference between its timestamp and the previous one in the part, and its bytes
+//! The section has the number of groups, which may be 0, and then the groups. A group holds histograms of one series,
+//! which it names by an id or by an ordinal. It begins with `length << 1 | is_ordinal` and the series. The series is
+//! stored as a signed distance from where the previous group of the same kind, id or ordinal, left off. Each histogram
+//! then has the signed difference between its timestamp and the previous one in the part, and its bytes
 //! (`histogram::bytes`) with their length.
 
 use quorate_fault::mutant;

@@ -101,7 +101,8 @@ impl Retentions {
         }
     }
 
-    /// Returns each tenant that has its own retention, with its watermark, which may be later than the common one.
+    /// Returns each tenant that has its own retention, with its watermark, which may be later than the common one. This
+    /// includes tenants whose retention was removed before format level 6.
     pub fn watermarks(&self, clock: &Clock) -> impl Iterator<Item = (&str, i64)> {
         let own = self.by_tenant.iter();
         own.map(move |(tenant, own)| {

@@ -163,7 +163,7 @@ impl Archiver {
         Ok((!writer.is_stopped()).then_some(listing))
     }
 
-    /// Returns a copy of `begun` that also knows the ended series with samples in `day`.
+    /// Returns a copy of `begun` that also knows the ended series that may have samples in `day`.
     fn for_day(&self, begun: &Begun, day: i64) -> Result<Begun, StorageError> {
         begun.with_ended(&self.0, &[spanning(0, window_of(day))])
     }
