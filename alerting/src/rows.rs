@@ -88,7 +88,8 @@ impl<K: Ord + Clone, V: PartialEq> Rows<K, V> {
         }
     }
 
-    /// Changes a row without marking it as changed. It is stored with the row's next tracked change, if there is one.
+    /// Changes a row without marking it as changed. The new value is stored only if the row is marked as changed for
+    /// another reason.
     pub fn change_unsaved<T>(&mut self, key: &K, change: impl FnOnce(&mut V) -> T) -> Option<T> {
         self.rows.get_mut(key).map(change)
     }

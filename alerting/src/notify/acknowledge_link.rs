@@ -61,8 +61,8 @@ fn of_group(receiver: &str, labels: &Labels) -> Vec<String> {
         .collect()
 }
 
-/// Returns the first line of the default texts, which asks for an acknowledgement. The line is empty unless one is
-/// wanted.
+/// Returns the first line of the default texts, which asks for an acknowledgement. The line is empty if no
+/// acknowledgement is wanted or no alert fires.
 pub(super) fn request_line(notification: &Notification, attention: Attention) -> String {
     let words = match attention {
         Attention::NotWanted => return String::new(),

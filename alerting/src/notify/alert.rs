@@ -42,7 +42,8 @@ impl Alert {
         crate::alert_bytes(&self.labels, &self.annotations) + self.generator_url.len()
     }
 
-    /// The sort key within a notification, as in Alertmanager: by job and instance, with alerts that lack them last.
+    /// The sort key within a notification, as in Alertmanager: by job and instance, with alerts that lack them last,
+    /// then by the number of labels, then by the labels.
     pub(super) fn order(&self) -> impl Ord {
         let target = ["job", "instance"]
             .map(|name| self.labels.get(name))

@@ -15,8 +15,8 @@ pub struct Acknowledgement {
     pub at_ms: i64,
     /// A comment, which may be empty.
     pub comment: String,
-    /// When the acknowledgement expires, in Unix milliseconds. This field is stored after the others, from format level
-    /// 7 on.
+    /// When the acknowledgement expires, in Unix milliseconds. Serde skips this field, because it is stored separately,
+    /// after the others, from format level 7 on.
     #[serde(skip)]
     pub expires_at_ms: Option<i64>,
 }
@@ -87,13 +87,13 @@ pub struct Escalated {
     /// resolved: it then stays in the group only so that the receiver is notified of the resolution.
     pub at_ms: Option<i64>,
     /// Whether a notification of the alert was withdrawn although it may have arrived. The receiver is then notified
-    /// when the alert resolves. It gets no further notification that the alert fires, because that could be its first
-    /// page.
+    /// when the alert resolves. It isn't notified again that the alert fires, because if the withdrawn notification
+    /// never arrived, that would page it for the first time.
     pub is_in_doubt: bool,
 }
 
-/// The acknowledgement and the escalations of an alert. An alert that has neither has no such row. After the alert
-/// resolves, the row stays until the resolution is delivered.
+/// The acknowledgement and the escalations of an alert. An episode is stored as a row of its own, and only for an alert
+/// that needs one. After the alert resolves, the row stays until the resolution is delivered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Episode {
     /// The acknowledgement, which says who handles the alert.

@@ -216,7 +216,8 @@ impl Verdict {
 pub struct Outcome {
     /// Whether the notification arrived.
     pub verdict: Verdict,
-    /// The `receipt` for the next notification of the group. It has at most 1 KiB and holds no secret.
+    /// A value that the group's next notification gets as its `receipt`, such as the id of a chat message. It has at
+    /// most 1 KiB and holds no secret.
     pub receipt: Option<String>,
     /// A warning about a notification that was sent: a template is broken, or alerts were left out.
     pub warning: Option<String>,

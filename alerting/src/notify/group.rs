@@ -56,9 +56,10 @@ pub struct Group {
     pub notified: ByIntegration<LogEntry>,
     /// Resolved alerts that leave the group once all pending notifications are delivered.
     pub leaving: BTreeSet<u64>,
-    /// The muted alerts, each with the reason.
+    /// The reason why each muted alert is muted, by the alert's fingerprint.
     pub quiet: BTreeMap<u64, String>,
-    /// The details of the last deliveries. This field is stored after the others, from format level 6 on.
+    /// The details of the last deliveries. Serde skips this field, because it is stored separately, after the others,
+    /// from format level 6 on.
     #[serde(skip)]
     pub details: ByIntegration<DeliveryDetails>,
 }

@@ -174,7 +174,8 @@ fn days_of_month(fields: &mut Fields<'_>) -> Vec<(i64, i64)> {
         day.filter(|day: &i64| *day != 0 && (-31..=31).contains(day))
             .ok_or_else(|| IntervalError::Day(text.to_owned()))
     });
-    // February, the shortest month, decides whether a range that counts from both ends can hold any day.
+    // A range may count one day from the start of the month and the other from its end. The order of the two is checked
+    // against February, the shortest month.
     let from_start = |day: i64| if day < 0 { 28 + day } else { day };
     for (from, to) in &days {
         if *from < 0 && *to > 0 {

@@ -13,8 +13,8 @@ use super::receivers::{MASK, is_secret_key, without_exponent};
 /// The mask of a secret URL. It looks like a URL, because `amtool` refuses a configuration if a URL field doesn't hold
 /// a URL.
 pub(super) const MASKED_URL: &str = "https://<secret>";
-/// The start of a named mask. It contains the plain mask, so that a node of 0.7.0 refuses a named mask instead of
-/// storing it as the secret.
+/// The start of a named mask, which is a mask followed by the id of the stored integration whose secret it replaces. It
+/// contains the plain mask, so that a node of 0.7.0 refuses a named mask instead of storing it as the secret.
 const NAMED_MASK_START: &str = "<secret>#";
 
 /// The secret keys of `global` and of `http_config`. Each receiver declares its own. A key of either list is masked

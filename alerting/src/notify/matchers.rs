@@ -133,7 +133,7 @@ fn unquote(text: &str) -> Option<String> {
             _ => value.push(character),
         }
     }
-    // The last quote was escaped.
+    // An odd number of backslashes escapes the closing quote, so the quoted value is never closed.
     let backslashes = inner.len() - inner.trim_end_matches('\\').len();
     (!text.starts_with('"') || backslashes % 2 == 0).then_some(value)
 }

@@ -13,7 +13,7 @@ const LISTS: [&str; 3] = ["receivers", "inhibit_rules", "time_intervals"];
 pub(super) fn with_fragments(mut root: Node, fragments: &[Fragment]) -> Node {
     let mut routes = Vec::new();
     for fragment in fragments {
-        // A fragment was parsed before it was stored.
+        // This isn't expected to fail, because each fragment was parsed before it was stored.
         let Ok(parts) = Node::parse(&fragment.text) else {
             continue;
         };

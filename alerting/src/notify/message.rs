@@ -15,7 +15,7 @@ pub(super) const MAX_TEMPLATE_ALERTS: usize = 10_000;
 /// A placeholder for the details of an alert beyond `MAX_TEMPLATE_ALERTS`. It appears in the rendered text if a
 /// template prints such an alert as a whole.
 pub(super) const OMITTED: &str = "quorate:omitted-alert";
-/// Go's zero time, which is the end of an alert that fires.
+/// Go's zero time. It is shown as the end time of an alert that still fires.
 const YEAR_1_MS: i64 = -62_135_596_800_000;
 
 const ALERT: &[&str] = &[
@@ -151,8 +151,8 @@ fn status(is_resolved: bool) -> &'static str {
 
 /// The values that templates see, made once for all texts of an attempt.
 pub(super) struct TemplateData {
-    /// All alerts in order. Beyond [`MAX_TEMPLATE_ALERTS`] they have only a status: a template can count them, and
-    /// fails if it asks for more.
+    /// All alerts in order. At most [`MAX_TEMPLATE_ALERTS`] have their details, and firing alerts get them first. The
+    /// others have only a status, so a template can count them, but fails if it reads another field.
     all: Value,
     /// The alerts that have their details, the firing ones first.
     detailed: Vec<Value>,

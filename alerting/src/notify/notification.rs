@@ -36,7 +36,7 @@ impl Reason {
     }
 }
 
-/// What is sent. Its texts are rendered for each attempt, and are never stored.
+/// The content of a notification. Its texts are rendered for each attempt, and are never stored.
 #[derive(Clone, Debug)]
 pub struct Notification {
     /// The id of the notification, which is the same in every attempt and on every node.

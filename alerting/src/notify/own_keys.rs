@@ -7,8 +7,8 @@ use super::newer::{entries, items};
 use super::render::ACKNOWLEDGE;
 
 const OF_ROUTES: [&str; 2] = ["escalations", "acknowledgement_timeout"];
-/// The most bytes of integrations that are copied from fallbacks. Beyond that, receivers with a schedule get no
-/// integrations.
+/// The limit for the total size of the integrations that are copied from fallback receivers. Once it is reached,
+/// further receivers with a schedule get no integrations.
 const MAX_COPIED_BYTES: usize = 4 << 20;
 
 /// Converts a configuration to one that Alertmanager accepts. A receiver with a schedule gets the integrations of its

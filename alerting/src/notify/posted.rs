@@ -64,7 +64,7 @@ pub struct PostedAlerts {
 /// A new silence, or the change of one.
 #[derive(Debug, PartialEq, Eq)]
 pub struct PostedSilence {
-    /// The silence to change.
+    /// The id of the silence to change, or `None` for a new silence.
     pub id: Option<String>,
     /// The silence, not yet validated by [`Silence::check`].
     pub silence: Silence,
@@ -151,7 +151,8 @@ fn alert(json: AlertJson, starts_at_ms: i64, ends_at_ms: i64, now_ms: i64) -> Re
     if ends_at_ms != 0 && ends_at_ms < starts_at_ms {
         return Err(InvalidAlert::EndsBeforeStart);
     }
-    // An alert without a start begins now, unless it has ended already.
+    // An alert without a start keeps 0 here, and begins when it is received. If it has ended already, its end is also
+    // its start.
     let begins_at_end = starts_at_ms == 0 && ends_at_ms <= now_ms;
     Ok(Alert {
         labels,

@@ -26,7 +26,7 @@ pub struct Firing {
     pub end_ms: Option<i64>,
 }
 
-/// Who gets notifications, and how.
+/// A receiver, together with the person on call and the integration through which it is notified.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Recipient {
     /// Whether the alerts were escalated to this recipient.

@@ -42,9 +42,9 @@ pub struct Escalation {
 pub struct Route {
     /// The name of the receiver.
     pub receiver: String,
-    /// Labels by which alerts share notifications; `None`: all labels.
+    /// The labels by which alerts are grouped. `None` means all labels.
     pub group_by: Option<BTreeSet<String>>,
-    /// How long the first notification of a group waits for more alerts, milliseconds.
+    /// How long the first notification of a group waits for more alerts, in milliseconds.
     pub group_wait_ms: i64,
     /// `group_interval`: how long a group waits before it notifies of changes, in milliseconds.
     pub group_interval_ms: i64,
@@ -86,7 +86,8 @@ impl Routes {
         self.0.iter()
     }
 
-    /// Returns the indexes of the routes that handle an alert, which are the deepest ones that match.
+    /// Returns the indexes of the routes that handle an alert, which are the deepest ones that match. Among siblings,
+    /// the first match ends the search, unless it has `continue`.
     pub fn of(&self, labels: &Labels) -> Vec<usize> {
         let mut found = Vec::new();
         self.find(0, labels, &mut found);
@@ -289,8 +290,9 @@ impl Routes {
     }
 }
 
-/// Reads a route's escalation steps. A route inherits the steps only together with the receiver. Otherwise alerts that
-/// a child route sends to a chat, or to nobody, would wake the people to whom the parent escalates.
+/// Reads a route's escalation steps. A route without steps of its own inherits its parent's only if it has the same
+/// receiver. Otherwise alerts that a child route sends to a chat, or to nobody, would wake the people to whom the
+/// parent escalates.
 fn read_escalations(fields: &mut Fields<'_>, own: &str, above: &Route, names: &Names<'_>) -> Vec<Escalation> {
     let diagnostics = fields.diagnostics();
     let is_given = fields.has_list("escalations");

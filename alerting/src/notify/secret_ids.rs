@@ -1,4 +1,5 @@
-//! The ids in named masks. An id stands for the secrets of one integration, and reveals nothing about them.
+//! The ids in named masks, which have the form `<secret>#ID`. An id stands for the secrets of one integration, and
+//! reveals nothing about them.
 //!
 //! A new id is a hash of the revision and of the integration's location (`Place`). When the integration is saved again
 //! with its masks, a comment in the stored text maps its new location to the old id. Without that comment, the id is

@@ -132,7 +132,8 @@ impl Silence {
         if bytes > MAX_SILENCE_BYTES {
             return Err(SilenceError::TooLarge);
         }
-        // As in Alertmanager, `env!="prod"` alone is enough.
+        // As in Alertmanager, a negative matcher such as `env!="prod"` passes this check, although it matches the empty
+        // string.
         if matchers
             .iter()
             .all(|matcher| matcher.matches_empty() && !matcher.is_negative())

@@ -9,7 +9,7 @@ use super::matchers::all_match;
 use super::silence::{Silence, SilenceState};
 use crate::rows::Rows;
 
-/// A matcher with more alternatives than this is indexed by their common prefix instead.
+/// A matcher with more alternatives than this is indexed by their common prefix, and not by each value.
 const MAX_INDEXED_VALUES: usize = 1_000;
 
 /// The longest infix that is indexed. Each distinct length costs a pass over the value of a label.
@@ -43,9 +43,10 @@ type Buckets = HashMap<String, Vec<Arc<Compiled>>>;
 #[derive(Clone, Debug, Default)]
 struct ByValue {
     whole: Buckets,
-    /// Regular expressions, by the length of the literal prefix that they begin with. Most have such a prefix.
+    /// Regular expressions, by the length of their literal prefix. Most have such a prefix. Matchers with neither a
+    /// prefix nor a known substring are under the length 0.
     by_prefix: BTreeMap<usize, Buckets>,
-    /// The other regular expressions, by the length of a substring that all their matches contain.
+    /// Regular expressions without a literal prefix, by the length of a substring that all their matches contain.
     by_infix: BTreeMap<usize, Buckets>,
 }
 

@@ -13,7 +13,7 @@ use super::origin::with_origin_of;
 use super::receivers::MASK;
 use super::secret_ids::{Place, SecretIds, comment_of};
 
-/// Addresses that are only shown in a notification.
+/// The keys of URLs that are only shown in a notification. No request goes to them.
 const SHOWN_URLS: [&str; 5] = ["avatar_url", "client_url", "icon_url", "image_url", "thumb_url"];
 /// Parts of a notification, whose keys the user chooses.
 const CONTENTS: [&str; 7] = [
@@ -38,7 +38,7 @@ const DESTINATIONS: [&str; 10] = [
     "no_proxy",
     "proxy_from_environment",
 ];
-/// The values that a client may add or leave out, because they are the defaults.
+/// Keys with their default values. Adding or removing such a pair doesn't count as a change.
 const DEFAULTS: [(&str, &str); 5] = [
     ("require_tls", "true"),
     ("insecure_skip_verify", "false"),
@@ -47,8 +47,8 @@ const DEFAULTS: [(&str, &str); 5] = [
     ("smtp_require_tls", "true"),
 ];
 
-/// The settings of `global` that an integration can override. An override replaces the whole setting, even if it is
-/// empty.
+/// The settings of `global` that an integration can override. Each pair has the path in `global` and the integration's
+/// key. An override replaces the whole setting, even if it is empty.
 const SECTIONS: [(&str, &str); 3] = [
     ("/smtp_require_tls", "require_tls"),
     ("/http_config/", "http_config"),
@@ -59,7 +59,8 @@ const FORGOTTEN: &str = "0";
 /// The maximum total size of the paths in a configuration. It needs a limit because a long key is repeated in the path
 /// of every value below it.
 const MAX_PATH_BYTES: usize = 32 << 20;
-/// The most values in `global`, which is compared for each kind of integration.
+/// The maximum number of values in `global`. It needs a limit because `global` is compared again for each kind of
+/// integration in each receiver.
 const MAX_GLOBAL_VALUES: usize = 500;
 
 /// The scalars of an integration or of a section, by their paths.

@@ -43,7 +43,8 @@ pub fn difference(old: Option<&RuleGroup>, new: Option<&RuleGroup>) -> String {
     out
 }
 
-/// Identifies a rule by its kind, its name, and how many rules of that name come before it.
+/// Identifies a rule by whether it is an alerting rule, by its name, and by its number among the rules of that kind and
+/// name.
 type RuleKey<'a> = (bool, &'a str, usize);
 
 fn keyed(group: Option<&RuleGroup>) -> Vec<(RuleKey<'_>, &Rule)> {

@@ -1,4 +1,5 @@
-//! Fragments of a notification configuration. Each AlertmanagerConfig of Kubernetes is converted to one.
+//! Fragments of a notification configuration. Each `AlertmanagerConfig` resource in Kubernetes is converted to a
+//! fragment.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -110,7 +111,7 @@ impl NotifyConfig {
     }
 }
 
-/// The name of each receiver, with the line and column of its first and of its last value.
+/// Returns the name of each receiver, and the range of lines and columns from its start to its last value.
 fn receiver_places(root: &Node) -> Vec<(String, RangeInclusive<(u64, u64)>)> {
     fn end(node: &Node) -> (u64, u64) {
         let last = match &node.value {

@@ -48,7 +48,8 @@ pub struct NotifyConfig {
     pub template_patterns: Vec<String>,
     /// `resolve_timeout`: after how long an alert without updates counts as resolved, in milliseconds.
     pub resolve_timeout_ms: i64,
-    /// Keys that are accepted and have no effect, in the order of the file.
+    /// Warnings in the order of the file, such as about keys that have no effect. For a stored configuration, they
+    /// include its errors.
     pub warnings: Vec<Diagnostic>,
     /// The problems of each [`Fragment`] that has any.
     pub fragment_problems: BTreeMap<String, FragmentProblems>,
@@ -81,6 +82,7 @@ impl NotifyConfig {
 
     /// Reads a configuration that was accepted once, perhaps by an older version. Errors that [`NotifyConfig::read`]
     /// would fail on are reported as warnings. An invalid integration fails at each attempt, while the others work.
+    /// Reading fails only if the text is not valid YAML or the root route has no defined receiver.
     pub fn read_stored(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Diagnostic>> {
         NotifyConfig::read_with_fragments(Some(text), files, &[])
     }

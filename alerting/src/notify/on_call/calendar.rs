@@ -21,7 +21,8 @@ pub fn calendar(on_call: &OnCall, overrides: &Overrides, person: &str, url: &str
     line("X-WR-CALNAME", &text(&format!("On call: {person}")));
     line("REFRESH-INTERVAL;VALUE=DURATION", "PT1H");
     line("X-PUBLISHED-TTL", "PT1H");
-    // The period moves only once a day, so that the first event keeps its identity between two requests.
+    // The first event is clipped to the start of the period, and its start is part of its `UID`. So the period moves
+    // only once a day, which keeps that `UID` the same between requests.
     let today_ms = now_ms - now_ms.rem_euclid(DAY_MS);
     let last_ms = today_ms + FUTURE_MS;
     let mut event = |id: &str, summary: &str, start_ms: i64, end_ms: i64| {

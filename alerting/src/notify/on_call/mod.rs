@@ -54,7 +54,7 @@ pub struct OnCall {
     pub(super) integrations: Vec<Integration>,
     /// The positions of each receiver's integrations in `integrations`.
     pub(super) positions: BTreeMap<String, Range<u32>>,
-    /// The most integrations that one person or fallback has.
+    /// The largest number of integrations that a single person or fallback has.
     pub(super) most_integrations: usize,
 }
 
@@ -177,7 +177,8 @@ impl OnCall {
         MAX_WORK / self.schedules.len().max(1)
     }
 
-    /// Returns a warning for each schedule in which nobody is on call at some time of the next year.
+    /// Returns a warning for each schedule in which nobody is on call at some time of the next year, or which changes
+    /// too often to be checked for the whole year.
     pub(super) fn gaps(&self, now_ms: i64) -> Vec<Diagnostic> {
         let none = Overrides::default();
         let end_ms = now_ms.saturating_add(GAPS_WITHIN_MS);
@@ -214,7 +215,8 @@ impl OnCall {
         warnings.collect()
     }
 
-    /// Returns a warning for each schedule in which a member of a layer has no shift within the next year.
+    /// Returns a warning for each schedule in which a member of a layer has no shift within the next year. A layer
+    /// counts only if it is in force for a full rotation in that time.
     pub(super) fn people_without_shifts(&self, now_ms: i64) -> Vec<Diagnostic> {
         let none = Overrides::default();
         let end_ms = now_ms.saturating_add(GAPS_WITHIN_MS);

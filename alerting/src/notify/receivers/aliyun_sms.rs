@@ -13,7 +13,7 @@ use super::{Globals, Keys, Method, Receiver, Request, Sending, Verdict};
 use crate::notify::render::{Limit, Text};
 use crate::text::escape_path;
 
-/// A whole message has at most 500 characters.
+/// The limit for each template parameter. It is the service's limit for a whole message.
 const PARAMETER: Limit = Limit::Chars(500);
 
 pub(super) struct AliyunSms {

@@ -78,7 +78,7 @@ impl Receiver for Email {
         let tls_config = keys.tls_config("tls_config");
         let threading = keys.section("threading", read_threading).flatten();
         let own_html = keys.optional_template("html");
-        // The default plain text would not match the user's own HTML.
+        // With the user's own HTML there is no default plain text, because the two would not match.
         let text = if own_html.as_ref().is_none_or(Text::is_empty) {
             r#"{{ template "email.default.text" . }}"#
         } else {
@@ -128,8 +128,8 @@ impl Receiver for Email {
         let mut headers = self.usual_headers(sending, &from);
         headers.extend([("From".to_owned(), shown_from), ("To".to_owned(), shown_to)]);
         for (name, text) in &self.headers {
-            // A broken template falls back to a list of labels. That helps in a subject, but is invalid as an address
-            // or an id.
+            // `cut` replaces a broken template with a list of labels. That helps in a subject, but is invalid as an
+            // address or an id, so the other headers use `value`.
             let value = if name == "Subject" {
                 sending.render.cut(text, HEADER)
             } else {
@@ -270,7 +270,7 @@ fn read_headers(keys: &mut Keys<'_>, to: &Text, has_threading: bool) -> BTreeMap
             ));
         }
         match name.as_str() {
-            // Every recipient would see the blind copies.
+            // This header is dropped, because it would show the blind copies to every recipient.
             "Bcc" => continue,
             "Content-Type" | "Content-Transfer-Encoding" | "Mime-Version" => {
                 keys.warn(format!(

@@ -37,7 +37,8 @@ impl JsonTemplate {
     }
 
     /// Renders each text within `limit`. As in Alertmanager, a result that parses as a YAML number, boolean, list or
-    /// mapping is converted to that type, and an empty result becomes null.
+    /// mapping is converted to that type, and an empty result becomes null. A result stays a text if its structure
+    /// would take too much memory.
     pub(super) fn render(&self, render: &mut Renderer<'_>, limit: Limit) -> Json {
         match self {
             JsonTemplate::Null => Json::Null,

@@ -22,9 +22,10 @@ pub(in crate::notify) struct Report {
     pub(in crate::notify) diagnostics: Diagnostics,
     /// Errors for which a new configuration is refused. A stored one works in spite of them.
     pub(in crate::notify) rejections: Diagnostics,
-    /// Keys that are accepted but have no effect.
+    /// Warnings about settings that are accepted, but have no effect or probably not the intended one.
     pub(in crate::notify) warnings: Diagnostics,
-    /// An error of `global` that an integration inherits. It is listed once, with `global`.
+    /// An error of `global` that an integration inherits. It keeps the integration from working, but is reported only
+    /// once, for `global`.
     inherited: OnceCell<Diagnostic>,
 }
 
@@ -108,7 +109,7 @@ impl<'a> Keys<'a> {
         self.note(&self.report.rejections, what);
     }
 
-    /// Reports a setting that is accepted but has no effect.
+    /// Warns of a setting that is accepted, but has no effect or probably not the intended one.
     pub(super) fn warn(&self, what: impl std::fmt::Display) {
         self.note(&self.report.warnings, what);
     }
@@ -170,7 +171,8 @@ impl<'a> Keys<'a> {
             .filter(|duration| !duration.is_zero())
     }
 
-    /// Reads a template, or returns `default` if the key is absent. An empty text is a template too.
+    /// Reads a template, or returns `default` if the key is absent. An empty text counts as present, and so overrides
+    /// the default.
     pub(super) fn template(&mut self, name: &'static str, default: &'static str) -> Text {
         let own = self.optional_template(name);
         own.unwrap_or_else(|| Text::built_in(name, default))
@@ -314,8 +316,8 @@ impl<'a> Keys<'a> {
         Some(Secret { key, source })
     }
 
-    /// Reads `on_doubt`, which exists for services that charge for each message and can't recognise a repetition. The
-    /// default is `drop`.
+    /// Reads `on_doubt`, which exists for services that charge for each message and can't recognise a repetition.
+    /// Returns whether a notification that may have arrived is dropped instead of repeated. The default is `drop`.
     pub(super) fn drops_on_doubt(&mut self) -> bool {
         let choice = self.string("on_doubt");
         if !matches!(choice.as_deref(), None | Some("drop" | "repeat")) {

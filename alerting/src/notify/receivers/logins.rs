@@ -83,8 +83,8 @@ pub(super) fn of_url(url: &str) -> Vec<String> {
     basic(user, password).into()
 }
 
-/// Returns the words that follow `Bearer` in a text. Only the HTTP client knows an OAuth2 token, so it has to be
-/// recognised by its position.
+/// Returns the words that follow `Bearer` in a text. An OAuth2 token is known only to the HTTP client, so this is the
+/// only way to find it in an error.
 pub(super) fn bearer_tokens(text: &str) -> Vec<String> {
     let is_end = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '<' | ',' | ']');
     let rests = text.split("Bearer ").skip(1);

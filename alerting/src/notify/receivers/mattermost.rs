@@ -161,7 +161,8 @@ impl Priority {
         priority
     }
 
-    /// Renders the priority. Mattermost refuses an unknown level, and options that the level doesn't have.
+    /// Renders the priority. An unknown level becomes `standard`, and options that the level doesn't have are left out,
+    /// because Mattermost refuses both.
     fn render(&self, render: &mut Renderer<'_>) -> Json {
         let mut level = render.value(&self.level).to_lowercase();
         if !matches!(level.as_str(), "urgent" | "important" | "standard") {

@@ -67,7 +67,7 @@ pub(super) async fn post_card(
     let room = MAX_BODY_BYTES.saturating_sub(card("").to_string().len());
     let body = card(&sending.render.fit(text, Limit::JsonBytes(room)));
     let response = sending.deliver(http, sending.post(url, &body)).await?;
-    // A connector responds with 200 and names the status of Teams in its body.
+    // If Teams refuses the message, the connector still responds with 200, and names the real status in its body.
     let inner = response.body.split_once("endpoint returned HTTP error ");
     match inner.and_then(|(_, rest)| rest.get(..3)?.parse().ok()) {
         Some(status) => ServiceResponse { status, ..response }

@@ -13,7 +13,8 @@ use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Renderer, Text};
 
 const TITLE: Limit = Limit::Chars(1_024);
-/// Keys of an action that Alertmanager reads but doesn't send, in the spellings of both its source code and its manual.
+/// Keys of an action that Alertmanager reads but doesn't send, each spelled both as in Alertmanager's source code and
+/// as in its manual.
 const UNUSED_IN_ACTION: [&str; 10] = [
     "imageurl",
     "image_url",

@@ -62,7 +62,8 @@ impl<'a> Sending<'a> {
         if self.is_firing() { firing } else { resolved }
     }
 
-    /// Returns a short key for the group, the same as Alertmanager's.
+    /// Returns the SHA-256 of the group key in hexadecimal. Alertmanager identifies a group to services in the same
+    /// way.
     pub(super) fn group_hash(&self) -> String {
         sha256_hex(self.notification.group_key.as_bytes())
     }
@@ -141,7 +142,7 @@ impl<'a> Sending<'a> {
                 "`{key}` is no address that begins with http:// or https://"
             )));
         }
-        // Go's client takes a space in a path, and encodes it.
+        // Alertmanager's HTTP client accepts a space in a path and encodes it, so the same is done here.
         let url = url.replace(' ', "%20");
         // A page for status 404 tends to quote the path, which is the secret part.
         let behind_host = format!("/{}", url.splitn(4, '/').nth(3).unwrap_or_default());

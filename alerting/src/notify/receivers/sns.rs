@@ -17,7 +17,7 @@ use crate::notify::render::{Limit, Text};
 /// The size limit for a message together with its attributes.
 const MAX_MESSAGE_BYTES: usize = 256 << 10;
 const MAX_SMS_BYTES: usize = 1_600;
-/// SNS refuses a subject of 100 characters.
+/// SNS refuses a subject of 100 characters or more.
 const SUBJECT: Limit = Limit::Chars(99);
 /// The attribute that marks a message that was cut.
 const TRUNCATED: (&str, &str) = ("truncated", "true");

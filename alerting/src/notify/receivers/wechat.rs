@@ -101,7 +101,7 @@ impl WeChat {
 
     async fn new_token(&self, sending: &Sending<'_>, url: &str) -> Result<String, Verdict> {
         let response = sending.deliver(&self.http, Request::new(Method::Get, url)).await;
-        // No message has been sent yet, whatever became of this request.
+        // This request only fetches a token and sends no message, so it is safe to retry if its response is lost.
         let response = response.map_err(|verdict| match verdict {
             Verdict::Unknown(why) => Verdict::Later(why),
             other => other,
@@ -126,8 +126,8 @@ impl WeChat {
         let login = format!("access_token={}", escape_query(token));
         let url = with_query(&join_url(&self.api_url, "message/send"), &login);
         let response = sending.request(&self.http, sending.post(url, body)).await?;
-        // WeChat itself always responds with 200, so Alertmanager treats any other status as a temporary fault on the
-        // way there.
+        // WeChat itself always responds with 200, so any other status comes from something in between, such as a proxy.
+        // As in Alertmanager, it is retried.
         if response.status != 200 {
             return Err(response.later(sending.now_ms));
         }

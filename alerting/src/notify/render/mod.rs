@@ -14,7 +14,7 @@ use super::acknowledge_link::{Attention, acknowledge_url};
 use super::message::{MAX_TEMPLATE_ALERTS, Message, OMITTED, TemplateData};
 use super::{Notification, Transport};
 
-/// Steps that a template gets for each alert, beyond the usual budget.
+/// How many execution steps a template may take for each alert, in addition to the default budget.
 const STEPS_PER_ALERT: u32 = 500;
 /// The size limit for all texts of an attempt together.
 const MAX_TOTAL_BYTES: usize = 64 << 20;
@@ -129,7 +129,7 @@ impl<'a> Renderer<'a> {
         has_room
     }
 
-    /// Renders a text that may be discarded. Its warnings count only if `render` returns something.
+    /// Calls `render`, and discards the warnings that it added if it returns `None`.
     pub(super) fn tentatively<T>(&mut self, render: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
         let before = self.warnings.len();
         let rendered = render(self);
@@ -158,7 +158,8 @@ impl<'a> Renderer<'a> {
         self.prose(text, Format::Html, limit)
     }
 
-    /// Renders prose. If it is too long, it is cut where Alertmanager cuts it and ends with "…".
+    /// Renders prose. If it is too long, it is cut where Alertmanager cuts it and ends with "…". If the template
+    /// exceeds its budget, it is rendered with fewer alerts instead.
     pub(super) fn cut(&mut self, text: &Text, limit: Limit) -> String {
         let whole = self.run(text, Format::Plain, None, limit.max_size());
         match whole {
@@ -228,7 +229,8 @@ impl<'a> Renderer<'a> {
             .unwrap_or_else(|error| self.fallback(text, format, limit, &error))
     }
 
-    /// Returns `whole` if it is within the limit, and otherwise renders the text with about as many alerts as fit.
+    /// Returns `whole` if it is within the limit, and otherwise renders the text with about as many alerts as fit. If
+    /// not even one alert fits, the text is cut. Fails if the template is broken.
     fn shorten(
         &mut self,
         text: &Text,
@@ -247,7 +249,8 @@ impl<'a> Renderer<'a> {
         };
         let key = text.key();
         let max = limit.max_size();
-        // The count doubles until it is too high, so the work depends on the limit and not on the size of the group.
+        // The number of alerts doubles until the text is too long, and is then narrowed down by bisection. So the work
+        // depends on the limit and not on the size of the group.
         let mut best = None;
         let mut fitting = 0;
         let mut too_many = all.min(MAX_TEMPLATE_ALERTS + 1);

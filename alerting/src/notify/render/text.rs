@@ -16,9 +16,9 @@ use crate::notify::notification::Notification;
 pub(in crate::notify) struct Text {
     key: &'static str,
     source: Arc<str>,
-    /// `None` if the source has no action.
+    /// The parsed template. `None` if the source has no `{{`, and so is a literal text.
     template: Option<Arc<Template>>,
-    /// The source of the key's default template, which applies when the key is absent.
+    /// The source of the key's default template, which `Renderer::value` falls back to if this template is broken.
     default: &'static str,
 }
 

@@ -22,8 +22,8 @@ impl Notifications {
     }
 
     /// Acknowledges [firing](Notifications::firing) alerts, and returns how many have changed. Without a duration, the
-    /// `acknowledgement_timeout` of their routes applies. Acknowledging again with the same name and comment changes
-    /// only the expiry, so that a request can be retried.
+    /// shortest `acknowledgement_timeout` of each alert's routes applies. Acknowledging again with the same name and
+    /// comment changes only the expiry, so that a request can be retried.
     pub fn acknowledge(
         &mut self,
         alerts: &[Labels],
@@ -174,7 +174,8 @@ impl Notifications {
             .filter(|step| self.is_member(&step.group, labels));
         let next = Episode {
             acknowledgement: None,
-            // The alert's receivers may not have been notified that it resolved in between.
+            // If the last episode was acknowledged, the notification is repeated. The receivers may never have learnt
+            // that the alert resolved, and would then still take it for handled.
             reopened_at_ms: last
                 .acknowledgement
                 .as_ref()
@@ -204,8 +205,9 @@ impl Notifications {
         handled.map(fingerprint).collect()
     }
 
-    /// Whether a notification must not be sent any more, because it only repeats acknowledged alerts, escalates an
-    /// acknowledged alert, or would wake somebody who is no longer on call.
+    /// Whether a notification must not be sent any more. That is so if it only repeats acknowledged alerts or escalates
+    /// an acknowledged alert. It is also so if it would wake somebody who is no longer on call, or wake the next person
+    /// on call for an alert that was acknowledged before the hand-over.
     pub fn is_needless(&self, name: &String, context: Context<'_>) -> bool {
         // Filter first, because finding the handled alerts scans the whole group.
         let intent = self

@@ -1,8 +1,8 @@
 //! Notifies whoever is on call (ALR-9).
 //!
-//! The group of a schedule has the integrations of all people. People on call are notified as usual. The others are
-//! only notified when an alert that they already know of resolves. The receiver of an escalation is treated the same
-//! way after an acknowledgement.
+//! If a group's receiver has a schedule, the group has the integrations of all people. People on call are notified as
+//! usual. The others are only notified when an alert that they already know of resolves. The receiver of an escalation
+//! is treated the same way after an acknowledgement.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -12,8 +12,8 @@ use crate::notify::alert::fingerprint;
 use crate::notify::group::GroupId;
 use crate::notify::on_call::{Override, Overrides};
 
-/// The timestamp that a notification log entry gets when its person goes off call. It makes sure that the person is
-/// notified again when they return.
+/// The timestamp that a notification log entry gets when its person goes off call. It is so old that a repeat is due as
+/// soon as the person is on call again.
 const OFF_CALL_MS: i64 = 0;
 
 impl Duties {
@@ -89,7 +89,8 @@ impl Notifications {
             };
             let has_changed = match before.receivers.get(&*id.receiver) {
                 Some(earlier) => earlier != acting,
-                // A new leader doesn't know whether the previous one has handled the hand-over.
+                // A new leader doesn't know who was on call before. It assumes a hand-over unless the notification log
+                // shows that the person on call has been notified.
                 None => !self.duties.positions(&id.receiver, context).any(|place| {
                     group
                         .notified

@@ -1,7 +1,8 @@
 //! Escalates alerts that nobody acknowledges (ALR-8).
 //!
 //! Each step of an escalation is a route of its own. When the step is due, the alert joins that route's group, which
-//! notifies, retries, repeats and resolves like any other. The waits are stored, and the timers are derived from them.
+//! notifies, retries, repeats and resolves like any other. How long each alert has waited for an acknowledgement (its
+//! `Wait`) is stored, and the timers are derived from that.
 
 use std::sync::Arc;
 
@@ -191,7 +192,8 @@ impl Notifications {
             });
         });
         self.join(alert, target, context);
-        // The alert has waited long enough, so it doesn't wait for `group_interval` too.
+        // The alert has waited long enough, so it doesn't wait for `group_interval` too. The empty change marks the
+        // group as changed, so that the new timer is stored.
         self.set_timer(id, context.now_ms);
         self.groups.change(id, |_| ());
         let detail = format!("not acknowledged for {}", format_duration(*after_ms));

@@ -114,11 +114,12 @@ impl Notifications {
             }
             self.escalate(&id, is_flush, context);
         }
-        // The flushes may have made room.
+        // The flushes may have removed resolved alerts, which makes room for alerts that wait to be routed.
         self.route_waiting(max, context);
     }
 
-    /// Returns the route whose timing a group follows, which is the first of its routes that isn't muted.
+    /// Returns the route whose timing a group follows, which is the first of its routes that isn't muted. If all are
+    /// muted, it is the first one.
     pub(super) fn route_of<'a>(&self, id: &GroupId, context: Context<'a>) -> Option<(usize, &'a Route)> {
         let routes = self.index.members.get(id)?.routes.iter();
         let routes = routes.filter_map(|at| Some((*at, context.config.routes.get(*at)?)));
@@ -128,7 +129,8 @@ impl Notifications {
     fn flush_group(&mut self, id: &GroupId, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
         let now_ms = context.now_ms;
         if !self.index.unrouted.is_empty() || self.index.bytes > self.limits.max_bytes / 2 {
-            // An earlier flush has reported these alerts as resolved, and a receiver hasn't accepted that yet.
+            // The tenant is near its limits. So alerts that resolved long ago are dropped, even though a receiver
+            // hasn't yet accepted the notification that reports them as resolved.
             let named = self
                 .groups
                 .get(id)
@@ -172,7 +174,8 @@ impl Notifications {
             is_overdue |= !self.decide(id, place, repeat_until_ms, unmuted, context, new_id);
         }
         if is_overdue {
-            // An integration has not yet been notified that the leaving alerts are resolved.
+            // A busy integration was skipped, so the resolved alerts stay in the group until a later flush has notified
+            // it.
             leaving.clear();
         }
         self.set_timer(id, now_ms.saturating_add(route.group_interval_ms.max(1)));
@@ -195,7 +198,8 @@ impl Notifications {
     }
 
     /// Returns the cut-off for repeats: a notification that was decided at or before this time is repeated.
-    /// Acknowledged alerts cause no repeat.
+    /// Acknowledged alerts cause no repeat. A notification from before an alert was escalated, or before its
+    /// acknowledgement ended, is repeated at once.
     fn repeat_until_ms(&self, id: &GroupId, route: &Route, unmuted: &Unmuted, now_ms: i64) -> i64 {
         let firing = unmuted.alerts.iter().filter(|alert| !alert.is_resolved(now_ms));
         let since = firing.filter_map(|alert| self.needs_attention_since_ms(&alert.labels, id));
@@ -413,7 +417,8 @@ impl Notifications {
             return true;
         }
         if in_doubt == Some(Reason::NewAlerts) {
-            // Without its log entry, the notification stays due if this attempt fails too.
+            // The receiver may have got a resolution for an alert that now fires again. The log entry may still list
+            // that alert as firing, so it is removed to keep the notification due if this attempt fails too.
             self.groups.change(id, |group| group.notified.remove(place));
         }
         let intent = Intent {

@@ -271,7 +271,8 @@ impl Notifications {
             }
         }
         self.regroup(context);
-        // The change may have repaired a receiver, or shortened `group_interval`.
+        // The change may have repaired a receiver, so a group with a failed notification is flushed at once. Other
+        // groups are flushed sooner if `group_interval` has become shorter.
         let is_refused = |name: &String| {
             self.intents
                 .get(name)
@@ -310,7 +311,7 @@ impl Notifications {
             .is_some_and(|known| !known.is_resolved(context.now_ms));
         let fires = !alert.is_resolved(context.now_ms);
         if !fired && !fires {
-            // An unknown alert that is already resolved is ignored.
+            // A resolved alert is ignored if it is unknown, or already known to be resolved.
             return;
         }
         let begins = fires && !continues;
@@ -344,7 +345,8 @@ impl Notifications {
         }
     }
 
-    /// Puts an alert into its groups, or into none if that would exceed the limit.
+    /// Puts an alert into its groups. If that would exceed the limit, it joins none: a firing alert then waits for
+    /// room, and a resolved one is removed.
     fn route(&mut self, alert: &Alert, context: Context<'_>) {
         if self.try_route(alert, context) {
             self.index.unrouted.remove(&alert.labels);
@@ -530,7 +532,8 @@ impl Notifications {
         }
     }
 
-    /// Moves the next flush of a group, in memory.
+    /// Sets the time of a group's next flush. This doesn't mark the group as changed, so the time is stored only with
+    /// the group's next change.
     pub(super) fn set_timer(&mut self, id: &GroupId, at_ms: i64) {
         let before = self
             .groups

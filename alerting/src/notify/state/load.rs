@@ -39,8 +39,8 @@ impl Load {
         }
     }
 
-    /// Returns the load of one alert in a group. The key is counted for each alert, because it may be the group's only
-    /// one.
+    /// Returns the load of one alert in a group. The key is counted for each alert, because the alert may be the only
+    /// one in its group.
     pub(super) fn in_group(id: &GroupId, context: Context<'_>) -> Load {
         Load::new(pairs_per_alert(&id.receiver, context), id.key.len())
     }

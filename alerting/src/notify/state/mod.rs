@@ -158,7 +158,8 @@ struct Index {
 /// The routes, alerts and intents of a group.
 #[derive(Clone, Debug, Default)]
 struct Members {
-    /// Routes with the same matchers and receiver share their groups, as they share Alertmanager's notification log.
+    /// The indexes of the group's routes. There can be several, because routes with the same matchers and receiver
+    /// share their groups, as they share the notification log in Alertmanager.
     routes: Vec<usize>,
     alerts: BTreeSet<Labels>,
     /// The ids of the group's intents, at most one for each integration.

@@ -40,7 +40,8 @@ impl<'a> Moves<'a> {
     }
 }
 
-/// The position in `now` of each integration of `before`.
+/// Returns the position in `now` of each integration of `before`, or `None` if it is gone. Integrations of the same
+/// kind are paired in their order.
 fn new_positions(before: &[Integration], now: &[Integration]) -> Vec<Option<u32>> {
     let mut by_kind: HashMap<&str, Vec<u32>> = HashMap::new();
     for (place, integration) in (0..u32::try_from(now.len()).unwrap_or(u32::MAX)).zip(now).rev() {

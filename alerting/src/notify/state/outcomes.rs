@@ -61,7 +61,8 @@ impl Notifications {
         names
     }
 
-    /// Releases an intent of the previous leader whose outcome is unknown.
+    /// Releases an intent of the previous leader whose outcome is unknown, so that it is sent again. With
+    /// `on_doubt: drop`, it is given up instead if the previous leader had begun an attempt.
     pub fn release(&mut self, name: &String, context: Context<'_>) {
         let Some(intent) = self.intents.get(name) else {
             return;
@@ -104,7 +105,8 @@ impl Notifications {
             // notification log keeps them, so that their resolution is sent.
             alerts.retain(|alert| alert.is_resolved(intent.created_at_ms));
         }
-        // A new silence also applies to notifications that already wait in a queue.
+        // A new silence also applies to a notification that is already queued, which is dropped if all of its alerts
+        // are silenced.
         let is_silenced = |alert: &Arc<Alert>| {
             self.silences
                 .matching(&alert.labels, context.now_ms)
@@ -143,7 +145,8 @@ impl Notifications {
                 .and_then(|details| details.receipt.clone()),
         };
         if integration.drops_on_doubt() {
-            // The next leader must know that an attempt has begun.
+            // With `on_doubt: drop`, the start of an attempt is stored, so that the next leader doesn't send the
+            // notification again.
             self.intents.change(name, |intent| intent.is_in_doubt = true);
         }
         self.intents
@@ -227,8 +230,8 @@ impl Notifications {
         let error = cut(why, MAX_TEXT);
         let detail = format!("{}: {why}", describe_integration(intent, context));
         let is_in_doubt = may_have_arrived || (intent.is_in_doubt && !drops);
-        // Repeated failures aren't recorded, so that a receiver that is down for hours fills neither the history nor
-        // the log.
+        // A failed retry adds no event, and is stored only if something has changed. So a receiver that is down for
+        // hours fills neither the history nor the Raft log.
         let is_news = !intent.was_tried || state != IntentState::Open;
         if is_news || intent.is_in_doubt != is_in_doubt || intent.error != error {
             self.intents.change(name, |intent| {

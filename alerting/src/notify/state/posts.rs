@@ -1,4 +1,5 @@
-//! Takes the alerts that clients post, and decides whether a post continues an episode or begins one.
+//! Takes the alerts that clients post, and decides whether a post continues an episode or begins one. An episode is one
+//! period of firing, with its acknowledgement and its escalations.
 
 use super::{Context, Notifications};
 use crate::notify::alert::Alert;

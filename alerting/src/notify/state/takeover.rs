@@ -31,7 +31,8 @@ impl Notifications {
         self.takeover.awaits_rules && alert.ends_at_ms == 0
     }
 
-    /// Whether an alert that has timed out is kept, with its episode, because its sender may not have reached a leader.
+    /// Whether an alert that has timed out is kept, because its sender may have found no leader to post it to. This
+    /// applies for `resolve_timeout` after a takeover, and only to an alert that has an `Episode`.
     pub(super) fn awaits_post(&self, alert: &Alert, context: Context<'_>) -> bool {
         let at_ms = self.takeover.at_ms;
         alert.has_timed_out(context.now_ms)

@@ -1,7 +1,8 @@
 //! The section `sigv4`: whose credentials sign a request to AWS.
 //!
 //! A node's environment and its instance metadata are never consulted, because every tenant could then act as the node.
-//! The node's credentials come only from `credentials_file`, which requires the same permission as every other file.
+//! Credentials on the node are read only through `credentials_file`. Using that key needs the same permission as any
+//! other key that names a file.
 
 use quorate_aws::{Call, Credentials, endpoint, is_region};
 use quorate_http_config::HttpConfig;
@@ -98,7 +99,7 @@ impl SigV4 {
             query_api::send(&call, sending, http, &own)
                 .await
                 .map_err(|verdict| match verdict {
-                    // Nothing has been published yet.
+                    // This request only assumes the role and publishes nothing, so it is safe to retry.
                     Verdict::Unknown(why) => Verdict::Later(why),
                     other => other,
                 })?;
