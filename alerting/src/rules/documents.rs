@@ -77,7 +77,8 @@ impl RuleFile {
         let diagnostics = reader.diagnostics;
         let entry = |name| node.get(name);
         let kind = entry("kind").and_then(Node::text).or(implied_kind);
-        // A misspelt rule file must be an error, or `--prune` would delete its rules.
+        // A document with `groups` is never skipped. A misspelt rule file must be an error, because if it were skipped,
+        // `--prune` would delete its rules.
         let has_groups = entry("groups").is_some();
         self.is_plain &= kind.is_none() && entry("namespace").is_none() && entry("slos").is_none();
         let spec_has = |key| entry("spec").and_then(|spec| spec.get(key)).is_some();
@@ -112,7 +113,8 @@ impl RuleFile {
                     self.add(item, reader, slos, implied_kind);
                 }
             }
-            // Other tools have such manifests too.
+            // Other tools have manifests with `slos` too, so only a kind that begins with `Prometheus` counts as
+            // misspelt.
             Some(kind) if spec_has("slos") && kind.starts_with("Prometheus") => {
                 diagnostics.at(
                     node,
@@ -137,7 +139,7 @@ impl RuleFile {
                 let namespace = Some(fields.text("namespace")).filter(|name| !name.is_empty());
                 let generated = read_slos(fields.list("slos"), slos);
                 let mut groups = reader.groups(fields);
-                // An SLO may read what the groups beside it record.
+                // The groups of SLOs come last, because an SLO may read what the other groups of its document record.
                 groups.extend(generated);
                 self.documents.push(RuleDocument { namespace, groups });
             }
@@ -162,7 +164,8 @@ impl RuleFile {
     }
 }
 
-/// Whether a document of OpenSLO is meant for Sloth, and not only for other tools.
+/// Whether an OpenSLO document has an objective whose source is Prometheus or Sloth. A document without objectives
+/// counts too, so that it is reported as an error and not skipped.
 fn is_for_prometheus(node: &Node) -> bool {
     let objectives = node.get("spec").and_then(|spec| spec.get("objectives"));
     let Some(Value::Sequence(objectives)) = objectives.map(|list| &list.value) else {

@@ -3,7 +3,7 @@
 /// Why the evaluation of a rule failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RuleError {
-    /// The expression gives no samples.
+    /// The expression returns a range vector or a string.
     #[error("rule result is not a vector or scalar")]
     NoVector,
     /// Several samples make the same series or alert.

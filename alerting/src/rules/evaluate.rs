@@ -55,7 +55,7 @@ pub struct ActiveAlert {
     pub value: f64,
     /// Pending or firing.
     pub state: AlertState,
-    /// Since when the expression holds, Unix milliseconds.
+    /// When the expression began to hold, in Unix milliseconds.
     pub active_at_ms: i64,
     /// When the alert began to fire, or 0 if it hasn't yet.
     pub fired_at_ms: i64,
@@ -229,7 +229,7 @@ impl Compiled {
     }
 
     /// Turns the result of the expression at `time_ms` into samples and alerts. `before` are the alerts of the last
-    /// evaluation. After an error they stay as they were, unless the limit was exceeded, which removes them.
+    /// evaluation. After an error the caller keeps them, unless the error is that the group's `limit` was exceeded.
     pub fn evaluate(
         &self,
         time_ms: i64,

@@ -15,7 +15,8 @@ use super::language::{Language, Validity};
 /// Variables that templates of rules may use.
 pub(super) const VARIABLES: [&str; 4] = ["$labels", "$externalLabels", "$externalURL", "$value"];
 
-/// Most bytes of a rule file, and of all files of one change. 10,000 rules with long annotations have about 10 MB.
+/// The size limit for a rule file, and for all files that are applied together. 10,000 rules with long annotations have
+/// about 10 MB.
 pub const MAX_RULE_BYTES: usize = 16 << 20;
 
 /// Keys that groups have in Thanos and Mimir, and what happens here instead.

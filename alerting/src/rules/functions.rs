@@ -16,7 +16,8 @@ use crate::text;
 /// The fields of a sample that `query` found.
 const SAMPLE: &[&str] = &["Labels", "Value"];
 
-/// The steps that a query costs besides its result. The [`QueryFn`] bounds its duration.
+/// How many steps of a template's budget each call of `query` or `lines` costs. A query's result is charged separately,
+/// and the [`QueryFn`] limits how long the query may run.
 const QUERY_STEPS: usize = 100;
 
 const NAMES: &[&str] = &[
@@ -61,7 +62,7 @@ pub type QueryError = Box<dyn std::error::Error + Send + Sync>;
 pub struct RuleFunctions<'a> {
     /// Implements `query`.
     pub query: QueryFn<'a>,
-    /// When the rule is evaluated, Unix milliseconds.
+    /// When the rule is evaluated, in Unix milliseconds.
     pub time_ms: i64,
     /// The external URL of the cluster.
     pub external_url: &'a str,
@@ -281,7 +282,7 @@ fn split_port(address: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// Returns the first label of a host name. An IP address is kept whole.
+/// Removes the domain from a host name, and keeps the port. An IP address is kept whole.
 fn strip_domain(address: &str) -> String {
     let (host, port) = match split_port(address) {
         Some((host, port)) => (host, Some(port)),

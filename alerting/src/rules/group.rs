@@ -1,4 +1,4 @@
-//! Rule groups, and their binary encoding, which rows, requests and revisions use.
+//! Rule groups, and their binary encoding. It is used to store a group, to send it, and to compute its revision.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub struct RuleGroup {
     pub interval_ms: i64,
     /// The query offset in milliseconds, or `None` for the default.
     pub query_offset_ms: Option<i64>,
-    /// The most series or alerts of one rule; 0 is no limit.
+    /// The maximum number of series or alerts that one rule may produce. 0 means no limit.
     pub limit: u64,
     /// Labels of every rule.
     pub labels: BTreeMap<String, String>,
@@ -35,7 +35,7 @@ pub struct Rule {
     pub name: String,
     /// The expression as it was written, in the language of the group.
     pub expr: String,
-    /// How long the expression has to hold before the alert fires, milliseconds.
+    /// How long the expression has to hold before the alert fires, in milliseconds.
     pub for_ms: i64,
     /// How long the alert keeps firing after the expression has stopped holding, in milliseconds.
     pub keep_firing_for_ms: i64,

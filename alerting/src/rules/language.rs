@@ -1,4 +1,4 @@
-//! The language of a rule group, and what an expression says about it.
+//! The language of a rule group, and how it is detected from the group's expressions.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::text::{chart_link, escape_query};
 
-/// The language of a rule group's expressions. Variants are serialised by position, so they are only appended.
+/// The language of a rule group's expressions. Variants are serialised by position, so add new ones only at the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Language {
     /// Queries of series.
@@ -102,7 +102,8 @@ impl Validity {
         }
     }
 
-    /// Returns the language that the expression was written in, or `None` if it fits both or neither.
+    /// Returns the language that the expression was written in, or `None` if it fits both or neither. An invalid
+    /// expression with a pipeline counts as LogQL.
     pub(super) fn language(&self) -> Option<Language> {
         match (&self.promql, &self.logql) {
             (Ok(()), AsLogQl::Samples) => None,

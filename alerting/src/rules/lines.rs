@@ -10,11 +10,11 @@ use quorate_series::Labels;
 
 use crate::text::cut;
 
-/// The most lines of an alert.
+/// The maximum number of log lines that an alert shows.
 pub const MAX_ALERT_LINES: usize = 3;
 /// A longer line is cut to this many characters, so that the lines of an alert fit into a chat message.
 const MAX_TEXT_CHARS: usize = 500;
-/// The most bytes of a line's labels. Those that don't fit are left out.
+/// The size limit for all labels of a line. Labels that don't fit are left out.
 const MAX_LABELS_BYTES: usize = 1 << 10;
 /// A zero-width space, which keeps the characters around it from being read as markup.
 const SEPARATOR: char = '\u{200b}';

@@ -9,7 +9,7 @@ use std::time::SystemTime;
 /// The magic bytes and the version at the start of each file. The CRC-32C of the request follows them.
 const HEAD: &[u8] = b"QAGB\x01";
 const SUFFIX: &str = ".request";
-/// File sizes are rounded up to whole blocks.
+/// Each file counts against the size limit as a whole number of blocks of this size.
 const BLOCK_BYTES: u64 = 4_096;
 /// The memory limit for requests that can't be written to disk. They are kept in memory because the metrics that report
 /// a full disk must still be sent.

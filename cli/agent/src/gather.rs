@@ -20,7 +20,8 @@ impl<T: Send + 'static> BlockingSource<T> {
         Self(None)
     }
 
-    /// Returns the result of `read`, or `None` if it or an unfinished earlier read takes longer than `timeout`.
+    /// Returns the result of `read`, or `None` if that takes longer than `timeout`. If an earlier read has timed out,
+    /// `read` isn't called: the call waits up to `timeout` for the earlier read, and returns `None`.
     pub(super) async fn read(
         &mut self,
         timeout: Duration,

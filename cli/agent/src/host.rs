@@ -53,7 +53,8 @@ const TRANSIENT_MOUNTS: [&str; 3] = [
     "/var/lib/docker/",
     "/var/lib/containers/storage/",
 ];
-/// Directories with mounts for each pod. A container sees them below the host's root directory.
+/// Parts of the paths of the mounts that each pod has. These mounts are left out if the agent runs in a container and
+/// reads the host's mounts.
 const POD_MOUNTS: [&str; 4] = [
     "/kubelet/pods/",
     "/kubelet/plugins/",

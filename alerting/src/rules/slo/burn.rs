@@ -7,7 +7,7 @@ use super::{DAY_MS, DEFAULT_WINDOW_MS, HOUR_MS, MINUTE_MS};
 /// The shortest range of any condition. A rate needs a few samples.
 pub(super) const SHORTEST_MS: i64 = 5 * MINUTE_MS;
 
-/// The shortest window that has the workbook's ranges.
+/// An SLO whose window is at least this long uses the workbook's ranges unchanged.
 const FOUR_WEEKS_MS: i64 = 28 * DAY_MS;
 
 /// A condition that holds while the budget burns faster than `rate` in both ranges. The long range makes sure that the
@@ -50,8 +50,8 @@ impl Conditions {
         }
     }
 
-    /// Returns Sloth's conditions. Sloth supports windows of 30 and 28 days. For the latter it lowers the rates, and
-    /// keeps the shares of the budget.
+    /// Returns Sloth's conditions. Sloth supports windows of 30 and 28 days. For 28 days it lowers the rates, so that
+    /// an alert fires after the same share of the budget as with 30 days.
     pub(super) fn of_sloth(window_ms: i64) -> Conditions {
         let mut all = Conditions::of(window_ms);
         if window_ms == FOUR_WEEKS_MS {

@@ -19,7 +19,7 @@ const EVENTS: &str = "slo:sli_events:rate5m";
 const ERRORS: &str = "slo:sli_errors:rate5m";
 
 /// The interval of the rules that read days of samples. Queries stop seeing a series five minutes after its last
-/// sample. Besides this interval, that time must cover a query offset and one skipped evaluation.
+/// sample. Those five minutes must cover this interval, a query offset and one skipped evaluation.
 const SLOW_INTERVAL_MS: i64 = 2 * MINUTE_MS;
 
 /// Which events an SLO counts besides the total.

@@ -27,7 +27,7 @@ pub(super) use sloth::{read_open_slo, read_service_level, read_sloth_file};
 /// Labels or annotations.
 type Texts = BTreeMap<String, String>;
 
-/// The longest name, which is that of an object in Kubernetes.
+/// The maximum length of a name, which is the same as for an object in Kubernetes.
 const MAX_NAME_BYTES: usize = 253;
 const MINUTE_MS: i64 = 60_000;
 const DEFAULT_WINDOW_MS: i64 = 30 * DAY_MS;

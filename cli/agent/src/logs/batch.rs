@@ -49,7 +49,8 @@ impl Batch {
                 end -= 1;
             }
             let mut given_ns = clock.distinct(time_ns);
-            // A node recognizes a repeated request only if one of its times is finer than a millisecond.
+            // A node recognizes a repeated request only if one of its times is finer than a millisecond. So the first
+            // line of a request is shifted off a whole millisecond.
             while self.lines == 0 && given_ns.is_multiple_of(1_000_000) {
                 given_ns = clock.distinct(time_ns);
             }

@@ -34,8 +34,8 @@ impl Clock {
             self.given_ns += 1;
             return self.given_ns;
         }
-        // The line is out of order. Moving it after the latest line could falsify its time by hours, so it gets a small
-        // shift that no earlier line has had.
+        // The line is out of order. Moving it after the latest line could falsify its time by hours, so it gets a shift
+        // of less than a millisecond, which differs from that of recent lines.
         time_ns + 1 + self.shifted % MAX_SHIFT_NS
     }
 

@@ -1,4 +1,5 @@
-//! The three formats that Sloth reads. Their SLOs get the series, labels, alerts and groups that Sloth 0.16 generates.
+//! The three formats that Sloth reads: its plain file, its Kubernetes object, and OpenSLO. Their SLOs get the series,
+//! labels, alerts and groups that Sloth 0.16 generates.
 
 mod open_slo;
 mod plugins;
@@ -41,7 +42,7 @@ impl Objective {
 /// A query for each range of the alerts, and for the window.
 type Queries = BTreeMap<i64, String>;
 
-/// What is measured.
+/// How an SLO measures failures: by queries for the failed events and for all events, or by a query for their ratio.
 enum Indicator {
     Events { errors: Queries, total: Queries },
     Ratio(Queries),

@@ -9,7 +9,7 @@ use crate::rules::group::{Rule, RuleGroup, RuleKind};
 use crate::rules::slo::series::{self, matchers};
 use crate::rules::slo::{MINUTE_MS, SloReader, Texts, merged};
 
-/// The most plugins of an SLO. Each may generate its rules again.
+/// The maximum number of plugins of an SLO. It needs a limit because each plugin may generate the SLO's rules again.
 const MAX_PLUGINS: usize = 32;
 
 /// A plugin with its configuration.

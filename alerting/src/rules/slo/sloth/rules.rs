@@ -61,7 +61,7 @@ impl Objective {
         ranges.chain([self.window_ms]).map(rule).collect()
     }
 
-    /// The factors that corrected ratios read.
+    /// Returns the rules that record, for each range, the factor by which a corrected ratio multiplies its errors.
     pub(super) fn correction_rules(&self, total: &Queries) -> Vec<Rule> {
         let rule = |range_ms: i64| {
             let name = format!("{CORRECTION}{}", format_duration(range_ms));

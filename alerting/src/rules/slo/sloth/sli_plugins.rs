@@ -64,7 +64,7 @@ impl Selection<'_> {
         format!("{} / {}", self.rate(counter, matcher), self.rate(counter, ""))
     }
 
-    /// Like `share`, but the query gives 0 if no events match.
+    /// Like `share`, but the query gives 0 if no events match, or if there are none at all.
     fn share_or_zero(&self, counter: &str, matcher: &str) -> String {
         let part = self.rate(counter, matcher);
         let all = self.rate(counter, "");
@@ -154,8 +154,8 @@ pub(super) fn error_ratio_query(id: &str, options: &Texts) -> Result<String, Plu
             let errors = of.rate("prometheus_rule_evaluation_failures_total", "");
             format!("{errors} / {}", of.rate("prometheus_rule_evaluations_total", ""))
         }
-        // Sloth's query divides only its `vector(0)`, and so returns a count. This query returns the share that Sloth's
-        // plugin describes.
+        // In Sloth's query, the division applies only to the fallback `vector(0)`, so that query returns a count. This
+        // query returns the share that Sloth's plugin describes.
         "prometheus/targets/availability" => {
             let count = |expr: String| format!("sum(count_over_time(({expr})[{{{{.window}}}}:]))");
             let up = of.selector("up", "");

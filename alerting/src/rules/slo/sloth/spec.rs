@@ -74,7 +74,7 @@ fn read_service(mut fields: Fields<'_>, dialect: &Dialect, reader: &mut SloReade
         dialect,
         name: read_name(&mut fields, "service"),
         labels: fields.map("labels"),
-        // Sloth takes this from a flag, and ignores the key.
+        // Only Quorate reads the key `window`. Sloth ignores it, and takes the window from a command-line flag.
         window_ms: fields.read("window", parse_window).unwrap_or(DEFAULT_WINDOW_MS),
         chain: Chain::default().extended(section(&mut fields, dialect.slo_plugins), reader),
     };
