@@ -23,7 +23,7 @@ pub(super) struct Frame {
     pub(super) start_ms: i64,
     /// The right edge.
     pub(super) end_ms: i64,
-    /// The query step. A line is interrupted where steps are missing.
+    /// The query step. A line is interrupted where two samples are more than two steps apart.
     pub(super) step_ms: i64,
     /// The width in characters, including the axis.
     pub(super) width: usize,
@@ -85,7 +85,7 @@ fn bounds(series: &[SeriesData]) -> Option<(f64, f64)> {
     })
 }
 
-/// Returns the axis label of a row. Every third row and the bottom row have one.
+/// Returns the axis label of a row. Every third row and the bottom row have one, but not the row just above the bottom.
 fn axis_label(row: usize, low: f64, high: f64) -> String {
     let from_bottom = ROWS - 1 - row;
     if !row.is_multiple_of(3) && from_bottom != 0 || (from_bottom > 0 && from_bottom < 2) {
@@ -152,7 +152,8 @@ impl Canvas {
 
     fn line(&mut self, from: (i64, i64), to: (i64, i64), series: usize) {
         let steps = (to.0 - from.0).abs().max((to.1 - from.1).abs()).max(1);
-        // A longer line must have an end outside the canvas. Skipping it bounds the work.
+        // A line longer than `limit` must have an end outside the canvas. Only its last dot is drawn, which bounds the
+        // work.
         let limit = (self.columns * DOTS_PER_COLUMN + ROWS * DOTS_PER_ROW) as i64;
         if steps > limit {
             return self.dot(to.0, to.1, series);

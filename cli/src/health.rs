@@ -53,7 +53,7 @@ pub(crate) fn report(health: &ClusterHealth, now_ms: i64) -> String {
             text += &format!("  {}\n", print::one_line(&format!("{advice}{command}")));
         }
     }
-    // With a single problem, the summary may just repeat that problem.
+    // The summary is left out if it just repeats the first problem, as it may when there is only one.
     if health
         .problems
         .first()

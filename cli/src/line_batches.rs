@@ -1,7 +1,7 @@
 //! Groups lines for sending to a cluster, which skips the ones that it already has.
 //!
-//! If a request has a line three times and the tenant has it once, the cluster adds it twice. All copies of a line must
-//! therefore be in the same request.
+//! If a request has a line three times and the tenant has it once, the cluster adds it twice. Copies in separate
+//! requests would be taken for repeats of each other, so all copies of a line must be in the same request.
 
 use prost::Message as _;
 use quorate_client::{Client, ClientError, Label, LogLine, RestoreLinesRequest};

@@ -28,7 +28,7 @@ pub(crate) fn count_chart(counts: &[u64]) -> String {
     let mean = |stretch: &[u64]| stretch.iter().sum::<u64>() as f64 / stretch.len() as f64;
     let means = Vec::from_iter((0..width).map(stretch).map(mean));
     let high = means.iter().copied().fold(0.0, f64::max);
-    // The height is NaN, and so 0, if all counts are 0.
+    // If all counts are 0, the division gives NaN, which the cast turns into the height 0.
     let height = |mean: f64| (mean / high * BARS.len() as f64).ceil() as usize;
     let bar = |mean: f64| height(mean).checked_sub(1).map_or(' ', |at| BARS[at]);
     means.into_iter().map(bar).collect()

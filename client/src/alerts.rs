@@ -51,7 +51,8 @@ impl Client {
         end_override(EndOverrideRequest) -> EndOverrideResponse;
     }
 
-    /// The series that changed with an alert, with an expression, or at a time, as the JSON of the HTTP API's `data`.
+    /// Finds the series that changed together with an alert or an expression, or at a given time. Returns the JSON that
+    /// the HTTP API has in `data`.
     pub async fn diagnose(
         &self,
         request: &v1::DiagnoseRequest,

@@ -50,7 +50,8 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         print::warnings(&[format!("choosing new ports: {}", with_causes(error.as_ref()))]);
         ports::SavedPorts::default()
     });
-    // Scripts start many clusters at once, and those would race for the default ports.
+    // A cluster with JSON output and a directory of its own doesn't try the default ports. Scripts start many such
+    // clusters at once, and they would race for those ports.
     let preferences = ports::Preferences {
         given: options.ports,
         defaults: (!options.json || options.dir.is_none()).then(ports::defaults),

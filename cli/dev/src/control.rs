@@ -1,4 +1,5 @@
-//! The protocol between the commands below `quorate dev` and the running supervisor: one line of JSON in each direction.
+//! The protocol between the subcommands of `quorate dev` and the running supervisor: one line of JSON in each
+//! direction.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,7 +18,7 @@ const MAX_LINE_BYTES: u64 = 64 << 10;
 /// A caller has this long to send its line.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Restarting a running node includes its graceful shutdown.
+/// How long a caller waits for the reply. It is long because restarting a running node includes its graceful shutdown.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(40);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

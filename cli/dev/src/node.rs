@@ -24,7 +24,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 /// Holds the token of a node until it has joined.
 const TOKEN_FILE: &str = "join.token";
 
-/// Shards of a development cluster.
+/// The number of shards of a development cluster.
 pub(crate) const SHARDS: u32 = 8;
 
 /// Keys that the generated file sets. Their environment variables are removed, because they would override it.
@@ -135,7 +135,8 @@ pub(crate) fn configure(dir: &Path, id: u64, nodes: &Nodes) -> anyhow::Result<Pa
     let token_file = dir.join(TOKEN_FILE);
     let joins = is_joining(dir);
     if !joins && token_file.exists() {
-        // The token is used up. A member that loses its data rejoins through its peers.
+        // The node has joined, so its token is used up and is removed. A member that loses its data rejoins through its
+        // peers.
         fs::remove_file(&token_file).with_context(|| format!("can't remove {}", token_file.display()))?;
     }
     let mut text = configuration(

@@ -31,7 +31,7 @@ pub(crate) const MAX_NODES: u64 = 64;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
 const COLLECT_INTERVAL: Duration = Duration::from_secs(1);
-/// How often the collector asks for the nodes.
+/// How often the collector's client refreshes its list of the cluster's members.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Lines of a dead node's log in the error message.
@@ -112,7 +112,7 @@ impl Supervisor {
         self.directory.path()
     }
 
-    /// Waits until every shard has a leader. Returns `None` if a signal arrives first.
+    /// Waits until all nodes are ready and every group has a leader. Returns `None` if a signal arrives first.
     pub(crate) async fn wait_ready(&mut self) -> anyhow::Result<Option<Progress>> {
         let mut line = LiveLine::default();
         let deadline = Instant::now() + READY_TIMEOUT;

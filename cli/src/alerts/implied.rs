@@ -62,8 +62,8 @@ impl<'a> Word<'a> {
         Some(format!("`quorate alerts` has no command `{word}`; use `{meant}`"))
     }
 
-    /// Fails if the arguments are not valid matchers. The error blames the first word, which is the more likely
-    /// mistake.
+    /// Fails if the arguments are not valid matchers. The error is about the first word, because a mistyped command is
+    /// more likely than a wrong matcher.
     pub(super) fn check_arguments(&self, arguments: &[String]) -> anyhow::Result<()> {
         match (matchers::parse(arguments), self.advice()) {
             (Ok(_), _) => Ok(()),

@@ -117,7 +117,7 @@ fn kafka(config: &KafkaConfig) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Warns about missing directories, unless they are the default.
+/// Warns about the directories in `scrape.folders` that don't exist, unless that key has its default value.
 fn scrape_folders(loaded: &Loaded) -> Vec<String> {
     let folders = loaded.config.scrape.folders();
     if folders == Config::default().scrape.folders() {
@@ -129,7 +129,8 @@ fn scrape_folders(loaded: &Loaded) -> Vec<String> {
         .collect()
 }
 
-/// Checks only the IP addresses, not the ports, because the node may be running.
+/// Warns about listen addresses that this machine doesn't have. The ports aren't checked, because the node may be
+/// running.
 fn addresses(config: &Config) -> Vec<String> {
     let listed = [
         ("http_listen", config.http_listen),

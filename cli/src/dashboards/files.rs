@@ -65,7 +65,7 @@ fn read(path: &Path) -> anyhow::Result<DashboardFile> {
     let mut bytes = Vec::new();
     let read = (&file).take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes);
     if read.context("can't read it")? > MAX_BYTES {
-        // A pipe has no length.
+        // A pipe has no length, so for it the error reports the number of bytes that were read.
         let length = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
         bail!(Error::TooLarge(length.max(bytes.len())));
     }

@@ -1,4 +1,5 @@
-//! The confirmation before a local retention is turned on, and the warnings after it has changed.
+//! The confirmation before a local retention is turned on, and the warnings after it has changed. A local retention is
+//! the age at which data moves from the nodes' disks to the store of backups.
 
 use anyhow::ensure;
 use quorate_api::Limit;
@@ -36,7 +37,7 @@ pub(super) async fn confirm(
     let backups = client.backup_status(0).await?;
     let store = &backups.store;
     let has_schedule = backups.interval_ms > 0;
-    // The cluster refuses such changes with its own message.
+    // Don't ask about a change that the cluster will refuse with its own message.
     let is_refused =
         |(local, ms): &(LocalRetention, u64)| local.refusal(*ms, !store.is_empty(), has_schedule).is_some();
     if wanted.iter().any(is_refused) {

@@ -20,7 +20,8 @@ pub(super) async fn follow(
     format: FormatArgs,
     out: &mut Output,
 ) -> anyhow::Result<()> {
-    // Read only one page. A second page could have lines that arrived after the position of the first.
+    // Read only one page. A second page could have lines that arrived after the position of the first, and the follower
+    // would print those again.
     let page = reader.page(search).await?;
     let mut lines = page.lines;
     let mut follower = Follower::new(reader, &search.query, page.position);

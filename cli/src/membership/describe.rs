@@ -47,8 +47,8 @@ fn name_group(status: &MembershipStatus, group: u32) -> String {
     }
 }
 
-/// Marks `up_nodes` as up in `status`. They are running, but the responding node considers them down if it can't
-/// connect to them.
+/// Marks `up_nodes` as up in `status`, and removes the obstacles and under-replicated groups that were only due to
+/// them. These nodes are running, but the responding node considers them down if it can't connect to them.
 pub(super) fn count_as_up(status: &mut MembershipStatus, up_nodes: &[u64]) {
     let mut corrected = Vec::new();
     let mut down = Vec::new();
@@ -96,7 +96,8 @@ pub(super) fn status(status: &MembershipStatus) -> String {
         Some(format!("{}={value}", setting.name))
     });
     let mut lines = vec![members.to_string(), settings.collect::<Vec<_>>().join(" ")];
-    // The table of groups has only the meta group and the shards.
+    // The other groups get a line each here, because the status's table of groups has only the meta group and the
+    // shards.
     for group in status.groups.iter().filter(|group| group.group >= RULES_GROUP) {
         let name = match RecordKind::of(status, group.group) {
             Some(kind) => format!("{} {}", kind.capitalized(), group.group),

@@ -8,7 +8,7 @@ use quorate_series::Matcher;
 
 type GroupRule<'a> = (&'a RuleGroup, &'a Rule);
 
-/// Returns the rules in dependency order, and the names of those that are part of a cycle.
+/// Returns the rules in dependency order, and the name of at least one rule of each cycle.
 pub(super) fn by_dependency<'a>(rules: &[GroupRule<'a>]) -> (Vec<GroupRule<'a>>, BTreeSet<&'a str>) {
     let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (at, (_, rule)) in rules.iter().enumerate() {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::print;
 
-/// The interval between progress updates on a terminal, and elsewhere.
+/// The intervals between progress updates. The first applies if stderr is a terminal, and the second if it isn't.
 const PROGRESS: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
 
 /// Prints a warning, replacing the progress line.

@@ -40,8 +40,9 @@ impl Families {
         }
     }
 
-    /// Records the metric name of a sample. The OpenMetrics counter `requests` has the series `requests_total`, and
-    /// clients look its metadata up under that name.
+    /// Records the metric name of a sample. This completes the current family. The OpenMetrics counter `requests` has
+    /// the series `requests_total`, and clients look its metadata up under that name, so such a family is renamed after
+    /// its series.
     pub fn sample(&mut self, metric: &str) {
         let Some(current) = &mut self.current else {
             return;

@@ -11,7 +11,8 @@ use super::clock::Clock;
 
 /// Magic and version.
 const HEAD: &[u8] = b"QAGP\x01";
-/// The file is rewritten when the appended changes exceed both this size and four times the size of its first record.
+/// The file is rewritten when the appended changes exceed both this size and four times the file's size after its last
+/// rewrite.
 const MIN_REWRITE_BYTES: usize = 1 << 20;
 
 /// What identifies a file as long as it exists.
@@ -146,7 +147,7 @@ fn next_record(rest: &mut &[u8]) -> Option<(u64, Vec<Change>)> {
     is_intact.then(|| postcard::from_bytes(content).ok())?
 }
 
-/// The open file.
+/// The file `places`, with the state that it holds.
 pub(super) struct Places {
     folder: PathBuf,
     pub state: State,

@@ -1,5 +1,5 @@
-//! The buffer of log requests. A request becomes durable atomically with the read positions (`Places`) just after its
-//! lines.
+//! The buffer of log requests. A request and the read positions (`Places`) at which its lines end become durable
+//! atomically.
 //!
 //! The request is synced first. Then the record of the read positions is written. It refers to the request, and so
 //! commits both. Only then is the request sent.

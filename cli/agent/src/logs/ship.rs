@@ -1,9 +1,9 @@
 //! Sends the buffered requests so that each line is stored once.
 //!
 //! A node recognizes a repeated request by its fingerprint, even while the first copy is still being replicated, but it
-//! forgets fingerprints after a while. `only_missing` has no time limit, but doesn't see a request that has yet to
-//! reach the leader. So a request that may have been stored is first retried unchanged. Later retries use
-//! `only_missing`, after a pause.
+//! forgets fingerprints after a while. The parameter `only_missing` makes a node store only the lines that it lacks.
+//! That has no time limit, but doesn't see a request that has yet to reach the leader. So a request that may have been
+//! stored is first retried unchanged. Later retries use `only_missing`, after a pause.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -46,7 +46,7 @@ impl Shipper {
                 self.deliver(request.body, request.written_earlier).await;
                 block_in_place(|| queue.remove(request.number));
             }
-            // `oldest` also finds nothing while the process is out of file descriptors.
+            // The wait has a timeout, because `oldest` also finds nothing while the process is out of file descriptors.
             let _has_more = tokio::time::timeout(RECHECK, queue.committed.notified()).await;
         }
     }

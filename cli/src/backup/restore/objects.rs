@@ -120,7 +120,8 @@ pub(super) async fn silences(
         let matchers = sorted(compiled.map(|matcher| show_matcher(&matcher)).collect());
         let object = format!("silence {id} ({})", matchers.join(" "));
         let current = Current::by_revision(revisions.get(id).copied(), silence_revision(silence));
-        // Somebody may have entered a lost silence again by hand.
+        // Somebody may have entered a lost silence again by hand. Look for a silence that isn't in the backup, has the
+        // same matchers, and covers the remaining time.
         let twin = by_matchers.get(&matchers).into_iter().flatten().find(|other| {
             let is_from_backup = silences.binary_search_by_key(&&other.id, |(id, _)| id).is_ok();
             !is_from_backup

@@ -79,8 +79,9 @@ impl Report {
         self.only.iter().find(|name| !self.used.contains(*name))
     }
 
-    /// Decides whether to store an object, and counts the decision. Returns the revision at which to store it, or
-    /// `None` if it is not to be stored.
+    /// Decides whether to store an object, and counts the decision. Returns the revision that the tenant's object must
+    /// still have when it is replaced, or 0 for a new object. Returns `None` if nothing is to be stored, as in a dry
+    /// run.
     pub(super) fn decide(&mut self, object: &str, current: Current) -> anyhow::Result<Option<u64>> {
         let object = one_line(object);
         let (revision, verb, past) = match current {

@@ -18,11 +18,12 @@ pub struct TenantSelection {
     pub manifest: Manifest,
     /// The tenant.
     pub tenant: String,
-    /// The directory to create for an unpacked group of spans or lines. An interrupted run may have left it behind.
+    /// The directory into which a Raft group's spans or lines are unpacked. The reader creates it. An interrupted run
+    /// may have left it behind.
     pub scratch_dir: PathBuf,
 }
 
-/// What a tenant has in the rules group.
+/// A tenant's data in the Raft group that stores rules, alerts and dashboards.
 #[derive(Default)]
 pub struct TenantRows {
     /// The tenant's rules, silences and notification configuration.

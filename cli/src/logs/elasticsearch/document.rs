@@ -131,7 +131,8 @@ impl Ids {
     }
 }
 
-/// Hashes the content of a line. Changing this hash would make every export store its lines again.
+/// Hashes the content of a line. The hash is part of the document id. If it changed, a repeated export would store its
+/// lines a second time.
 fn content(line: &LogLine) -> u128 {
     let mut hash = Xxh3::new();
     hash.update(&line.time_ns.to_le_bytes());

@@ -30,7 +30,7 @@ struct State {
     version: u32,
     /// A hash of the cluster, the tenant, the query, the server and the index.
     export: u64,
-    /// The lines that arrive after this position are followed.
+    /// A position in the order in which lines arrive at the cluster. The export follows the lines after it.
     position: String,
     /// How far the export of the backlog has come, as a timestamp. The backlog is the lines that arrived before
     /// `position`. `None` once all of it is exported.

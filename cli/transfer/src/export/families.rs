@@ -90,7 +90,8 @@ fn family_of(
         _ => return (described.to_owned(), Some(meta.clone())),
     };
     let name = described.strip_suffix(suffix).unwrap_or(described);
-    // A counter needs the suffix, and two families can't share a name.
+    // The metric keeps its type only if its name has the suffix, and no other metric is named like its family.
+    // Otherwise it becomes a family of its own, with the type `unknown`.
     if !name.is_empty() && metric != name && !names.contains(name) {
         return (name.to_owned(), Some(meta.clone()));
     }

@@ -118,7 +118,8 @@ impl Destination {
         }
     }
 
-    /// Completes the export, and fails if samples were refused or left out.
+    /// Completes the export, and fails if the cluster has refused samples. It also fails if a text file lacks native
+    /// histograms, unless `may_lack_histograms` is set.
     pub fn finish(self, may_lack_histograms: bool) -> anyhow::Result<()> {
         match self.0 {
             Sink::Text(mut writer, file, path) => {

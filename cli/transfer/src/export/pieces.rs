@@ -69,7 +69,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Starts on these metrics and this time range, keeping the size estimates of the previous one.
+    /// Starts on these metrics and this time range. Metrics that were in the previous range keep their size estimates.
     pub(super) fn begin(&mut self, metrics: Vec<String>, times_ms: &RangeInclusive<i64>) {
         let known = |metric: &String| self.expected.remove_entry(metric);
         self.expected = metrics.iter().filter_map(known).collect();

@@ -11,7 +11,8 @@ use quorate_client::{Exemplar, Histogram, LabelSet, MetricMetadata, SeriesData};
 const REQUEST_SAMPLES: u64 = 10_000;
 /// A request is sent once it has this many bytes, however few samples it has.
 const REQUEST_BYTES: usize = 1 << 20;
-/// The maximum number of floats in a run. Runs of native histograms are shorter, because one may have thousands of buckets.
+/// The maximum number of floats in a `Run`. Runs of native histograms are shorter, because a histogram may have
+/// thousands of buckets.
 const RUN_NUMBERS: usize = 5_000;
 const RUN_HISTOGRAMS: usize = 50;
 
@@ -20,15 +21,17 @@ const RUN_HISTOGRAMS: usize = 50;
 pub(super) struct Body {
     pub(super) bytes: Vec<u8>,
     pub(super) samples: u64,
-    /// The ranges in `bytes` of the series that have several samples. Only these can serve as probes, because
-    /// Prometheus accepts a single repeated sample.
+    /// The ranges in `bytes` of the series that have several samples. `probes` sends such a series again, to test
+    /// whether the request has arrived. A series with one sample can't show that, because Prometheus accepts a single
+    /// repeated sample.
     long_series: Vec<Range<usize>>,
 }
 
 impl Body {
     /// Adds a `prometheus.TimeSeries`.
     pub(super) fn push(&mut self, labels: &LabelSet, run: Option<&Run<'_>>, exemplars: &[Exemplar]) {
-        // Prometheus takes the exemplars of a `TimeSeries` before its histograms, and drops those of an unknown series.
+        // Prometheus takes the exemplars of a `TimeSeries` before its histograms, and drops the exemplars of a series
+        // that it doesn't know yet. So they follow in a `TimeSeries` of their own.
         if matches!(run, Some(Run::Histograms(_))) && !exemplars.is_empty() {
             self.push(labels, run, &[]);
             return self.push(labels, None, exemplars);

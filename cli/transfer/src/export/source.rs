@@ -56,8 +56,8 @@ impl Source {
         })
     }
 
-    /// Finds the first hour in the range that may have samples, and its metrics. The step doubles while ranges are
-    /// empty.
+    /// Finds the first hour in the range that may have samples, and its metrics. The queried range doubles as long as
+    /// it is empty, and is then halved down to one hour.
     pub(super) async fn first_hour(
         &self,
         times_ms: RangeInclusive<i64>,

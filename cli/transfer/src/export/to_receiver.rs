@@ -34,7 +34,8 @@ pub(super) struct Position {
     in_doubt: Option<SavedCursor>,
 }
 
-/// A pass, and the labels of a series in it.
+/// The number of a pass, and the labels of a series in it. A piece is sent in passes, each of which has the next run of
+/// samples of every series.
 type Cursor<'a> = (usize, &'a LabelSet);
 type SavedCursor = (usize, Vec<(String, String)>);
 

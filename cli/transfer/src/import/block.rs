@@ -58,7 +58,7 @@ impl BlockMeta {
     /// Adds the block's external labels that a series lacks. Without them, the series of different servers would be
     /// merged.
     pub(super) fn add_external_labels(&self, labels: &mut Vec<(String, String)>) {
-        // Mimir keeps the tenant and the compactor's shard in labels of this kind.
+        // Labels that begin with `__` are skipped, because Mimir keeps the tenant and the compactor's shard in them.
         for (name, value) in self
             .thanos
             .labels
@@ -112,7 +112,8 @@ pub(super) fn find(directory: &Path) -> anyhow::Result<BlockListing> {
         std::fs::read_dir(directory).with_context(|| format!("can't read {}", directory.display()))?;
     for entry in entries {
         let path = entry?.path();
-        // Anything else is the WAL, the head or a leftover of an interrupted compaction.
+        // A block is a directory whose name is a ULID. Anything else is the WAL, the head or a leftover of an
+        // interrupted compaction.
         let name = path
             .file_name()
             .and_then(|name| name.to_str())
@@ -289,7 +290,7 @@ fn open_index(file: File) -> anyhow::Result<(File, Symbols, u64, u64)> {
     }
     let symbols = offsets[0];
     let series = offsets[1];
-    // What follows the series depends on the version of Prometheus.
+    // The series end where the next section begins. Which section that is depends on the version of Prometheus.
     let end = offsets.iter().copied().filter(|offset| *offset > series).min();
     let end = end.context("it has nothing behind its series")?;
     ensure!(end <= length, "its table of contents points behind its end");

@@ -44,7 +44,7 @@ pub(super) struct Reader<R> {
     line: Vec<u8>,
     lines: u64,
     read: Xxh3,
-    /// Whether nothing has followed the last `# EOF`.
+    /// Whether a `# EOF` has been read, and no sample or metadata has followed it.
     complete: bool,
     /// Whether the last line contains carriage returns.
     old_mac: bool,

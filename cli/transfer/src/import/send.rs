@@ -83,7 +83,8 @@ impl Totals {
 pub struct Sender {
     stream: WriteStream,
     message: Vec<Series>,
-    /// The weight of `message`: a float counts once, and a histogram more.
+    /// The weight of `message`: a float or an exemplar counts as 1, and a histogram as
+    /// `MESSAGE_SAMPLES / MESSAGE_HISTOGRAMS`.
     samples: usize,
     /// The series in `message`, by hash.
     gathered: HashSet<u64>,

@@ -15,7 +15,8 @@ use crate::logs::clock::unix_ns;
 /// as a copy only if it has changed within this time.
 const SIMILAR_COPY: Duration = Duration::from_secs(60);
 
-/// How a file can be the continuation of a lost file.
+/// How a file can be the continuation of a lost file. A followed file is lost once it has been truncated, or is no
+/// longer at any known path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Succession {
     /// The file has everything that was read from the lost one, and maybe more.
@@ -54,14 +55,15 @@ pub(super) fn verify(original: &mut Followed, now: Instant) -> io::Result<()> {
 pub(super) fn succeeds(met: &Met, lost: &Followed, how: Succession) -> io::Result<bool> {
     let position = &lost.place.position;
     let key = key_of(&met.metadata);
-    // Device numbers can change at a reboot.
+    // The device isn't compared, because device numbers can change at a reboot.
     let is_same_inode = lost
         .place
         .key
         .is_some_and(|old| (old.inode, old.born_ns) == (key.inode, key.born_ns));
     let has_evidence = position.head.bytes > 0 || !lost.held.is_empty();
     let is_plausible = if met.path == lost.place.origin {
-        // A new file may well begin with the same header as the old one.
+        // The file is at the lost file's own path. A new file there may well begin with the same header as the old one,
+        // so it counts only if a full `HEAD_BYTES` can be compared.
         how == Succession::Whole && position.head.bytes as usize >= HEAD_BYTES
     } else {
         let is_truncated = lost.place.key.is_none();

@@ -28,7 +28,8 @@ const ROTATED_OPEN: Duration = Duration::from_secs(60);
 /// How many bytes are read at once. If they hold no complete line, `LONG_CHUNK_BYTES` are read instead.
 const CHUNK_BYTES: u64 = 256 << 10;
 const LONG_CHUNK_BYTES: u64 = 2 << 20;
-/// The most bytes of a waiting line that are kept in memory, in case the file is truncated.
+/// A held-back line of up to this size is kept in memory, in case the file is truncated. A longer one isn't kept at
+/// all.
 const MAX_HELD_BYTES: usize = 4 << 10;
 /// The buffer sizes of C's stdio and similar libraries are multiples of this. A full buffer is written even if it ends
 /// in the middle of a line.
@@ -138,8 +139,8 @@ impl Followed {
         self.lost = None;
     }
 
-    /// Records that the content was verified to be at `location`. Only then does a renamed file count as rotated,
-    /// because it may have been truncated before the rename.
+    /// Updates `is_rotated`, once the content has been verified to be at `location`. A renamed file doesn't count as
+    /// rotated before that, because it may have been truncated before the rename.
     fn confirm(&mut self) {
         let is_rotated = self.location.as_os_str() != self.place.origin.as_os_str();
         if is_rotated != self.place.is_rotated {
@@ -322,8 +323,8 @@ impl Followed {
         let ends_with_buffer = size.is_multiple_of(BUFFER_UNIT_BYTES) || self.has_grown_by_buffers;
         let may_be_buffered = ends_with_buffer && !is_rotated && self.lost.is_none();
         match self.idle(now) {
-            // The last line of a rotated file isn't held back, because the first lines of the next file would overtake
-            // it.
+            // The last line of a rotated file doesn't wait for a continuation line, because the first lines of the next
+            // file would overtake it.
             idle if idle < reading.multiline_timeout && !is_rotated => Flush::Nothing,
             idle if idle < reading.line_end_timeout => Flush::Ended,
             idle if idle < BUFFER_TIMEOUT && may_be_buffered => Flush::Ended,

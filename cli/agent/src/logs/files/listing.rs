@@ -198,8 +198,9 @@ pub(super) fn explain(error: &io::Error) -> String {
     }
 }
 
-/// Returns the metadata of a file, or of the target of a symbolic link. Fails unless the link belongs to root, the
-/// agent's user or the owner of the target. Otherwise a user could link to a file that only the agent may read.
+/// Returns the metadata of a file, or of the target of a symbolic link. Fails for a link that belongs neither to root,
+/// nor to the agent's user, nor to the owner of the target. Without this check, a user could link to a file that only
+/// the agent may read.
 pub(super) fn followed(path: &Path) -> io::Result<Metadata> {
     let own = fs::symlink_metadata(path)?;
     if !own.is_symlink() {

@@ -303,7 +303,8 @@ impl<'a> Files<'a> {
                 unknown.push(met);
                 continue;
             };
-            // A file that was renamed to an unrelated name is a root from now on, so that its own rotations are seen.
+            // If the file was renamed to an unrelated name that a glob matches, that path becomes its `Root`, so that
+            // rotations from the new path are seen.
             let is_new_root =
                 |root: &Rc<Root>| met.relative.is_none() && self.files[id].place.origin != root.origin;
             let root = met.own.filter(is_new_root);
@@ -384,7 +385,8 @@ impl<'a> Files<'a> {
     }
 
     /// Whether `met` must not be read yet, because it may be a copy of a file in `family` that has not been truncated
-    /// yet.
+    /// yet. `family` has the ids of the followed files of the path that `met` is named after. Also true if no glob
+    /// matches `met` and it has no rotation suffix.
     fn has_to_wait(&mut self, met: &Met, family: &[u64], now: Instant) -> io::Result<bool> {
         if met.own.is_none() && !met.has_rotated_name {
             return Ok(true);
@@ -446,7 +448,8 @@ impl<'a> Files<'a> {
         Ok(true)
     }
 
-    /// Begins to follow a file. `origins` has the origins of the files that were followed before this scan.
+    /// Begins to follow a file. `origins` has the resolved paths (`Place::origin`) of the files that were followed
+    /// before this scan.
     fn follow(&mut self, met: Met, origins: &HashSet<PathBuf>, listing: &mut Listing, now: Instant) {
         let Some(root) = (if met.has_rotated_name {
             &met.relative

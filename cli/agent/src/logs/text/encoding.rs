@@ -67,8 +67,8 @@ fn is_wide(encoding: Encoding) -> bool {
     matches!(encoding, Encoding::Utf16Le | Encoding::Utf16Be)
 }
 
-/// Returns the length of the first line, both without and with its line ending. The ending is LF, CRLF or, if
-/// `ends_at_cr` is set, CR.
+/// Returns the length of the first line, both without and with its line ending. The ending is LF or, if `ends_at_cr` is
+/// set, also CRLF or CR. In UTF-16, all three always count.
 #[inline]
 pub(super) fn line_end(bytes: &[u8], encoding: Encoding, ends_at_cr: bool) -> Option<(usize, usize)> {
     if is_wide(encoding) {
@@ -99,7 +99,8 @@ pub(super) fn whole_characters(bytes: &[u8], encoding: Encoding) -> usize {
     first_byte.map_or(bytes.len(), |back| bytes.len() - back - 1)
 }
 
-/// Converts a line to UTF-8 in `out`. Returns true if the line was not valid in `encoding`.
+/// Converts a line to UTF-8 in `out`. Returns true if `encoding` is UTF-8 and the line is not valid UTF-8. Such a line
+/// is read as Windows-1252 if the encoding was only detected, and the line has no valid multi-byte character.
 pub(super) fn convert(line: &[u8], encoding: Encoding, is_detected: bool, out: &mut String) -> bool {
     out.clear();
     if is_wide(encoding) {

@@ -3,7 +3,7 @@
 use quorate_ingest::lines::{colour_length, is_level_name, without_colours};
 
 /// The names of fields that hold the time of their line. Loggers write this field before the fields of the application.
-/// The JSON lines decoder recognizes fewer names, because it also removes the time field from the metadata.
+/// A node's decoder for JSON lines recognizes fewer names, because it also removes the time field from the metadata.
 pub(super) const TIME_KEYS: [&[u8]; 10] = [
     b"@timestamp",
     b"time",
@@ -19,7 +19,7 @@ pub(super) const TIME_KEYS: [&[u8]; 10] = [
 /// Field names that count only if a line has none of `TIME_KEYS`, because applications use these names for their own
 /// fields too.
 pub(super) const WEAK_TIME_KEYS: [&[u8]; 3] = [b"datetime", b"t", b"date"];
-/// The text that precedes the time in MySQL's slow log, and in the logs of Amazon's load balancers.
+/// Texts that precede the time in known formats, such as MySQL's slow log and the logs of Amazon's load balancers.
 const KNOWN_STARTS: [&[u8]; 8] = [
     b"# Time: ",
     b"http ",
@@ -91,7 +91,7 @@ fn is_header_word(word: &[u8]) -> bool {
     match word {
         [] => false,
         [letter] if letter.is_ascii_uppercase() => true,
-        // A number of ten digits may be the line's true time, as a Unix time.
+        // A number of ten digits is no header word, because it may be a Unix time, and so the line's true time.
         _ if word.iter().all(u8::is_ascii_digit) => word.len() != 10,
         _ => is_level_name(word) || WEEKDAYS.iter().any(is_weekday),
     }

@@ -1,4 +1,5 @@
-//! Joins the records of a chunk into lines.
+//! Joins the records of a chunk into lines. A record is one line of the file. Several records make one emitted line if
+//! they form a stack trace or another multi-line text, or if a container runtime has split a long line.
 
 use std::ops::Range;
 
@@ -22,7 +23,8 @@ pub(in crate::logs) enum Flush {
     Nothing,
     /// Only an unterminated line is held back.
     Ended,
-    /// Only an incomplete character is held back.
+    /// Like `Ended`, but a line that fills the whole chunk is emitted too, except for an incomplete character at its
+    /// end.
     Overlong,
     /// Nothing is held back.
     All,

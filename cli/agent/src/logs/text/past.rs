@@ -99,13 +99,16 @@ impl Past {
     /// Decides whether a line that is read at `now_ns` is stored at the time that it states.
     #[inline]
     pub(super) fn judge(&mut self, guess: Guess, now_ns: u64) -> LineTime {
-        // Old lines that are being copied into the file are not recent either, but their times continue from the last
-        // stated time.
+        // A line that was appended after the file was last read to its end can't be much older than that moment. The
+        // exception is old lines that are being copied into the file. Their times continue from the last stated time,
+        // so the earlier of the two times is the bound.
         let latest_ns = self
             .caught_up_ns
             .map(|caught_up_ns| caught_up_ns.min(self.stated_ns.unwrap_or(u64::MAX)));
         let earliest_ns = latest_ns.unwrap_or(0).saturating_sub(MAX_DISORDER_NS);
-        // After a rotation or a restart, the lines that were stored before show that the writer is live.
+        // A live writer's line is implausible if it looks like the current time in another zone. After a rotation or a
+        // restart, the file hasn't been read to its end yet. Then the writer counts as live if the line is much older
+        // than the last one that was stored.
         let goes_back = self
             .stated_ns
             .is_some_and(|stated_ns| stated_ns > guess.time_ns + MAX_DISORDER_NS / 2);

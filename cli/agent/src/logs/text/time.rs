@@ -49,7 +49,8 @@ type Minute = (Date, i8, i8, Option<i32>);
 pub(super) struct Times<'a> {
     zone: &'a TimeZone,
     now_s: i64,
-    /// Successive lines mostly have the same minute, and looking it up in the zone is slow.
+    /// The last minute that was looked up, with its Unix time. Successive lines mostly have the same minute, and
+    /// looking it up in the zone is slow.
     last: Option<(Minute, i64)>,
 }
 

@@ -1,4 +1,4 @@
-//! Notices that a line may state a time in a form that the agent doesn't read.
+//! Notices that a line may state a time in a form that the agent can't parse.
 
 use std::net::{IpAddr, SocketAddr};
 
