@@ -234,7 +234,7 @@ impl Client {
         Some(self.pool().dialer.as_ref()?.knock(address).await)
     }
 
-    /// Builds a request with this client's tenant, and with the attempt's time as its gRPC timeout.
+    /// Builds a request with this client's tenant, token and flags as metadata, and with `timeout` as its gRPC timeout.
     pub(crate) fn request<T>(&self, message: T, timeout: Option<Duration>) -> Request<T> {
         let mut request = Request::new(message);
         if let Some(tenant) = &self.options.tenant {

@@ -205,7 +205,7 @@ impl Client {
         tenant: Option<&str>,
         changes: &[(String, Option<u64>)],
     ) -> Result<v1::LimitsResponse, ClientError> {
-        // A shorter retention waits for a backup.
+        // The cluster makes a backup before it shortens a retention, which may take longer than one attempt.
         let may_be_slow = changes.iter().any(|(name, _)| name == "retention");
         let limit = if may_be_slow {
             AttemptLimit::WholeCall
@@ -238,8 +238,8 @@ impl Client {
             .await
     }
 
-    /// What the tenant could drop, aggregate or scrape less often, as the JSON of the HTTP API's `data`. Each kind has at
-    /// most `limit` lines. Metrics and alerts are assessed over the last `history`.
+    /// What the tenant could drop, aggregate or scrape less often, as the JSON of the HTTP API's `data`. Each kind of
+    /// advice has at most `limit` entries. Metrics and alerts are assessed over the last `history`.
     pub async fn advise(&self, limit: u32, history: std::time::Duration) -> Result<String, ClientError> {
         let history_ms = i64::try_from(history.as_millis()).unwrap_or(i64::MAX);
         let send = async |at: Attempt, request| at.cluster().advise(request).await;

@@ -33,9 +33,9 @@ impl Client {
 
     /// Stores a file under its uid. Requires the role `rules`.
     ///
-    /// If `revision` is given, the stored dashboard must have that revision, and 0 means that it must not exist.
-    /// Otherwise the call fails with [`Conflict`](crate::ErrorCode::Conflict), which can also happen when it is retried
-    /// after a lost response.
+    /// If `revision` is given, the stored dashboard must have that revision, and 0 means that it must not exist. If
+    /// that doesn't hold, the call fails with [`Conflict`](crate::ErrorCode::Conflict), which can also happen when it
+    /// is retried after a lost response.
     pub async fn save_dashboard(
         &self,
         json: &str,

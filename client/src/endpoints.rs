@@ -199,7 +199,7 @@ impl Endpoints {
     }
 
     fn lock(&self) -> MutexGuard<'_, Balancer<Arc<Endpoint>>> {
-        // The balancer's state is valid after any panic: at worst a credit is missing.
+        // The balancer's state is valid after any panic. At worst, the calls are spread slightly unevenly.
         self.balancer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

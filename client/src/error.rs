@@ -139,7 +139,7 @@ impl ClientError {
     }
 
     /// Converts a gRPC status. The metadata key `quorate-error` determines the error. A status without that key was
-    /// made by a transport on the way, by the client's own side, or by a server that is not Quorate.
+    /// made by a proxy, by the client's own gRPC library, or by a server that is not Quorate.
     pub(crate) fn from_status(endpoint: &Arc<str>, status: &Status) -> Self {
         let endpoint = endpoint.clone();
         let metadata = |key: &str| status.metadata().get(key).and_then(|value| value.to_str().ok());

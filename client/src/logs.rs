@@ -75,7 +75,8 @@ impl Client {
         self.unary_with(AttemptLimit::WholeCall, message, send).await
     }
 
-    /// Hides the matching lines at once, and has them erased. Requires the role `admin`, and `enable_admin_api`.
+    /// Hides the matching lines at once. The nodes erase their bytes later. Requires the role `admin`, and
+    /// `enable_admin_api`.
     pub async fn delete_lines(&self, deletion: &v1::DeleteLinesRequest) -> Result<(), ClientError> {
         let send = async |at: Attempt, request| at.logs().delete_lines(request).await;
         self.unary(AttemptLimit::WholeCall, deletion.clone(), send)
@@ -90,7 +91,7 @@ impl Client {
         Ok(response.await?.nodes)
     }
 
-    /// Stores the given lines that the tenant doesn't have yet. All copies of a line must be in the same call. Requires
+    /// Stores the given lines that the tenant doesn't have yet. Identical lines must all be in the same call. Requires
     /// the role `admin`.
     pub async fn restore_lines(
         &self,

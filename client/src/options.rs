@@ -135,7 +135,7 @@ impl ClientBuilder {
 
     /// Asks the cluster for its nodes at this interval (at least 100 ms), and spreads calls over the active ones, with
     /// the cluster's weights. The client must be able to reach the addresses that the nodes use among themselves. The
-    /// given endpoints are used until the cluster has responded, and when no active node does. Default: off.
+    /// given endpoints are used until the cluster has responded, and whenever no active node responds. Default: off.
     #[must_use]
     pub fn follow_membership(mut self, interval: Duration) -> Self {
         self.follow_interval = Some(interval);
@@ -164,8 +164,8 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets the time after which an attempt of a write or status call is abandoned and retried at another endpoint.
-    /// Queries are exempt, because a long one would never finish. Default: 10 s.
+    /// Sets the time after which an attempt of a write or status call is abandoned and retried at another endpoint. It
+    /// doesn't apply to queries, because a query that takes longer could then never finish. Default: 10 s.
     #[must_use]
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.attempt_timeout = timeout;
@@ -193,7 +193,8 @@ impl ClientBuilder {
         self
     }
 
-    /// Pauses between attempts and the time a failing endpoint is avoided. Default: 50 ms to 2 s.
+    /// Sets the length of the pauses between attempts, and how long a failing endpoint is avoided. Default: 50 ms to 2
+    /// s.
     #[must_use]
     pub fn backoff(mut self, backoff: BackoffOptions) -> Self {
         self.backoff = backoff;

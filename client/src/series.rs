@@ -177,7 +177,8 @@ impl Series {
     }
 }
 
-/// A series of a response. The two columns are of equal length, in time order; histograms have times of their own.
+/// A series of a response. `timestamps_ms` and `values` have the same length and are in time order. Histograms carry
+/// their own timestamps.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct SeriesData {
     /// The series' labels.

@@ -35,7 +35,7 @@ pub struct SeriesStream {
     ended: bool,
 }
 
-/// A message of either streaming response.
+/// One message of the response to a range query or to a read of raw samples.
 pub(crate) struct Piece {
     series: Vec<v1::MatrixSeries>,
     warnings: Vec<String>,

@@ -116,7 +116,8 @@ impl Client {
         .await
     }
 
-    /// Changes some of the settings of the tenant's metrics from spans, and returns all. Requires the role `admin`.
+    /// Changes some settings of the tenant's span metrics, and returns the complete settings. Requires the role
+    /// `admin`.
     pub async fn set_span_metrics_settings(
         &self,
         change: &v1::SetSpanMetricsSettingsRequest,

@@ -246,7 +246,8 @@ impl Driver {
     ) -> Result<(), ClientError> {
         let mut connection = self.connect(pick).await?;
         loop {
-            // The messages in flight are awaited first, so that none is sent twice or out of order.
+            // If the node has left the cluster, send nothing new, but wait for the messages in flight before moving on.
+            // That way none is sent twice or out of order.
             let is_leaving = self.client.pool().has_left(&pick.target, revision);
             if !is_leaving {
                 self.send_due(&connection)?;

@@ -36,10 +36,10 @@ pub enum Pace {
 /// nothing is allocated, neither per series nor per label.
 #[derive(Debug, Default)]
 pub struct Batch {
-    /// The request, followed by gathered copies of labels that are not contiguous in it. All ranges of labels and texts
-    /// point into this buffer. It may hold stale bytes while nothing points at them.
+    /// The request, followed by a contiguous copy of the labels of each series whose labels are scattered in it. All
+    /// ranges of labels and texts point into this buffer. It may hold stale bytes while nothing points at them.
     pub(crate) bytes: Vec<u8>,
-    /// The label bytes that are gathered while a request is decoded. Empty otherwise.
+    /// Collects the copies of scattered labels while a request is decoded. Empty otherwise.
     pub(crate) gathered: Vec<u8>,
     pub(crate) entries: Vec<Entry>,
     pub(crate) timestamps: Vec<i64>,
@@ -60,7 +60,7 @@ pub struct Batch {
     pub(crate) request_2: Request2,
 }
 
-/// Where the parts of a series are. 32 bits are enough: see [`crate::MAX_REQUEST_BYTES`].
+/// The ranges of one series in the batch's buffers. 32 bits are enough: see [`crate::MAX_REQUEST_BYTES`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry {
     labels_start: u32,
@@ -172,7 +172,7 @@ impl Batch {
         self.backfill = backfill;
     }
 
-    /// Whether the write may wait for others, to share a round of replication with them.
+    /// Returns the sender's pace, which decides whether the write may wait to share a round of replication with others.
     pub fn pace(&self) -> Pace {
         self.pace
     }

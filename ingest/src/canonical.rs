@@ -17,7 +17,8 @@ pub const METRIC_NAME_LABEL: &str = "__name__";
 
 /// Up to this many labels are sorted without heap memory.
 const INLINE_LABELS: usize = 32;
-/// Length to which [`SeriesError::detail`] cuts the series, and names or values in it, in bytes.
+/// The approximate length to which [`SeriesError::detail`] shortens a series. The next constant does the same for a
+/// single name or value.
 const SHOWN_SERIES_BYTES: usize = 256;
 const SHOWN_TEXT_BYTES: usize = 64;
 
@@ -168,7 +169,7 @@ fn write_canonical(raw: &[u8], limits: &DecodeLimits, out: &mut Vec<u8>) -> Resu
         }
     }
     let mut has_metric_name = false;
-    // The framing of the raw bytes is longer than the canonical one.
+    // This is enough, because the canonical bytes are never longer than the raw ones.
     out.reserve(raw.len());
     for (name, value) in labels.iter().filter(|(_, value)| !value.is_empty()) {
         has_metric_name |= *name == METRIC_NAME_LABEL.as_bytes();

@@ -109,7 +109,8 @@ pub(crate) struct Histograms {
     custom_values: Vec<f64>,
 }
 
-/// The offsets at which a histogram's data ends in each column. 32 bits are enough: see [`crate::MAX_REQUEST_BYTES`].
+/// One offset for each column. It marks where a histogram's data ends, and so where the next one's begins. 32 bits are
+/// enough: see [`crate::MAX_REQUEST_BYTES`].
 #[derive(Debug, Clone, Copy, Default)]
 struct Ends {
     negative_spans: u32,
@@ -121,7 +122,7 @@ struct Ends {
     custom_values: u32,
 }
 
-/// The scalar fields of a histogram.
+/// The scalar fields of a histogram, and its range in the columns.
 #[derive(Debug, Clone, Copy)]
 struct Fixed {
     timestamp_ms: i64,
@@ -136,7 +137,7 @@ struct Fixed {
 }
 
 impl Histograms {
-    /// The number of buckets of all histograms, with their spans and bounds.
+    /// Returns the total number of buckets, spans and custom bounds in all histograms.
     pub(crate) fn buckets(&self) -> usize {
         let negative = self.negative_spans.len() + self.negative_deltas.len() + self.negative_counts.len();
         let positive = self.positive_spans.len() + self.positive_deltas.len() + self.positive_counts.len();

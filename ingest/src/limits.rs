@@ -1,7 +1,7 @@
 //! The limits of one request and of one series.
 
 /// The largest size of a decompressed request, whatever the configuration says. Offsets into a batch are 32 bits wide,
-/// and gathering labels can double the bytes.
+/// and a batch can grow to twice this size, because it appends a copy of labels that are scattered in the request.
 pub const MAX_REQUEST_BYTES: usize = 1 << 30;
 
 /// The limits of one request and of one series. A request that exceeds its limits is refused as a whole

@@ -11,7 +11,7 @@ pub(crate) const LABELS: u32 = len_key(1);
 pub(crate) const LABEL_NAME: u32 = len_key(1);
 pub(crate) const LABEL_VALUE: u32 = len_key(2);
 
-/// The length of a field whose content has `len` bytes.
+/// Returns the encoded size of a length-delimited field with `len` bytes of content, including its key and length.
 #[inline(always)]
 pub(crate) fn field_len(len: usize) -> usize {
     1 + varint_len(len as u64) + len

@@ -195,7 +195,7 @@ struct LabelRun {
 impl LabelRun {
     #[inline(always)]
     fn extend(&mut self, msg: &[u8], field: Range<usize>, gathered: &mut Vec<u8>) {
-        // Once there was a gap, no later field can start at the end of the first run.
+        // This needs no check of `gathered_from`: after a gap, no later field can start where `in_request` ends.
         if self.in_request.end == field.start {
             self.in_request.end = field.end;
         } else if self.in_request.is_empty() {

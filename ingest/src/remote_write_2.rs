@@ -239,8 +239,8 @@ impl Walk<'_> {
         self.batch.starts.extend(start);
     }
 
-    /// Applies the start timestamp of a whole series to all its samples, unless they have their own. Early versions of
-    /// 2.0 had the timestamp on the series.
+    /// Applies the start timestamp of a whole series to all its samples, unless any of them has its own. Early versions
+    /// of 2.0 had the timestamp on the series.
     fn created(&mut self, created_ms: i64, firsts: FirstIndexes) {
         if created_ms == 0 || self.batch.starts.len() > firsts.start {
             return;
@@ -316,7 +316,7 @@ impl Walk<'_> {
         let raw = self.raw;
         let symbols = self.symbols;
         let text = |reference: u32| symbols.get(raw, reference).map(|symbol| &raw[symbol.text]);
-        // An absent reference is 0, whether or not there is such a symbol.
+        // The reference 0 means that the text is absent, even if the request has no symbols at all.
         let text_or_none = |reference: u32| match reference {
             0 => Ok(&[][..]),
             _ => text(reference),

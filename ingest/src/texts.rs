@@ -18,8 +18,8 @@ const MAX_SHARED_TEXTS: usize = 2_048;
 
 /// Returns as many of the last characters as fit into `max_bytes`.
 fn last_characters(bytes: &[u8], max_bytes: usize) -> String {
-    // The slice may begin within a character, but that character lies beyond the limit, because a replacement character
-    // is never shorter than the bytes it replaces.
+    // The slice may begin in the middle of a character. That is harmless, because the slice has four spare bytes that
+    // are cut off below, and replacing invalid UTF-8 never shortens a text.
     let mut text = String::from_utf8_lossy(&bytes[bytes.len().saturating_sub(max_bytes + 4)..]).into_owned();
     let start = (text.len().saturating_sub(max_bytes)..text.len()).find(|at| text.is_char_boundary(*at));
     text.split_off(start.unwrap_or(text.len()))
@@ -85,8 +85,8 @@ impl Texts {
     }
 
     fn new_text(&mut self, bytes: &[u8], max_bytes: usize) -> Result<Text, DecodeError> {
-        // A character that this slice splits lies beyond the limit, because a replacement character is never shorter
-        // than the bytes it replaces.
+        // The slice may end in the middle of a character. That is harmless, because the slice has four spare bytes that
+        // are cut off below, and replacing invalid UTF-8 never shortens a text.
         let start = &bytes[..bytes.len().min(max_bytes.saturating_add(4))];
         let valid = std::str::from_utf8(start).map_or_else(|_| String::from_utf8_lossy(start), Into::into);
         let text: Text = if valid.len() <= max_bytes {
@@ -94,8 +94,8 @@ impl Texts {
         } else {
             self.has_truncated = true;
             let room = max_bytes.saturating_sub(TRUNCATION_MARK.len());
-            // If the text has several lines, keep its end too. It may be a stack trace, whatever its key is. Python
-            // writes the line that raised last, and Java writes the cause last.
+            // If the text has several lines, keep its end too. It may be a stack trace, whatever its key is. In Python,
+            // a stack trace ends with the line that raised the error, and in Java with the cause.
             let has_lines = memchr::memchr(b'\n', bytes).is_some();
             let tail = last_characters(bytes, if has_lines { room / 2 } else { 0 });
             let end = (0..=room - tail.len()).rfind(|end| valid.is_char_boundary(*end));

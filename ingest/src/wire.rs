@@ -1,7 +1,7 @@
 //! The protobuf wire format, as far as a reader needs it.
 //!
-//! A message is passed as the request cut off at the message's end, plus a position. That way, positions at every depth
-//! are offsets into the request, which is what errors report.
+//! The functions take `msg`, which is the request from its first byte to the end of the current message, and a
+//! position. That way, positions at every depth are offsets into the request, which is what errors report.
 
 use crate::DecodeError;
 
@@ -132,7 +132,8 @@ pub(crate) fn end_of_field(msg: &[u8], pos: &mut usize) -> Result<usize, DecodeE
     Ok(*pos + length as usize)
 }
 
-/// Reads a repeated field of numbers, packed or one by one. A single number has the key `single`.
+/// Reads a repeated field of numbers, packed or one by one. `single` is the wire type of a number that isn't packed,
+/// and `read` is called for each number.
 #[inline]
 pub(crate) fn repeated(
     msg: &[u8],

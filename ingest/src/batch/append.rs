@@ -2,7 +2,8 @@
 
 use super::Batch;
 
-/// The limits of a merged batch, in items and in bytes. Merging more than this saves nothing.
+/// The limits of a merged batch, in items (series, samples, exemplars and metadata) and in bytes. Merging more than
+/// this saves nothing.
 const GATHERED_ITEMS: usize = 50_000;
 const GATHERED_BYTES: usize = 4 << 20;
 

@@ -16,7 +16,8 @@ impl Batch {
     }
 
     /// Appends the series at `position` in the batch `from`. If `raw_labels` is given, it replaces the series' labels.
-    /// Only samples whose timestamp passes `wanted` are copied.
+    /// Only samples whose timestamp passes `wanted` are copied, but all exemplars are. Does nothing if there is no such
+    /// series.
     ///
     /// # Errors
     /// [`DecodeError::TooLarge`] when the labels would exceed the bytes of a request.

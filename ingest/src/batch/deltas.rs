@@ -10,8 +10,9 @@ use super::Batch;
 use crate::{CacheHasher, DecodeLimits};
 
 impl Batch {
-    /// Sums the float deltas that a series has in the same millisecond, and moves each further histogram to the next
-    /// free millisecond. The result depends only on the request, so a retry of it still counts once.
+    /// Sums the float deltas that a series has in the same millisecond, if the sum is finite. Of several histograms in
+    /// one millisecond, each but the first moves to the next free one. The result depends only on the request, so a
+    /// retry of it still counts once.
     pub(crate) fn combine_deltas(&mut self, limits: &DecodeLimits) {
         if !self.has_deltas() || mutant!("equal_deltas_count_once") {
             return;

@@ -28,7 +28,7 @@ impl SeriesList {
         (0..self.ends.len()).map(move |at| &self.bytes[start(at)..self.ends[at]])
     }
 
-    /// The bytes of all labels.
+    /// Returns the total size of all labels, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes.len()
     }

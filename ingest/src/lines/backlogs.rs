@@ -25,7 +25,8 @@ struct Sender {
 }
 
 impl Backlogs {
-    /// Records the verdict on the line that will have the index `number` in the request.
+    /// Records the verdict on the line that will have the index `number` in the request. Only lines without a time zone
+    /// that are late, or seem to come from another zone, are recorded.
     pub(super) fn note(&mut self, stream: &LineStream, number: usize, guess: Guess, verdict: Verdict) {
         if guess.has_zone || matches!(verdict, Verdict::Recent | Verdict::Implausible) {
             return;

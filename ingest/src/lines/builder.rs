@@ -72,8 +72,8 @@ pub(super) struct Builder {
     pub(super) texts: Texts,
     /// The structured metadata of the next line.
     pub(super) fields: Vec<Label>,
-    /// How many of the first `fields` come from a document. All of those are kept, even if normalization has made their
-    /// names equal.
+    /// How many of the first `fields` come from a JSON document. If normalization has made their names equal, they are
+    /// numbered (`a`, `a_2`) instead of replacing each other.
     pub(super) distinct_fields: usize,
     /// Labels that every stream gets. They replace the stream's own labels with the same names.
     added_labels: Vec<Label>,
@@ -228,8 +228,8 @@ impl Builder {
         })
     }
 
-    /// Moves the labels that exceed the limits to `shared`. It keeps the service and the first labels in name order, so
-    /// that the stream doesn't depend on the order in the request.
+    /// Moves the labels that exceed the limits to `shared`. The labels that stay are the service and the first ones in
+    /// name order, so that the stream doesn't depend on the order in the request.
     #[cold]
     fn move_labels(&mut self, labels: &mut Vec<Label>, shared: &mut Vec<Label>) {
         labels.sort_by(|(one, _), (other, _)| {
@@ -264,8 +264,8 @@ impl Builder {
         }
         let mut text = String::new();
         let mut truncated_bytes = sent_bytes;
-        // A character that this slice splits lies beyond the limit, because a replacement character is never shorter
-        // than the bytes it replaces.
+        // The slice may end in the middle of a character. That is harmless, because the output is full before that
+        // point: a replacement character is never shorter than the bytes that it replaces.
         for chunk in start[..start.len().min(max_bytes + 4)].utf8_chunks() {
             let valid = chunk.valid();
             let end = (0..=valid.len().min(max_bytes - text.len())).rfind(|end| valid.is_char_boundary(*end));
@@ -293,8 +293,8 @@ impl Builder {
         std::mem::replace(&mut self.now_ns, next_ns)
     }
 
-    /// Returns the time to store a line at. If the guess is not trusted, that is the arrival time, and the guess is
-    /// added to [`Builder::fields`].
+    /// Returns the time to store a line at. If `guess`, the time that the line states, isn't trusted, the arrival time
+    /// is returned instead, and `guess` is added to [`Builder::fields`].
     #[inline]
     fn guessed_time_ns(
         &mut self,

@@ -235,7 +235,8 @@ fn action(line: &str) -> Option<(BulkAction, [Json<'_>; 3])> {
     Some((action?, details.get(["_index", "_id", "pipeline"]).ok()?))
 }
 
-/// The range of the wanted paths that are candidates for one value.
+/// A range of indexes into `Reader::wanted`. It covers the field paths that one value, such as the message, may come
+/// from.
 type Candidates = std::ops::Range<usize>;
 
 /// Makes lines of documents.

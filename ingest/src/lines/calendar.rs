@@ -1,4 +1,4 @@
-//! The parts of dates that syslog and log files write alike.
+//! Parses the parts of dates that syslog and log files have in common.
 
 const MONTHS: [&[u8]; 12] = [
     b"jan", b"feb", b"mar", b"apr", b"may", b"jun", b"jul", b"aug", b"sep", b"oct", b"nov", b"dec",
@@ -22,8 +22,8 @@ pub fn fraction(text: &[u8]) -> (u32, usize) {
     (value * 10_u32.pow(9 - used.len() as u32), length)
 }
 
-/// Returns the latest year in which a date without a year is not after `latest_s`. `seconds_in` returns the Unix time
-/// of the date in a given year.
+/// Infers the year of a date that has none: the latest year that doesn't put the date after `latest_s`. `seconds_in`
+/// returns the Unix time of the date in a given year.
 pub fn year_until(this_year: i16, latest_s: i64, seconds_in: impl Fn(i16) -> Option<i64>) -> Option<i16> {
     // The last 29 February may be four years ago.
     let mut years = (this_year - 4..=this_year + 1).rev();

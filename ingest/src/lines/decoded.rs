@@ -1,11 +1,12 @@
-//! The limits of a request with lines, and what is decoded within them.
+//! The limits and the context for decoding a request with log lines, and the result.
 
 use quorate_line::Line;
 
 /// The limits of a tenant's lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LineLimits {
-    /// A longer text is truncated and marked. The limit is `max_line_bytes`.
+    /// The limit on a line's text, set by `max_line_bytes`. A longer text is truncated, and its line gets the metadata
+    /// `truncated_bytes`.
     pub line_bytes: usize,
     /// The limit on a line's fields of structured metadata, set by `max_line_fields`. Further fields are joined into
     /// one.
@@ -50,7 +51,8 @@ pub struct DecodedLines {
     pub only_missing: bool,
     /// How many of `lines` were truncated to fit the limits.
     pub truncated: u64,
-    /// How many of `lines` have the time of their arrival, because the one that they state is implausible.
+    /// How many of `lines` have the time of their arrival, because the one that they state is implausible or seems to
+    /// be in another time zone.
     pub retimed: u64,
     /// About how much memory `lines` take.
     pub memory_bytes: usize,

@@ -1,4 +1,4 @@
-//! Names of labels and of structured metadata, and lists of them within the limits.
+//! Normalizes the names of labels and of structured metadata, and fits lists of fields into their limits.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;

@@ -1,6 +1,5 @@
-//! Decides whether to trust a time that was parsed from a line and that its sender doesn't vouch for. The goal is that
-//! a line that is written now can be found at the current time. The agent, syslog, Kafka and JSON lines share this
-//! rule.
+//! Decides whether to trust a time that was only guessed from a line's content. The goal is that a search around the
+//! current time finds a line that was just written. The agent, syslog, Kafka and JSON lines share this rule.
 
 use jiff::Timestamp;
 
@@ -38,8 +37,8 @@ pub enum Verdict {
     Recent,
     /// The time is earlier than the arrival, as in a backlog.
     Late,
-    /// The time would be recent in another zone. If the lines around it are late, that is a coincidence, and the line
-    /// is late too.
+    /// The time would be recent in another zone. That may be a coincidence: if the lines around it are late, the caller
+    /// should treat this line as late too.
     OtherZone,
     /// The line can't be from that time.
     Implausible,

@@ -1,4 +1,5 @@
-//! Reads a JSON object or any other text from each line. Parameters name the fields that have a meaning.
+//! Reads a JSON object or any other text from each line. The request's parameters say which fields hold the time, the
+//! message and the labels.
 
 use std::collections::HashMap;
 
@@ -18,8 +19,8 @@ use crate::push::sink::PushError;
 const TIME_FIELDS: [&str; 5] = ["@timestamp", "time", "timestamp", "ts", "date"];
 /// How deep nested objects are flattened. A deeper object is kept as a single value.
 const MAX_DEPTH: usize = 8;
-/// The limit on the fields that one parameter names, and on the fixed labels. Each is compared with every field of
-/// every line.
+/// The limit on the fields that one parameter names, and on the number of `extra_label` parameters. It bounds the work,
+/// because each named field is compared with every field of every line.
 const MAX_PATHS: usize = MAX_LABELS;
 
 /// The parameters of a request. The path `a.b` matches both `{"a": {"b": 1}}` and `{"a.b": 1}`.
@@ -113,8 +114,8 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
     .map_err(of_request)
 }
 
-/// Splits a body into lines. A lone carriage return ends a line only between objects, because in other texts it redraws
-/// a line.
+/// Splits a body into lines. Lone carriage returns end lines only if the body has no newline and has one between two
+/// JSON objects. In other texts they redraw a line, as a progress bar does.
 fn lines_of(body: &str) -> impl Iterator<Item = &str> {
     let has_only_returns = !body.contains('\n') && body.contains("}\r{");
     let end = if has_only_returns { '\r' } else { '\n' };
@@ -229,7 +230,7 @@ fn find<'a>(
     })
 }
 
-/// Returns the labels from a line's fields, followed by the fixed ones.
+/// Returns the labels from a line's fields, followed by those from `extra_label` parameters.
 pub(super) fn labels<'a>(
     of_line: impl Iterator<Item = PathValue<'a>>,
     extra_labels: &[&str],

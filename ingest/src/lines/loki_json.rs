@@ -63,7 +63,8 @@ impl Reader<'_> {
         Ok(self.builder.source(labels, Vec::new())?)
     }
 
-    /// Reads what follows the text of an entry.
+    /// Adds the structured metadata that follows the text of an entry. A value that isn't an object is kept as the
+    /// field `invalid_metadata`.
     fn metadata(&mut self, object: Json<'_>) -> Result<(), PushError> {
         match object.raw() {
             // This is how PHP and Lua write an empty object.

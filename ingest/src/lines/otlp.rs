@@ -105,7 +105,8 @@ impl Reader<'_> {
             }
         }
         // For OTLP, Loki takes the service from the first matching attribute in the resource's order, not in the order
-        // of its own list. An explicit service name wins.
+        // of its own list. An explicit `service_name` still wins, because it comes later in `labels` than the one
+        // inserted here.
         let is_service = |(name, value): &&Label| SERVICE_LABELS.contains(&&**name) && !value.is_empty();
         if let Some((_, service)) = labels.iter().find(is_service) {
             labels.insert(0, (SERVICE_NAME.into(), service.clone()));
@@ -118,7 +119,8 @@ impl Reader<'_> {
     }
 
     fn source(&mut self, resource: &Resource, scope: Message<'_>) -> Result<Source, DecodeError> {
-        // The resource is copied and read again for each of its scopes, including the parts that the limits then drop.
+        // Charge the whole resource to the memory limit for each of its scopes, because it is copied each time,
+        // including the parts that the limits then drop.
         let copied = resource.labels.iter().chain(&resource.metadata);
         let copied_bytes = copied.map(|(name, value)| size_of::<Label>() + name.len() + value.len());
         self.builder.texts.spend(copied_bytes.sum())?;

@@ -18,7 +18,7 @@ pub(super) enum Time {
         earliest_ns: u64,
     },
     Missing,
-    /// The text that was sent as the time, if it isn't a time that a query can ask for.
+    /// The text that was sent as the time, if it can't be parsed or is outside the range that queries support.
     Invalid(String),
 }
 

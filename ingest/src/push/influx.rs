@@ -84,8 +84,8 @@ struct Reader<'a> {
     pairs_backslashes: bool,
 }
 
-/// The characters that a backslash escapes in tags, and (below) in the names of measurements and fields. Before any
-/// other character, a backslash stands for itself.
+/// The characters that a backslash escapes in tags. `ESCAPED_IN_NAMES` lists them for measurements and field names.
+/// Before any other character, a backslash stands for itself.
 const ESCAPED_IN_TAGS: &[u8] = b", =";
 const ESCAPED_IN_NAMES: &[u8] = b", =\"";
 
@@ -167,7 +167,7 @@ impl<'a> Reader<'a> {
         Ok(value)
     }
 
-    /// Reads text up to the first unescaped comma, blank or `end`.
+    /// Reads text up to the first unescaped comma, space or `end`, or to the end of the line.
     #[inline]
     fn text(&mut self, end: u8, escaped: &[u8]) -> Cow<'a, [u8]> {
         let stops = |byte| matches!(byte, b',' | b' ' | b'\n' | b'\\') || byte == end;

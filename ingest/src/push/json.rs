@@ -1,4 +1,4 @@
-//! JSON that is read in place. A tree of a hostile body would take thirty times its size.
+//! JSON that is read in place. Parsing a hostile body into a tree could take thirty times the body's size in memory.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -15,7 +15,7 @@ use crate::DecodeError;
 /// How deep a decoder follows objects and lists.
 pub(super) const MAX_DEPTH: usize = 32;
 
-/// The text of one valid value. A missing one is `null`.
+/// The raw text of one valid JSON value. A missing value is represented as `null`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Json<'a>(&'a str);
 
@@ -195,8 +195,8 @@ fn not_json(body: &[u8], error: &serde_json::Error) -> DecodeError {
     })
 }
 
-/// Returns the error message for a parser that stopped at a bare word such as `NaN`, which Python and others write for
-/// special numbers.
+/// Returns a helpful message if the parser stopped at an unquoted `NaN` or `Infinity`, as Python and others write them.
+/// Returns `None` for any other error.
 fn bare_word(text: &[u8], error: &serde_json::Error) -> Option<&'static str> {
     let line = text
         .split(|byte| *byte == b'\n')

@@ -75,7 +75,7 @@ pub struct Naming {
     pub escape_names: bool,
     /// The keys of the items that Zabbix's agents are asked for. Newer agents respond with ids.
     pub zabbix_items: Vec<String>,
-    /// The databases that clients of InfluxDB are shown.
+    /// The database names that are listed when an InfluxDB client asks for them.
     pub influx_databases: Vec<String>,
 }
 
@@ -145,7 +145,8 @@ impl Format {
         }
     }
 
-    /// The most memory that a body takes as a tree while it is read. Only a pickle needs one.
+    /// Returns the most memory that the parse tree of a body can take. Only a pickle is parsed into a tree, so this is
+    /// 0 for the other formats.
     pub const fn tree_bytes(self, body_bytes: usize) -> usize {
         match self {
             Format::GraphitePickle => body_bytes.saturating_mul(pickle::MAX_GROWTH),

@@ -1,6 +1,7 @@
 //! Graphite's pickle protocol: Python's pickle of `[(path, (seconds, value)), …]`, in its protocols 0 to 5.
 //!
-//! A pickle is a program. This machine knows only the instructions that make texts, numbers, lists and tuples.
+//! A pickle is a program for a stack machine. This decoder implements only the instructions that make texts, numbers,
+//! lists and tuples.
 
 use std::borrow::Cow;
 use std::collections::HashMap;

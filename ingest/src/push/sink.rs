@@ -197,7 +197,8 @@ impl<'a> Sink<'a> {
         Ok(self.batch.push_histogram(histogram, self.context.limits)?)
     }
 
-    /// Sets the start timestamp of a sample of the last series; 0 if it is unknown.
+    /// Records the start timestamp of the last series' sample at `timestamp_ms`. Does nothing if `start_ms` is 0, which
+    /// means unknown.
     pub(super) fn start(&mut self, timestamp_ms: i64, start_ms: i64) {
         let series = self.batch.len().saturating_sub(1);
         self.batch

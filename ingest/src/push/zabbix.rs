@@ -90,7 +90,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
     })
 }
 
-/// Item values of a connector, one on each line, named as in VictoriaMetrics.
+/// Reads the item values that a Zabbix connector sends, one on each line. Series are named as in VictoriaMetrics.
 pub(super) fn decode_connector(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     let [of_groups, of_empty_tags] =
         ["groups", "empty_tags"].map(|name| sink.context.parameter(name).unwrap_or_default());

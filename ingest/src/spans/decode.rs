@@ -43,7 +43,8 @@ pub fn decode_json(
 }
 
 impl<const N: usize> Fields<'_, N> {
-    /// Reads the attributes in a field, and the count of dropped ones, which OTLP always has in the next field.
+    /// Reads the attributes in the field `number`. Also returns how many were dropped, here or by the sender. OTLP
+    /// always has the sender's count in the next field.
     #[inline]
     fn attributes(
         &self,
@@ -161,7 +162,8 @@ impl Decoder {
             scope_schema_url: reader.text(schema_url.bytes())?,
             ..of_resource.clone()
         });
-        // The resource counts in full for each of its scopes, because it is also stored with each.
+        // Charge the whole stream, less what reading the scope has charged already. The resource thus counts in full
+        // for each of its scopes, because it is also stored with each.
         let memory_bytes = stream.memory_bytes();
         reader
             .texts

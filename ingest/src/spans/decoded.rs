@@ -5,7 +5,7 @@ use quorate_span::Span;
 /// The limits of a tenant's spans.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SpanLimits {
-    /// A longer name, message or value is truncated and marked. The limit is `max_span_attribute_bytes`.
+    /// The limit on a name, message or value, set by `max_span_attribute_bytes`. A longer one is truncated and marked.
     pub attribute_bytes: usize,
     /// The most attributes in one list, and the most events and links of a span. Further ones are dropped and counted. The
     /// limit is `max_span_attributes`.

@@ -16,7 +16,7 @@ use crate::push::json::{Json, of_request};
 use crate::push::sink::PushError;
 use crate::{DecodeError, push};
 
-/// The attribute of a server's span that has the id of its client's span.
+/// The attribute that marks a server span which shares its span id with the client's span.
 pub const ZIPKIN_SHARED: &str = "zipkin.shared";
 /// The attribute by which the Collector marks a span that was sent without a timestamp.
 const START_ABSENT: &str = "otel.zipkin.absentField.startTime";
@@ -199,7 +199,7 @@ fn write_endpoints(
         }
     }
     let [peer] = remote.get(["serviceName"])?;
-    // Write both keys: the Collector has replaced the second with the first, but service graphs know the second.
+    // Write both keys. The Collector now writes `service.peer.name`, but service graphs still read `peer.service`.
     for key in ["service.peer.name", "peer.service"] {
         write(key, Value::from(&*text_of(peer)?));
     }
@@ -343,7 +343,7 @@ fn estimate_starts(spans: &mut [Span]) {
     }
 }
 
-/// Shifts the start of a partial span by less than a microsecond, by a hash of its content. Tracers may send a span in
+/// Adds 1 to 999 ns to the start of a partial span, depending on a hash of its content. Tracers may send a span in
 /// parts, all but one of which lack the timestamp or the duration. With exactly the same start, the parts would be
 /// treated as copies, of which only one is shown.
 fn keep_apart(span: &mut Span) {

@@ -55,7 +55,8 @@ impl<'a> Line<'a> {
         let name = self.name(is_metric_name_byte);
         self.skip_blanks();
         if !name.is_empty() && self.peek() != Some(b'{') {
-            // Otherwise `disk-1 5` would be read as -1 at the time 5.
+            // Require a blank after the name. Otherwise `disk-1 5` would be read as `disk` with the value -1 at the
+            // time 5.
             return if self.pos > start + name.len() {
                 Ok(name)
             } else {
@@ -90,7 +91,7 @@ impl<'a> Line<'a> {
         }
         let end = start + expected.len();
         self.pos = end;
-        // A name without labels may be the beginning of another series.
+        // A name without labels may be only a prefix of this line's series, as `up` is of `up_total` and `up{a="b"}`.
         if !expected.ends_with('}') {
             self.skip_blanks();
             if self.pos == end || self.peek() == Some(b'{') {

@@ -16,7 +16,7 @@ use std::borrow::Cow;
 use self::line::{Line, unescape};
 pub use self::openmetrics::{OpenMetricsLine, TextExemplar, parse_openmetrics_line};
 
-/// Labels of one line, the metric name included.
+/// The most labels that one line may have, including the metric name.
 pub const MAX_TEXT_LABELS: usize = 1_024;
 
 /// Names of the types of metrics, by the number that [`crate::MetadataRef::kind`] gives them.

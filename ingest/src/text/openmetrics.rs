@@ -84,7 +84,8 @@ pub(super) fn exemplar<'a>(line: &mut Line<'a>) -> Result<TextExemplar<'a>, Text
 }
 
 /// Parses seconds into milliseconds. As in Prometheus, digits beyond the third after the point are cut off. Numbers
-/// with an exponent are accepted too, because programs print large numbers that way.
+/// with an exponent are accepted too, because programs print large numbers that way. These are rounded to the nearest
+/// millisecond.
 pub(super) fn parse_seconds(text: &str) -> Option<i64> {
     if text.bytes().any(|byte| matches!(byte, b'e' | b'E')) {
         let ms = (text.parse::<f64>().ok()? * 1_000.0).round();

@@ -91,7 +91,7 @@ impl Directory {
         &self.keys[self.end_before(frame).0..self.end_before(frame + 1).0]
     }
 
-    /// The bytes of the values of all frames before this one.
+    /// Returns the total size of the values in all frames before `frame`.
     pub fn value_offset(&self, frame: usize) -> u64 {
         self.end_before(frame).1
     }

@@ -19,7 +19,8 @@ pub enum ArchiveError {
     Lost(String),
 }
 
-/// Reads items through a cache. Every call may block until the store responds, so apply must never make one.
+/// Reads items through a cache. Every call may block until the store responds, so a state machine must never make one
+/// while it applies Raft entries.
 pub trait Archive: Debug + Send + Sync {
     /// Returns the directories of these items, in the same order. Uncached directories are requested together.
     fn directories(&self, items: &[ItemRef]) -> Result<Vec<Arc<Directory>>, ArchiveError>;

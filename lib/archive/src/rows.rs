@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 /// A chunk of a snapshot is cut into rows of this size, so that a frame is small.
 const PIECE_BYTES: usize = 32 << 10;
-/// The key of a row that ends its chunk.
+/// The key of the row that holds the last piece of a snapshot chunk.
 pub const LAST_PIECE: &[u8] = &[0];
 const EARLIER_PIECE: &[u8] = &[1];
 

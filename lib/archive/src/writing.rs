@@ -9,9 +9,9 @@
 //! 4. The backup's manifest names the items.
 //! 5. The leader commits the [entry that lists them](Archivable::listing_entry). Every replica then drops its copy.
 //!
-//! The process may be interrupted after any step, and a former coordinator's entry may arrive late. So apply accepts an
-//! item only if no opening entry has come since it was prepared, and if the data that it replaces has no changes that
-//! the item would hide.
+//! The process may be interrupted after any step, and a former coordinator's entry may arrive late. So a replica that
+//! applies the listing entry accepts an item only if no opening entry has come since it was prepared, and if the data
+//! that it replaces has no changes that the item would hide.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -80,8 +80,9 @@ pub struct ArchiveUsage {
     pub pending_deletions: u64,
 }
 
-/// A replica whose old data can move to the archive. Data from before `before_ms` is due, and no data is if that is
-/// `None`. In either case, items that hold deleted or expired data are due for a rewrite. Times are Unix milliseconds.
+/// A replica whose old data can move to the archive. In its methods, data older than `before_ms` is due for the
+/// archive. With `None`, no local data is due. In either case, items that hold deleted or expired data are due for a
+/// rewrite. Times are Unix milliseconds.
 pub trait Archivable: Send + Sync {
     /// Returns the entry with which a backup begins, at the leader's time. Returns `None` if the group doesn't need the
     /// archive.
@@ -107,9 +108,9 @@ pub trait Archivable: Send + Sync {
     /// description.
     fn listing_entry(&self, now_ms: i64, items: &[Prepared]) -> io::Result<Bytes>;
 
-    /// Returns the entry that discards these items, because their objects are lost. Apply ignores items that the state
-    /// doesn't list. With `forgets_newest`, which needs format level 8, a shard also forgets the newest samples that
-    /// were in these items.
+    /// Returns the entry that discards these items, because their objects are lost. When the entry is applied, items
+    /// that the state doesn't list are ignored. With `forgets_newest`, which needs format level 8, a shard also forgets
+    /// the newest samples that were in these items.
     fn discarding_entry(&self, now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes;
 
     /// Returns the items that the applied state lists, each with its name in messages.

@@ -65,7 +65,7 @@ pub(in crate::lines) fn is_label(name: &str) -> bool {
     !name.eq_ignore_ascii_case("priority")
 }
 
-/// The best level among the fields that were offered, with its rank.
+/// The level from the field with the highest precedence so far, with its rank. A lower rank takes precedence.
 #[derive(Default)]
 pub(super) struct Best(Option<(usize, Level)>);
 

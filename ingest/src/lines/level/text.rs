@@ -83,7 +83,7 @@ fn first_field(text: &[u8]) -> Option<usize> {
 }
 
 /// Offers the fields of the outermost object to `fields`, without checking that the text is valid JSON. The only nested
-/// objects that it reads are `log` of the Elastic Common Schema and `record` of loguru.
+/// objects that it reads are `log` of the Elastic Common Schema, and `record` and `level` of loguru.
 fn in_json<'a>(mut rest: &'a [u8], fields: &mut Fields<'a>) -> Option<()> {
     let best = &mut fields.best;
     // An object's fields are read only if all enclosing objects are read too.

@@ -87,7 +87,7 @@ pub fn colour_length(text: &[u8]) -> Option<usize> {
         .then_some(start.len() + numbers + 1)
 }
 
-/// Returns the text between the codes that set a colour and reset it.
+/// Skips the colour codes at the start of `text`, and returns what follows, up to the next colour code or the end.
 #[inline]
 pub fn without_colours(mut text: &[u8]) -> &[u8] {
     while let Some(length) = colour_length(text) {
@@ -148,7 +148,7 @@ impl Place<'_> {
             ([.., b'('], [again], [b')', ..]) => again == letter,
             ([], [_, _, _, _] | [_, _, _, _, _, _], [b' ', ..]) => rest.iter().all(u8::is_ascii_digit),
             ([] | [.., b' '], [], [b'!', ..]) => true,
-            // Android's tag follows, unless this is `I/O`.
+            // Android writes `D/Tag`. The tag must have at least two characters, which rules out `I/O`.
             ([] | [.., b' '], [], [b'/', _, second, ..]) => is_in_word(*second),
             ([.., b'0'..=b'9' | b'Z' | b' ', b' '], [], [b' ', ..]) => true,
             _ => false,

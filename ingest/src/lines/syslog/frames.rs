@@ -78,7 +78,8 @@ impl Framer {
     fn begin(&mut self, byte: u8) -> bool {
         match (&self.message[..], byte) {
             ([], b'\n' | b'\r' | 0) => return true,
-            // A line without a priority may begin with a number too, so only `<` shows that it was a length.
+            // A message without a priority may begin with a number too. So the number counts as a length only if a
+            // space and the `<` of a priority follow.
             ([digits @ .., b' '], b'<') => {
                 let add = |length: usize, digit: &u8| length * 10 + usize::from(digit - b'0');
                 self.state = State::Counted(digits.iter().fold(0, add));

@@ -1,4 +1,4 @@
-//! The parts of a message, in either format.
+//! The parts of a syslog message, in the format of RFC 3164 or RFC 5424.
 
 use crate::lines::time::Time;
 use crate::push::scan;
@@ -56,7 +56,8 @@ pub(super) fn word(text: &[u8]) -> (&[u8], &[u8]) {
     (word, rest.get(1..).unwrap_or_default())
 }
 
-/// Parses the number of at most `max_digits` digits at the start of a text. Returns it and the rest.
+/// Parses the digits at the start of a text, and returns their value and the rest. Returns `None` if there are none, or
+/// more than `max_digits`.
 pub(super) fn number(text: &[u8], max_digits: usize) -> Option<(i32, &[u8])> {
     let (digits, rest) = split_while(text, u8::is_ascii_digit);
     if !(1..=max_digits).contains(&digits.len()) {

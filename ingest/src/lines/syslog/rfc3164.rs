@@ -69,8 +69,8 @@ fn host(message: &mut Message<'_>) {
     }
 }
 
-/// Reads a header like `52: router1: 000048: *Mar  1 18:46:11.123 UTC: `. Any part may be missing, except for one
-/// number with its colon.
+/// Reads a header like `52: router1: 000048: *Mar  1 18:46:11.123 UTC: `. Any part may be missing, but there must be a
+/// sequence number with its colon, unless the header is that of IOS XR.
 fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
     let mut message = Message::of_text(text);
     let mut has_number = false;
@@ -101,7 +101,7 @@ fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
             _ => return None,
         }
         text = rest;
-        // Without a number, the first name is a tag.
+        // Without a sequence number, a leading `name:` is an ordinary tag, and the header isn't Cisco's.
         if !has_number {
             continue;
         }

@@ -20,7 +20,8 @@ pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>
         let is_over = rest.is_empty();
         (part, rest) = word(rest);
         match part {
-            // An empty part is not an error, because rsyslog writes one for a message without a tag.
+            // Fail only if the header has ended. An empty part is not an error, because rsyslog writes one for a
+            // message without a tag.
             _ if is_over => None,
             b"-" => Some(&b""[..]),
             _ => Some(part),
@@ -89,7 +90,8 @@ fn elements<'a>(
     }
 }
 
-/// Adds the field `ELEMENT_NAME` for each parameter. The values of a repeated one are joined by commas.
+/// Adds a field for each parameter, named `<element id>_<parameter name>`. The values of a repeated parameter are
+/// joined by commas.
 pub(super) fn add_fields(structured_data: &[u8], builder: &mut Builder) -> Result<(), DecodeError> {
     let mut parameters = Vec::new();
     elements(structured_data, &mut |id, name, value| {

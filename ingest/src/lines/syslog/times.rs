@@ -70,7 +70,8 @@ impl<'a> Times<'a> {
     }
 
     /// Reads a time like `Oct 11 22:14:15` from the start of a text, and also returns the rest of the text. The time
-    /// may have a fraction, a year in one of three positions, and Cisco's leading `*` or `.` and zone.
+    /// may have a fraction, a year in one of three positions, and two additions of Cisco: a leading `*` or `.`, and a
+    /// trailing zone.
     pub(super) fn rfc3164<'t>(&self, text: &'t [u8]) -> Option<(Time, &'t [u8])> {
         let unmarked = match text {
             [b'*' | b'.', rest @ ..] => rest,
@@ -123,8 +124,8 @@ impl<'a> Times<'a> {
         }
     }
 
-    /// Parses a year after the time. A number there may also begin the text, so it counts as a year only if it is
-    /// within one of the current year.
+    /// Parses a year after the time. A number there may also begin the text, so it counts as a year only if it differs
+    /// from the current year by at most 1.
     fn trailing_year<'t>(&self, text: &'t [u8]) -> (Option<i16>, &'t [u8]) {
         match text.strip_prefix(b" ").and_then(|text| number(text, 4)) {
             Some((year, rest @ [b' ' | b':', ..])) if year.abs_diff(self.year.into()) <= 1 => {

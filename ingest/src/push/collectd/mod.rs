@@ -100,7 +100,7 @@ fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), PushError> {
             identifier.series(ending, "", sink)?;
             sink.sample(timestamp_ms, value)?;
         } else {
-            // In collectd's JSON, this value would be `null`.
+            // Skip it as the JSON decoder does, which gets `null` from collectd for a value that isn't finite.
             sink.decoded.skipped += 1;
         }
     }

@@ -155,7 +155,8 @@ fn patterns(layout: &str) -> Vec<String> {
         .replace("Z07:00", "Z")
         .replace("Z0700", "Z")
         .replace("Z07", "Z");
-    // Other short names of zones are ambiguous, so they need an offset beside them. Some are digits, like `+03`.
+    // Zone abbreviations other than UTC and GMT are ambiguous, so they are accepted only if the layout also has an
+    // offset. Some abbreviations are numeric, like `+03`.
     let zones: &[&str] = if layout.contains("-07") || layout.contains("Z07") {
         &["UTC", "GMT", "%Q", "%:::z"]
     } else {

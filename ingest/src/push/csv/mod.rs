@@ -171,7 +171,8 @@ impl<'a> Table<'a> {
             && time.is_none_or(|(index, format)| format.ms(cell(index)).is_ok())
     }
 
-    /// Checks a comment as a header if it looks like one, because some programs write their header as a comment.
+    /// If a comment line looks like a header, checks it with `check_header`, because some programs write their header
+    /// as a comment.
     fn check_comment(&self) -> Result<(), PushError> {
         if self.row.width >= self.columns.width && self.is_header() {
             return self.check_header();
@@ -195,7 +196,8 @@ impl<'a> Table<'a> {
             .metrics
             .iter()
             .map(|(index, _)| self.row.cell(*index));
-        // A column may be called `Na`, which otherwise marks a missing value, if the format uses that name too.
+        // A marker for a missing value, such as `Na`, counts as a column's name only if `format` gives the column that
+        // name.
         let is_name = |(index, name): &(usize, &str)| {
             let cell = self.row.cell(*index);
             is_word(cell) && (!is_missing(cell) || cell.eq_ignore_ascii_case(name.as_bytes()))

@@ -120,8 +120,8 @@ pub(super) struct PointLabels {
 }
 
 impl PointLabels {
-    /// Reads the labels of a point from the attributes in `field`, of which there may be at most `max`. The labels
-    /// can't have the name `reserved`.
+    /// Reads the labels of a point from the attributes in `field`, of which there may be at most `max`. A label with
+    /// the name `reserved` is dropped.
     pub(super) fn read(
         &mut self,
         (point, field): (Message<'_>, u32),

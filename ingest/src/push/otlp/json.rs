@@ -268,7 +268,7 @@ impl Writer {
         match self.request {
             Request if depth == MAX_DEPTH => return Err(TOO_DEEP.into()),
             TraceRequest if depth == MAX_DEPTH => return Ok(()),
-            // An attribute's value is the sixth message, and a map takes three more.
+            // An attribute's value is six messages deep, and each nested map adds three more.
             LogsRequest if depth == 6 + 3 * MAX_LINE_VALUE_DEPTH => return Ok(()),
             _ => {}
         }

@@ -1,4 +1,5 @@
-//! OpenTelemetry's metrics, translated as Prometheus does it. The table in `json` has the fields of all messages.
+//! OpenTelemetry's metrics, translated as Prometheus does it. The function `field` in `json.rs` lists the names and
+//! numbers of the fields that are read.
 
 mod attributes;
 pub(crate) mod fields;

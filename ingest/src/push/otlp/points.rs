@@ -12,7 +12,7 @@ use crate::push::sink::{PushError, Sink};
 
 /// The stale marker, which ends a series.
 const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
-/// The most characters of an exemplar's labels.
+/// The limit on the total characters in an exemplar's labels. Above it, only the trace and span ids are kept.
 const MAX_EXEMPLAR_CHARS: usize = 128;
 /// The limit on a point's exemplars. Further ones are left out. SDKs send at most one for each bucket.
 const MAX_EXEMPLARS: usize = 1_024;
@@ -193,7 +193,7 @@ impl Point<'_, '_> {
         Ok(())
     }
 
-    /// Attaches the exemplars up to `bound` to the last series.
+    /// Attaches the remaining exemplars whose values are at most `bound` to the last series.
     fn exemplars_up_to(&mut self, bound: f64) -> Result<(), DecodeError> {
         while let Some(exemplar) = self.exemplars.pop_if(|exemplar| exemplar.value <= bound) {
             let timestamp_ms = exemplar.timestamp_ms.unwrap_or(self.timestamp_ms);

@@ -71,15 +71,15 @@ impl<'a> Line<'a> {
                 (None, [b'T', time @ ..], _) => {
                     time_ms = integer(time).filter(|time| *time > 0).map(ms_by_size).or(time_ms);
                 }
-                // Datadog's agent ignores what it doesn't know too, so its clients add sections freely.
+                // Ignore unknown sections. Datadog's agent does the same, so its clients add new ones freely.
                 _ => {}
             }
         }
         if waiting.is_some() {
             return Err(MALFORMED);
         }
-        // In `a,host=b:80:1|c`, 80 is a port and not a value. Only timers can have both tags in the name and several
-        // values.
+        // In `a,host=b:80:1|c`, 80 is a port and not a value. So a line with tags in its name may have several values
+        // only if it is a timer.
         if has_tags_in_name && parts[0].kind != Kind::Timer && parts[0].values.contains(&b':') {
             return Err("a tag in the name can't have a colon");
         }
@@ -134,7 +134,8 @@ impl<'a> ValueGroup<'a> {
 }
 
 /// Moves the tags out of `a.[k=v,l=w]b` (SignalFx), `a,k=v,l=w` (Telegraf), `a;k=v;l=w` (Graphite) or `a#k=v,l=w`
-/// (Librato). Names such as `Users#show`, `get(a,b)` and `cell[1,2]` have none, since they lack `=`.
+/// (Librato). Returns the remaining name. Names such as `Users#show`, `get(a,b)` and `cell[1,2]` have no tags, since
+/// they lack `=`.
 fn without_tags<'a>(head: &'a [u8], tags: &mut LabelSet) -> Cow<'a, [u8]> {
     let before_equals = split_once(head, b'=').map_or(&[][..], |(before, _)| before);
     let in_brackets = memchr::memrchr2(b'[', b']', before_equals)

@@ -137,8 +137,8 @@ impl Gathered {
         self.used_bytes -= series.bytes();
         for part in line.parts.iter().filter(|part| part.kind == kind) {
             for value in part.values() {
-                // Only DogStatsD has times, and there the sign of a gauge is part of its value, so the value replaces
-                // the old one.
+                // In plain StatsD, a gauge value with a sign is added to the old value. A line with a time is
+                // DogStatsD, where the sign is just part of the value, so start from zero.
                 if kind == Kind::Gauge && line.time_ms.is_some() {
                     series.state = State::new(kind);
                 }
@@ -174,7 +174,8 @@ impl Gathered {
     }
 }
 
-/// Replaces the content of `batch` with flushed series, each at its own time or else that of `context`.
+/// Replaces the content of `batch` with flushed series, each at the time that its lines stated, or else at
+/// `context.now_ms`.
 ///
 /// # Errors
 /// If there are more series than a request may have.

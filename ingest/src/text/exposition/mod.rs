@@ -33,10 +33,10 @@ pub enum ExpositionFormat {
 /// Why a body can't be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ExpositionError {
-    /// A line is wrong.
+    /// A line of a text format is invalid.
     #[error(transparent)]
     Text(#[from] TextError),
-    /// A message is wrong.
+    /// A protobuf message is invalid.
     #[error(transparent)]
     Protobuf(#[from] DecodeError),
     /// The [`ExpositionReader`] has stopped the reading, for this reason.
@@ -97,7 +97,8 @@ pub trait ExpositionReader {
     fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError>;
     /// Receives a piece of a metric's metadata.
     fn description(&mut self, description: TextDescription<'_>);
-    /// Whether the descriptions in text are read. Without them, [`ExpositionSample::labels`] leaves bounds as written.
+    /// Whether the `# HELP`, `# TYPE` and `# UNIT` lines of the text formats are read. Without them,
+    /// [`ExpositionSample::labels`] leaves bounds as written.
     fn needs_descriptions(&self) -> bool {
         true
     }

@@ -277,8 +277,8 @@ fn exemplar(message: Checked<'_>) -> Result<TextExemplar<'_>, DecodeError> {
     })
 }
 
-/// Returns the histogram's exemplars, or those of its classic buckets if it has none. They share a series, so only
-/// their times tell them apart.
+/// Returns the histogram's exemplars, or those of its classic buckets if it has none. They all belong to one series,
+/// where only their times distinguish them. So exemplars without a time are dropped, and the rest are sorted by time.
 fn native_exemplars(histogram: Checked<'_>) -> Result<Vec<TextExemplar<'_>>, DecodeError> {
     let mut messages: Vec<_> = histogram
         .messages(16)
