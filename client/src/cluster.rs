@@ -36,16 +36,16 @@ impl Client {
             .await
     }
 
-    /// What is wrong with the cluster, as one of its nodes sees it. With nodes up to 0.6.0, the error
-    /// [is an unknown method](ClientError::is_unknown_method).
+    /// Returns what is wrong with the cluster, as one of its nodes sees it. Nodes up to version 0.6.0 lack this call,
+    /// so it fails with an [unknown method](ClientError::is_unknown_method) error there.
     pub async fn health(&self) -> Result<v1::ClusterHealth, ClientError> {
         let send = async |at: Attempt, request| at.cluster().get_health(request).await;
         self.unary(AttemptLimit::Attempt, v1::GetHealthRequest {}, send)
             .await
     }
 
-    /// Whether these nodes can be stopped together now. With nodes up to 0.6.0, the error
-    /// [is an unknown method](ClientError::is_unknown_method).
+    /// Whether these nodes can be stopped together now. Nodes up to version 0.6.0 lack this call, so it fails with an
+    /// [unknown method](ClientError::is_unknown_method) error there.
     pub async fn check_stop(&self, nodes: &[u64]) -> Result<v1::CheckStopResponse, ClientError> {
         let nodes = nodes.to_vec();
         let send = async |at: Attempt, request| at.cluster().check_stop(request).await;

@@ -143,7 +143,7 @@ impl<'a> Call<'a> {
         request
     }
 
-    /// Returns the scheme, host and path, as the server sees them.
+    /// Returns the scheme, the host and the path in the form that is sent and signed. The path always ends with `/`.
     fn place(&self) -> (&str, String, String) {
         let (scheme, rest) = self.url.split_once("://").unwrap_or_default();
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));

@@ -17,7 +17,7 @@ pub struct Credentials {
 
 impl Credentials {
     /// Looks up the access key, the secret key and the session token by their names, using `value`. Returns `None` if
-    /// either key is missing.
+    /// either key is missing. The token is optional.
     pub fn gather(
         value: impl Fn(&str) -> Option<String>,
         [access_key, secret_key, token]: [&str; 3],

@@ -1,6 +1,6 @@
 //! Planted bugs and crash points, for tests that have to notice them (`docs/internals/planted-bugs.md`). Without the
-//! feature `mutants`, both macros do nothing, and the program contains no planted bug or crash point, nor the name of
-//! one. The simulation also uses this crate to observe file syncs.
+//! feature `mutants`, the macros `mutant!` and `crash_point!` do nothing, and leave no code or name in the program. The
+//! simulation also uses this crate to observe file syncs.
 
 #[cfg(feature = "mutants")]
 mod switched;
@@ -51,7 +51,7 @@ macro_rules! crash_point {
     }};
 }
 
-/// Returns this machine's time, for planted bugs that use it instead of the log's.
+/// Returns this machine's time, for planted bugs that use it instead of the time in the Raft log.
 pub fn local_now_ms() -> i64 {
     let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     since_epoch.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))

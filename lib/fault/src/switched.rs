@@ -333,9 +333,9 @@ pub fn is_on(name: &str, reached: &Once) -> bool {
 
 /// Whether the process must crash at the point `name`. `passed` counts how often the point was reached.
 ///
-/// A crash is due if `QUORATE_CRASH_AT` is `name` or `name:nth`, or if the file that `QUORATE_CRASH_FILE` names
-/// contains `name`. Only the process that removes the file crashes, so just one of several processes does, and only
-/// once.
+/// A crash is due at the first pass if `QUORATE_CRASH_AT` is `name`, and at the nth pass if it is `name:nth`. It is
+/// also due if the file that `QUORATE_CRASH_FILE` names contains `name`. Only the process that removes the file
+/// crashes, so just one of several processes does, and only once.
 pub fn is_due(name: &str, passed: &AtomicU64) -> bool {
     static AT: OnceLock<(String, u64)> = OnceLock::new();
     static FILE: OnceLock<Option<String>> = OnceLock::new();

@@ -1,4 +1,5 @@
-//! Lets the simulation, which runs on one thread, learn what is durable and crash a node inside a call of its store.
+//! A hook that runs before each sync of a file. The simulation, which runs on one thread, uses it to learn what is
+//! durable, and to crash a node in the middle of a storage operation.
 
 use std::cell::RefCell;
 use std::path::Path;

@@ -131,7 +131,7 @@ impl Budget {
         self.room_for(maps * (VALUE_BYTES + MAP_BYTES) + entries * (ENTRY_BYTES + VALUE_BYTES) + bytes)
     }
 
-    /// Fails if this many bytes of output would exceed the limit.
+    /// Fails if an output with a total size of `bytes` would exceed the limit.
     pub(crate) fn room_in_output(&self, bytes: usize) -> Result<(), ExecError> {
         let max = self.bounds.output_bytes;
         if bytes > max {
@@ -325,8 +325,8 @@ impl fmt::Write for Writer<'_> {
     }
 }
 
-/// Formats a value within the budget. A list that holds another list twice may produce far more text than it takes
-/// memory.
+/// Formats a value within the budget. That needs a limit, because a list can refer to the same inner list many times,
+/// so its text may be far larger than its memory.
 pub(crate) fn shown(value: &Value, budget: &mut Budget) -> Result<String, ExecError> {
     let mut writer = Writer::new(budget);
     writer.show(value)?;

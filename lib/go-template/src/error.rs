@@ -8,7 +8,7 @@ use quorate_series::number::format_number;
 
 use crate::value::Value;
 
-/// Errors quote users' texts, which may have any length, so they are cut at this many characters.
+/// Error messages are cut at this many characters, because they quote users' texts, which may have any length.
 const MAX_ERROR_CHARS: usize = 500;
 
 /// Why a template can't be parsed or executed, with its name and line.
@@ -94,7 +94,7 @@ pub enum ExecError {
     /// A value is given arguments.
     #[error("can't give argument to non-function of type {0}")]
     NotAFunction(&'static str),
-    /// There is nothing to call.
+    /// `call` was used. It always fails, because no value is a function.
     #[error("no value of a template is a function")]
     NotCallable,
     /// `range` is given a value without items.

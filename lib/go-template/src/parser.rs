@@ -325,7 +325,7 @@ impl<'a> Parser<'a> {
             return Ok((Vec::new(), false));
         };
         let first = first.clone();
-        // The next token decides, so it is looked at before the variable is taken.
+        // Only the tokens after the variable show whether this is a declaration, so peek at them before consuming it.
         let ahead = self.tokens.as_slice();
         let kind = |at: usize| ahead.get(at).map(|spanned| &spanned.token);
         let (count, assigns) = match (kind(0), kind(1), kind(2)) {

@@ -9,7 +9,8 @@ use crate::value::{Map, MapKind, Value};
 
 /// The largest width or precision that Go accepts.
 const WIDEST: usize = 1_000_000;
-/// No float has more nonzero digits than this, and Rust refuses precisions far below [`WIDEST`].
+/// The cap on a float's precision. It is needed because Rust's own limit on precision is far below [`WIDEST`]. No float
+/// has nonzero digits beyond this many.
 const MAX_DECIMALS: usize = 1_100;
 
 /// The part of a directive between `%` and the verb.
@@ -35,7 +36,7 @@ struct Printer<'a, 'b> {
     out: Writer<'b>,
 }
 
-/// Formats as Go does, down to its notes on wrong arguments, such as `%!d(string=hi)`.
+/// Formats as Go does, including the error markers that Go writes for wrong arguments, such as `%!d(string=hi)`.
 pub(crate) fn printf(format: &str, arguments: &[Value], budget: &mut Budget) -> Result<String, ExecError> {
     budget.work(format.len())?;
     let mut printer = Printer {
@@ -216,7 +217,7 @@ fn scalar(value: &Value, verb: char, flags: &Flags, out: &mut Writer<'_>) -> Res
     let is_plain =
         value.as_text().is_some() || matches!(value, Value::Int(_) | Value::Float(_) | Value::Bool(_));
     if is_plain && verb != 'v' {
-        // Go keeps the width and the precision in its note.
+        // Go applies the width and the precision to the value in its error marker too.
         out.show(format_args!("{}=", value.type_name()))?;
         scalar(
             value,

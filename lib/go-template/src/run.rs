@@ -145,7 +145,8 @@ impl<'a> Run<'a> {
                 None => self.pipeline(pipeline, dot).map(drop),
             };
         }
-        // HTML needs to know of an escaper at the end, so that nothing is escaped twice.
+        // In HTML, a final `html` or `urlquery` isn't run here. It is passed on to the HTML escaping, so that nothing
+        // is escaped twice.
         let (value, escaper) = match pipeline
             .as_escaped()
             .filter(|_| matches!(self.format, Format::Html(_)))
@@ -321,7 +322,8 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Evaluates `and` or `or`, which evaluate no more arguments than they need.
+    /// Evaluates `or` if `decides` is true, and `and` otherwise. Returns the first argument whose truth equals
+    /// `decides`, without evaluating the rest, or else the last argument.
     fn first_that_decides(
         &mut self,
         decides: bool,

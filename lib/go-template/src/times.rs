@@ -48,7 +48,8 @@ fn time_property(time: &ZonedDateTime, name: &str) -> Option<Value> {
         "Unix" => since_1970(SECOND_NS.into()),
         "UnixMilli" => since_1970(1_000_000),
         "UnixMicro" => since_1970(1_000),
-        // Go's result wraps around, as for the zero time of an alert without an end.
+        // Wrap around on overflow, as Go does. That happens for Go's zero time, which is the end time of an alert
+        // without an end.
         "UnixNano" => Value::Int(
             time.timestamp()
                 .as_second()
@@ -108,7 +109,8 @@ fn time_method(
 
 /// `time.Time.Format`.
 pub(crate) fn format(time: &ZonedDateTime, layout: &str, budget: &mut Budget) -> Result<Value, ExecError> {
-    // Each byte of a layout is compared with all pieces, and no piece turns one byte into more than three.
+    // Formatting looks up each byte of the layout in the table of layout elements, and writes at most three bytes for
+    // it.
     budget.items(layout.len())?;
     budget.room_for(3 * layout.len())?;
     Ok(format_time(time, layout).into())

@@ -17,7 +17,7 @@ pub(crate) type Definitions = BTreeMap<String, Block>;
 pub(crate) enum Node {
     /// Text that is written as it is.
     Text(Arc<str>),
-    /// A pipeline whose value is written, unless it declares a variable.
+    /// A pipeline whose value is written, unless it declares or assigns a variable.
     Action(Pipeline),
     /// `if`, and `with`, which also makes the value the dot.
     Branch {

@@ -1,4 +1,4 @@
-//! Reads the keys from YAML, each error with its line.
+//! Reads the configuration from YAML, and reports each error with its line.
 
 use quorate_yaml::{Diagnostics, Fields, Node, Value};
 use serde_json::{Map, Value as Json, json};
@@ -115,8 +115,8 @@ fn as_json(key: &str, node: &Node) -> Json {
             _ => text.into(),
         },
         Value::Scalar(_) => text.into(),
-        // Serde would also accept a list for a section, matching fields by position. Its files and secrets could then
-        // not be found by their keys.
+        // Replace an unexpected list with a text, so that serde refuses it. Serde would accept a list for a section,
+        // matching fields by position, and the section's files and secrets could then not be found by their keys.
         Value::Sequence(items) => {
             let is_list = matches!(key, "values" | "secrets" | "files" | "scopes");
             if is_list {

@@ -13,6 +13,7 @@ pub use threads::{at_low_priority, lower_priority, thread_lane};
 pub enum Lane {
     /// Samples, alerts, and what keeps the cluster together.
     High,
-    /// Records, large snapshots and backups. They yield to the high lane, but always keep a share.
+    /// Records (spans and log lines), large snapshots and backups. They yield to the high lane, but always keep a
+    /// share.
     Low,
 }

@@ -30,7 +30,8 @@ pub struct Pacer {
 }
 
 impl Pacer {
-    /// Notes that the file has grown. In the low lane, it waits for its turn and calls `sync` whenever a piece is full.
+    /// Notes that the file has grown by `bytes`. In the low lane, whenever `PIECE_BYTES` are unsynced, it waits for its
+    /// turn and then calls `sync`.
     pub fn wrote(&mut self, bytes: usize, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         if thread_lane() == Lane::High {
             return Ok(());

@@ -96,8 +96,8 @@ impl Certificate {
         (bits < MIN_RSA_BITS).then_some(bits)
     }
 
-    /// Returns whether an extension allows what `read` tests for, or `None` if it is absent. An unreadable extension
-    /// allows nothing.
+    /// Parses the extension `id` with `read`, and returns the result. Returns `None` if the extension is absent, and
+    /// `Some(false)` if it can't be parsed.
     fn extension(&self, id: &[u8], read: impl FnOnce(BERReader<'_, '_>) -> ASN1Result<bool>) -> Option<bool> {
         let (_, value) = self.extensions.iter().find(|(own, _)| own == id)?;
         Some(yasna::parse_ber(value, read).unwrap_or(false))

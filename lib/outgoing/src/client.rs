@@ -214,7 +214,8 @@ impl Client {
                 why: "to something that is no URL".into(),
             };
             let next = to.join(&location).map_err(nowhere)?;
-            // After one redirect to another host, credentials are never sent again: that host chose the next location.
+            // After one redirect to another host, or from TLS to plain text, credentials are never sent again, because
+            // an untrusted party may choose all later locations.
             is_trusted = is_trusted && first.trusts(&next);
             if !is_trusted {
                 request.headers.remove(AUTHORIZATION);
@@ -229,7 +230,8 @@ impl Client {
         })
     }
 
-    /// Sends one request, or two if a token has to be replaced.
+    /// Sends one request, or two if an OAuth 2.0 token has to be replaced. The configured credentials and headers are
+    /// added only if `is_trusted`.
     async fn ask(
         &self,
         to: &Target,

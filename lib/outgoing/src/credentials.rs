@@ -17,7 +17,7 @@ pub(crate) struct Credentials {
 }
 
 enum Login {
-    /// No login, or a token that is fetched.
+    /// No login, or OAuth 2.0, whose token the client fetches and adds separately.
     Other,
     Basic {
         user: Option<Source>,

@@ -126,7 +126,8 @@ impl Explanation {
         Explanation { cause, advice }
     }
 
-    /// The text of `error` without advice. Advice names configuration keys, which a command doesn't have.
+    /// The text of `error` without advice. This is for the command line, where the configuration keys that the advice
+    /// names don't exist.
     pub fn cause_of(error: &std::io::Error) -> String {
         wrapped::<Explanation>(error).map_or_else(|| error.to_string(), |known| known.cause.clone())
     }

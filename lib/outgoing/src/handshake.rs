@@ -53,8 +53,8 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
     })
 }
 
-/// The connection below TLS. It reports a distinct error if the stream ends inside a record. That lets an end between
-/// two records count as the end of a response.
+/// The connection below TLS. It reports a distinct error if the stream ends inside a record. So a truncated record is
+/// still noticed, although the client accepts a close without `close_notify` as the end of a response.
 #[derive(Debug)]
 pub struct Records<S> {
     stream: S,

@@ -25,7 +25,8 @@ impl Source {
             .or_else(|| file.map(|file| Source::File(folder.join(file))))
     }
 
-    /// Returns the current text. Surrounding whitespace is trimmed, because editors end files with a newline.
+    /// Returns the current text. A file's content is trimmed of surrounding whitespace, because editors end files with
+    /// a newline.
     pub(crate) fn read(&self) -> Result<String, Error> {
         match self {
             Source::Text(text) => Ok(text.reveal().to_owned()),

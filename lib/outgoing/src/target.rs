@@ -6,7 +6,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::{Error, MaskedUrl};
 
-/// A URL, split into what is sent and what is kept.
+/// A URL, split into the address of the request and the login that the URL may contain.
 #[derive(Debug, Clone)]
 pub(crate) struct Target {
     /// The URL without user, password and fragment.

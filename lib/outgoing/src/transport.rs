@@ -33,7 +33,7 @@ const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
 type Connections = legacy::Client<Connector, Full<Bytes>>;
 
-/// Connections to any server, made by the same rules.
+/// A pool of connections to any servers, all made with the same TLS and proxy settings.
 pub(crate) struct Transport {
     tls: TlsSources,
     proxies: Arc<Proxies>,
@@ -44,7 +44,7 @@ struct Current {
     material: Material,
     connector: Connector,
     connections: Connections,
-    /// Why newer files aren't used. It is logged once.
+    /// Why the changed certificate files can't be used. It is kept so that the same error is logged only once.
     complaint: Option<String>,
 }
 
@@ -58,7 +58,7 @@ pub(crate) struct Deadline {
 impl Deadline {
     pub(crate) fn after(timeout: Duration) -> Deadline {
         Deadline {
-            // A timeout that overflows is treated as unlimited.
+            // Cap the timeout at a year, so that the addition can't overflow.
             at: Instant::now() + timeout.min(Duration::from_secs(86_400 * 365)),
             timeout,
         }

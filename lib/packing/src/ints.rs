@@ -2,7 +2,8 @@
 //!
 //! The residuals are the values themselves, their differences, or the differences of those, whichever encodes smallest.
 //! They are stored as distances from a base, in units of their greatest common divisor, and are bit-packed in blocks.
-//! The few that are too wide for their block are stored as patches.
+//! The few that are too wide for their block have their high bits stored separately, as *patches*. The *order* is how
+//! often differences were taken: 0, 1 or 2.
 //!
 //! Layout: `flags`, the first values that differences start from, the first residual, the unit if it is not 1, and then
 //! the blocks. `docs/reference/formats.md` has the details.
@@ -168,7 +169,7 @@ fn scale(residuals: &mut [i64], first: i64) -> u64 {
 }
 
 fn gcd(mut a: u64, mut b: u64) -> u64 {
-    // Nearly always the unit found so far still divides.
+    // A fast path without a division: `a`, the unit found so far, is a power of two and divides `b`.
     if a.is_power_of_two() && b & (a - 1) == 0 {
         return a;
     }
@@ -298,7 +299,7 @@ fn put_block(block: &[i64], plan: Plan, scratch: &mut Vec<u64>, out: &mut Vec<u8
     out.push(plan.width as u8 | (u8::from(patches > 0) * HAS_PATCHES));
     put_i64(out, plan.base);
     if patches > 0 {
-        // A block that is nothing but patches would have been given a greater width.
+        // The count is stored minus one, so that it always fits into a byte.
         out.push((patches - 1) as u8);
         for (position, _) in scratch.iter().enumerate().filter(|(_, value)| too_wide(**value)) {
             out.push(position as u8);
@@ -405,7 +406,8 @@ fn decode_block(reader: &mut Reader<'_>, length: usize, block: &mut [[u64; LANES
     };
     let positions = reader.take(patches)?;
     let mut highs = skip_varints(reader, patches)?;
-    // Passing the bytes after the block too saves a padded copy for the last lanes.
+    // `unpack` also gets the bytes after the block. It reads whole words, and would otherwise have to copy the end of
+    // the block into a padded buffer.
     let mut rest = *reader;
     reader.take(packed_bytes(length, width))?;
     unpack(

@@ -1,9 +1,12 @@
 //! Encodes a column of floats, bit for bit.
 //!
 //! Most measured values are short decimals. If there is an exponent with which nearly all values of the column are
-//! integers divided by a power of ten, those integers are stored, and the few other values are stored raw. A sum of
-//! decimals is a few units in the last place away from a decimal, so for a column of such sums the distances are stored
-//! too. Otherwise the bits of the floats are stored as integers that sort like the numbers.
+//! integers divided by a power of ten, those integers (the *mantissas*) are stored, and the few other values (the
+//! *exceptions*) are stored raw.
+//!
+//! A sum of decimals is often a few units in the last place away from a decimal. For a column of such *near decimals*,
+//! these distances are stored as well as the mantissas. Any other column is stored as the bits of its floats, mapped to
+//! integers that sort like the numbers.
 
 use quorate_series::STALE_NAN_BITS;
 use quorate_series::varint::{Reader, put_u64};
@@ -15,7 +18,8 @@ use super::ints::{self, IntsEncoder};
 const EXPONENT_MAX: u8 = 15;
 /// The codec byte of a column of float bits. A smaller codec byte is the exponent of a column of decimals.
 const CODEC_BITS: u8 = 16;
-/// Up to this exponent, which suits nanoseconds, a column is encoded as decimals without trying other codecs.
+/// If a column's first values have at most this many decimal places, the codec for near decimals isn't tried. Nine
+/// places are enough for nanoseconds.
 const GOOD_EXPONENT: u8 = 9;
 /// Up to this exponent, which suits microseconds, decimals with distances are used without trying other codecs. Beyond
 /// it, the digits may be noise.

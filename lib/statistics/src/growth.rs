@@ -1,4 +1,6 @@
 //! Growth that depends on the weekday, such as that of a disk which fills on working days.
+//!
+//! A *part* is a fixed slice of a day, for which the series has one value: the median of its points.
 
 use crate::pattern::{self, SimilarDays};
 use crate::quantile::{median, present, quantile};
@@ -52,8 +54,8 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     let goes_on = latest.iter().take(LAST_DAYS).any(|speed| *speed > NO_CHANGE);
     latest.retain(|speed| *speed > NO_CHANGE);
     let speed = if goes_on { median(&mut latest) } else { 0.0 };
-    // Without the week before, growth that began some days ago looks like growth that pauses.
-    // The first day lacks the part at which it starts, so it is no evidence.
+    // Check the earlier week too, because in the last week alone, growth that began some days ago looks like growth
+    // that pauses on some weekdays. Day 0 is skipped, because the value that it starts from isn't in the history.
     let mut earlier = speeds(1..7);
     earlier.retain(|speed| *speed > -NO_CHANGE);
     let has_repeated = earlier.iter().any(|speed| *speed > NO_CHANGE) || (earlier.is_empty() && !has_slope);

@@ -26,7 +26,7 @@ pub const LAG: usize = 9;
 pub const REACH_MS: i64 = (HISTORY + LAG + PERIOD) as i64 * POINT_MS;
 /// The most points for which one value of a sparse series is held: an hour, and some jitter.
 const MAX_HOLD: usize = HOUR + 1;
-/// The number of recent points, up to a query step, that are used in addition to the history.
+/// The number of recent points that are used in addition to the history. They end at the time of a query's step.
 pub const RECENT: usize = MAX_HOLD + 2;
 /// The fewest values in a history. The oldest must also be a day old.
 pub const MIN_VALUES: usize = 12;

@@ -15,7 +15,7 @@ const PARTS: usize = 16;
 pub const MAX_PEERS: usize = 256;
 /// The fewest series among which one can be an outlier.
 pub const MIN_SERIES: usize = 3;
-/// A cluster has more than one in this many series.
+/// To count as a cluster, a group must have more than `1 / CLUSTER_ONE_IN` of the series.
 const CLUSTER_ONE_IN: usize = 20;
 /// The radius in units of a cluster's spread.
 const RADIUS: f64 = 3.0;
@@ -43,7 +43,8 @@ impl Shape {
             counts[part] += 1.0;
         }
         let mut means: [f64; PARTS] = std::array::from_fn(|part| sums[part] / counts[part]);
-        // Series with few samples that are scraped at different instants would otherwise have no part in common.
+        // Fill the gaps between parts by interpolation. Otherwise, series with few samples that are scraped at
+        // different instants would have no part in common.
         let known: Vec<usize> = (0..PARTS).filter(|part| is_usable(means[*part])).collect();
         for pair in known.windows(2) {
             let first = means[pair[0]];
@@ -126,8 +127,9 @@ fn reach(shapes: &[Shape], series: usize, peers: &[usize]) -> Reach {
         .collect();
     let by_distance = |a: &(f64, usize), b: &(f64, usize)| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1));
     let (distance, peer) = *others.select_nth_unstable_by(neighbors - 1, by_distance).1;
-    // Series that differ only in their level are close to their neighbors in a wide cluster, so its spread is measured
-    // over a quarter of all series. That could reach into the next cluster, so it is bounded.
+    // In a wide cluster of series that differ only in their level, each is still close to its nearest neighbors. So the
+    // spread is the distance within which a quarter of all series lie. That could reach into the next cluster, so it is
+    // capped at `RADIUS` times `distance`.
     let mut distances: Vec<f64> = others.into_iter().map(|(distance, _)| distance).collect();
     let spread = nth(&mut distances, wide - 1).min(RADIUS * distance);
     Reach {

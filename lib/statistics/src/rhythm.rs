@@ -10,7 +10,8 @@ const MAX_CHANGE: f64 = 0.5;
 /// A swing of less than this share of the values is only rounding error.
 const MIN_SWING: f64 = 1e-6;
 
-/// The *swing* of a history that repeats: the mean distance of a day's values from their mean. `None` if it doesn't repeat.
+/// Returns the *swing* of a history, or `None` if it doesn't repeat. A day's swing is the mean distance of its hourly
+/// means from their mean. The result is the median over the days of the last week.
 pub(crate) fn swing(values: &[f64]) -> Option<f64> {
     // Means of hours keep noise from hiding a rhythm.
     let hours: Vec<f64> = values
@@ -25,7 +26,8 @@ pub(crate) fn swing(values: &[f64]) -> Option<f64> {
     let daily_swing = median(&mut present(
         days().map(|first| spread(&hours[first..][..DAY_HOURS])),
     ));
-    // Only four of seven days follow a day of the same kind (working day or weekend), and a holiday takes two of those.
+    // Take a low quantile. Even in a series that repeats, many days differ from the day before, because one of the two
+    // is a weekend day or a holiday.
     let daily_change = quantile(
         &mut present(days().map(|first| change(first, DAY_HOURS))),
         1.0 / 3.0,

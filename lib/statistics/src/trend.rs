@@ -17,7 +17,7 @@ const SLOPE_POINTS: usize = 4 * DAY;
 /// A series has a slope only if that change is this many times its median absolute deviation.
 const SLOPE_DEVIATIONS: f64 = 1.5;
 /// Growth has stopped if the day-to-day changes of this many last points are less than `STOPPED_SHARE` of the usual
-/// change. After a cleanup, those changes are large.
+/// change. A cleanup isn't mistaken for a stop, because it makes those changes large.
 const STOPPED_POINTS: usize = 6 * HOUR;
 const STOPPED_SHARE: f64 = 0.2;
 /// The present departure is the median of this many points, so that a single spike doesn't move the forecast.
@@ -80,7 +80,7 @@ impl Trend {
                 .level
                 .midpoint(median(&mut present(residuals.iter().copied())));
         }
-        // A series that accumulates has no level to return to.
+        // With a slope, a departure persists in full, because a series that accumulates has no level to return to.
         if slope == 0.0 {
             residuals.iter_mut().for_each(|value| *value -= trend.level);
             trend.persistence = persistence(&residuals).map(|share| share as f32);
@@ -165,8 +165,8 @@ impl Course {
                 repeats_weekly: false,
             };
         }
-        // The days just before or after a weekend can look like a slope. In that case the series is still at its level
-        // of a week ago.
+        // The days just before or after a weekend can look like a slope. Such a slope is ignored if the series is still
+        // close to its level of a week ago.
         let since_last_week = level(&Vec::from_iter(
             week.iter().zip(earlier).map(|(now, then)| now - then),
         ));
@@ -222,7 +222,8 @@ fn slope(week: &[f64]) -> f64 {
     }
 }
 
-/// For each horizon, the share of a departure that would have given the least absolute error over the week.
+/// For each horizon, returns the share of a departure that would have given the least absolute error over the week. A
+/// horizon's share is capped at that of the shorter horizon before it.
 fn persistence(residuals: &[f64]) -> [f64; HORIZONS.len()] {
     let departures: Vec<f64> = residuals
         .windows(PRESENT)

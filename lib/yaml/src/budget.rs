@@ -1,7 +1,7 @@
 //! Limits on the parser's work, and the messages for a text that exceeds them.
 //!
 //! The parser's own defaults refuse good files: many comments in a row, one anchor that is used often, a long list. The
-//! real danger is a small text that aliases multiply, so the limits here grow with the size of the text.
+//! real danger is a small text whose aliases expand to a huge one, so the limits here are relative to the text's size.
 
 use serde::de::IgnoredAny;
 use serde_saphyr::budget::BudgetBreach;
@@ -67,7 +67,7 @@ pub(crate) fn options(text: &str) -> Options {
 
 fn options_within(text: &str, aliased_bytes: usize) -> Options {
     let values = max_values(text);
-    // A list or a mapping is two events, and so is a document.
+    // At worst a value takes four events: two as a list or a mapping, and two for a document of its own.
     let events = 4 * values;
     let mut options = serde_saphyr::options! {
         with_snippet: false,

@@ -1,4 +1,5 @@
-//! The parser's errors in the words of people who write YAML. No message quotes the text, which may hold secrets.
+//! Turns the parser's errors into messages that the author of a YAML file understands. No message quotes the text,
+//! which may hold secrets.
 
 use serde_saphyr::granit_parser::{ErrorKind, Options, Parser, ScanError};
 use serde_saphyr::{Error, ExternalMessageSource};

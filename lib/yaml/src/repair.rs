@@ -2,7 +2,8 @@
 //! contain: a comment without a space before it, lines within brackets or quotes that are indented with tabs, and `\'`
 //! within double quotes.
 //!
-//! The text is changed where the parser stops. That changes no value, and each line keeps its number.
+//! Each repair edits the text at the position of the parser's error. It changes no value, and each line keeps its
+//! number.
 
 use std::ops::Range;
 
@@ -12,7 +13,8 @@ use serde_saphyr::granit_parser::{
 
 /// The text is read again after each repair. This bounds the bytes of all those readings.
 const MAX_READ_BYTES: usize = 16 << 20;
-/// No line is indented by more than this at once.
+/// The cap on the indentation that is assumed for the text's deepest line. It bounds the spaces that one repair
+/// inserts.
 const MAX_INDENT: usize = 256;
 
 /// Returns the repaired text. Returns `None` if it needs no repair, needs too many, or has another syntax error.

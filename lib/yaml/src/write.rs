@@ -2,8 +2,8 @@
 
 use crate::{Node, Value};
 
-/// Writes the document as YAML. If `replace` returns a text for a key, that text is written instead of the key's single
-/// value.
+/// Writes the document as YAML. If `replace` returns a text for a key, that text is written instead of the key's value.
+/// If the value is a list or a mapping, the text replaces each value in it.
 pub fn write(root: &Node, replace: &dyn Fn(&str) -> Option<&'static str>) -> String {
     let mut out = String::new();
     put(&mut out, root, 0, replace);

@@ -116,8 +116,8 @@ impl Test {
             (Test::Matches(regex), ValueRef::Text(text)) => regex.is_match(text),
             (Test::DoesNotMatch(regex), ValueRef::Text(text)) => !regex.is_match(text),
             (Test::Contains(part), ValueRef::Text(text)) => text.contains(&**part),
-            // A text that is no longer than `part` can only match as a whole, which needs no lower-case copies. This is
-            // the common case when an id is compared with many other ids.
+            // A text that is at most as long as `part` can only match as a whole, which needs no lower-case copies.
+            // This is the common case when an id is compared with many other ids.
             (Test::ContainsIgnoringCase(part), ValueRef::Text(text)) if text.len() <= part.len() => {
                 text.eq_ignore_ascii_case(part)
             }

@@ -8,7 +8,8 @@ use quorate_series::quote::read_escape;
 #[inline(always)]
 pub fn run<const N: usize>(text: &[u8], ends: [u8; N], below: u8) -> usize {
     let each = |byte: u8| u64::from_le_bytes([byte; 8]);
-    // A borrow can also set the bit of a later byte, but never of an earlier one.
+    // `less` sets the high bit of each byte that is below `bound`. The subtraction's borrow can wrongly set it in later
+    // bytes too, but never in an earlier one, so the first set bit is exact.
     let less = |word: u64, bound: u8| word.wrapping_sub(each(bound)) & !word & each(0x80);
     let (words, tail) = text.as_chunks::<8>();
     for (at, word) in words.iter().map(|word| u64::from_le_bytes(*word)).enumerate() {

@@ -79,7 +79,8 @@ impl SampleColumns {
         }
     }
 
-    /// Removes the histogram samples and returns them with their timestamps. The float samples remain.
+    /// Removes the histogram samples and returns them with their timestamps. The float samples remain. If there was a
+    /// histogram, `lead` and `starts` are cleared too.
     pub fn take_histograms(&mut self) -> Vec<(i64, Arc<Histogram>)> {
         let histograms = std::mem::take(&mut self.histograms);
         if histograms.is_empty() {
@@ -108,7 +109,8 @@ impl SampleColumns {
     }
 
     /// Sets the start timestamp of each sample to the value that `hidden_series` has at the same time, or to 0 if it
-    /// has none. See `__start_timestamp__`.
+    /// has none. That is the series in which the start timestamps are stored (see `__start_timestamp__`). If it is
+    /// empty, `starts` is left empty.
     pub fn set_starts(&mut self, hidden_series: &SampleColumns) {
         self.starts.clear();
         if hidden_series.is_empty() {
@@ -158,7 +160,7 @@ impl SampleColumns {
         two.try_into().ok()
     }
 
-    /// Sorts by time, keeping samples of the same time in their order.
+    /// Sorts by time, keeping samples of the same time in their order. `starts` is not reordered.
     pub fn put_in_order(&mut self) {
         if self.timestamps.windows(2).all(|two| two[0] < two[1]) {
             return;

@@ -1,6 +1,6 @@
 //! Go's string literals: reading them with their escapes, and writing them as `%q` does.
 
-/// Why a quoted string can't be read; offsets are bytes from the opening quote.
+/// Why a quoted string can't be read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QuoteError {
     /// The error message, in Go's words.

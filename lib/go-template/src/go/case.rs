@@ -9,7 +9,7 @@ pub fn to_upper(text: &str) -> String {
     text.chars().map(upper).collect()
 }
 
-/// `strings.ToLower`, which looks at each letter alone.
+/// Implements `strings.ToLower`, which maps each letter without regard to its neighbours.
 pub fn to_lower(text: &str) -> String {
     text.chars()
         .filter_map(|letter| letter.to_lowercase().next())

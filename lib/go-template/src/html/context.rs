@@ -17,7 +17,8 @@ pub(super) enum HtmlState {
     BeforeValue(Content),
     /// In the value of an attribute. Without a quote, a space ends it.
     Attribute(Option<u8>, Content),
-    /// In an element that only its own end tag ends: `script`, `style`, `textarea` or `title`.
+    /// In `script`, `style`, `textarea` or `title`. Their content isn't parsed as HTML, and runs until their own end
+    /// tag.
     Raw(Content),
 }
 
@@ -61,7 +62,7 @@ const RAW_ELEMENTS: [(&str, Content); 4] = [
 #[derive(Default)]
 pub(super) struct Context {
     pub(super) place: HtmlState,
-    /// The raw element whose start tag or content this is.
+    /// The entry of `RAW_ELEMENTS` for the current element, if the position is in the start tag or the content of one.
     raw: Option<(&'static str, Content)>,
 }
 

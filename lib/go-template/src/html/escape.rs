@@ -1,10 +1,11 @@
-//! The escapes of Go's `html/template`, one for each language that a page holds.
+//! The escaping functions of Go's `html/template`, one for each context in a page: HTML, URL, CSS or JavaScript.
 
 use percent_encoding::percent_encode_byte;
 
 use super::context::{Content, content_of};
 
-/// The replacement for a value that would be harmful in its context. People search the web for this word.
+/// The replacement for a value that would be harmful in its context. It is the same word as in Go, so that a web search
+/// explains it.
 pub(super) const REFUSED: &str = "ZgotmplZ";
 
 /// Replaces the characters for which `instead` has a text.

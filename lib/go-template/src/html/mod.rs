@@ -30,7 +30,8 @@ impl Html {
         self.0.follow(text)
     }
 
-    /// Returns the escaped output for a value. The template's own `escaper` replaces ours where both do the same.
+    /// Returns the escaped output for a value. `escaper` is the `html` or `urlquery` that ends the action's pipeline,
+    /// if any. It is applied here, and replaces the automatic escaping where both would do the same.
     pub(crate) fn value(
         &mut self,
         value: &Value,

@@ -1,8 +1,8 @@
 //! The range of values that is usual for a series in each quarter hour of a period.
 //!
 //! The *core* of the band covers both the series' pattern and that pattern shifted to match the last day. A series with
-//! a rhythm has a weekly pattern, and any other series a daily one. A *limit* is added on either side, which depends on
-//! how far the series has left the core before.
+//! a rhythm (it repeats daily or weekly) has a weekly pattern, and any other series a daily one. A *limit* is added on
+//! either side, which depends on how far the series has left the core before.
 
 mod shift;
 mod usual;
@@ -72,8 +72,8 @@ impl Band {
         let [below, above] = limits::of(values, &residuals, &deviations, swing).map(|limit| limit.max(least));
         let quarter = |number: usize| {
             let part = LAG / WIDTH + number;
-            // Only parts after the end of the history are used. An earlier part would predict itself, which would make
-            // an incident look usual.
+            // Only quarters after the end of the history are used. An earlier quarter would predict itself, which would
+            // make an incident look usual.
             let near = part.saturating_sub(NEAR)..=part + NEAR;
             let (low, high) = shift.widen(span(near.map(|part| pattern.ahead(part).1)));
             let low = low * (1.0 - rounding);

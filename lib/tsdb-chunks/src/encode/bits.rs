@@ -67,7 +67,7 @@ impl BitWriter {
 #[derive(Default)]
 pub(super) struct ValueWriter {
     bits: u64,
-    /// Leading and trailing zeros of the window in use.
+    /// The numbers of leading and trailing zeros that were last written. A change that fits between them reuses them.
     window: Option<(u32, u32)>,
 }
 
@@ -97,7 +97,7 @@ impl ValueWriter {
         let significant = 64 - leading - trailing;
         out.write(0b11, 2);
         out.write(u64::from(leading), 5);
-        // 64 wraps to 0.
+        // Six bits can't hold 64, so it is written as 0, which readers take as 64.
         out.write(u64::from(significant), 6);
         out.write(change >> trailing, significant);
     }

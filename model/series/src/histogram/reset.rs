@@ -6,8 +6,8 @@ use super::side::Side;
 use super::{CounterResetHint, Histogram};
 
 impl Histogram {
-    /// Whether a counter was reset between `previous` and this histogram. A hint that answers the question decides.
-    /// Otherwise the two are compared, whether or not they are gauges.
+    /// Whether a counter was reset between `previous` and this histogram. The hints `Reset` and `NotReset` are trusted.
+    /// With any other hint the two histograms are compared, whether or not they are gauges.
     pub fn detect_reset(&self, previous: &Histogram) -> bool {
         match self.counter_reset_hint {
             CounterResetHint::Reset => true,

@@ -1,4 +1,5 @@
-//! One side of a histogram: spans and what is in their buckets, plain or with compensation.
+//! The positive or the negative side of a histogram: its spans and bucket counts. A count is a plain float, or a sum
+//! that also tracks its rounding error.
 
 use super::Span;
 use super::bounds::exponential_bound;

@@ -1,4 +1,4 @@
-//! What a histogram must satisfy, in Prometheus's words.
+//! Validates histograms, with Prometheus's error messages.
 
 use super::{CUSTOM_SCHEMA, Histogram, MAX_SCHEMA, MIN_SCHEMA, Span};
 
@@ -80,7 +80,7 @@ pub enum HistogramError {
         "custom buckets: last +Inf bound must not be explicitly defined: histogram custom bounds must be finite"
     )]
     CustomInfinite,
-    /// There are more buckets than bounds.
+    /// The spans reach beyond the last bucket, which is the one above the highest bound.
     #[error(
         "custom buckets: only {bounds} custom bounds defined which is insufficient to cover total span length of \
          {length}: histogram custom bounds are too few"

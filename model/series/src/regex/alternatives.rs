@@ -1,8 +1,9 @@
 //! Matches texts against many sequences at once, without an automaton.
 //!
-//! The sequences are sorted, so those with a common prefix are adjacent. Each character of the text narrows the range
-//! of candidates. A dot in a list of hosts matches any character, so several branches may have to be followed. The
-//! worst case is computed in advance.
+//! A *sequence* is one alternative of an expression, made of literal characters and character classes. The sequences
+//! are sorted, so those with a common prefix are adjacent. Each character of the text narrows the range of candidates.
+//! A dot in a list of hosts matches any character, so several branches may have to be followed. The worst case is
+//! computed in advance.
 
 use regex_syntax::hir::ClassUnicode;
 use smallvec::SmallVec;

@@ -1,4 +1,5 @@
-//! Reads an expression as a list of sequences, if it is one: then it needs no automaton, however long it is.
+//! Converts an expression to a list of sequences, if that is possible. A *sequence* is one alternative, made of literal
+//! characters and character classes. Such a list needs no automaton, however long it is.
 
 use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange, Look};
 
@@ -32,7 +33,7 @@ impl Item {
         self.end as usize
     }
 
-    /// The class whose characters may follow, any number of them.
+    /// Returns the class of which any number of characters may follow the sequence, such as `\d` in `a\d*`.
     pub(super) fn tail(self) -> Option<u8> {
         (self.tail != NONE).then_some(self.tail)
     }
