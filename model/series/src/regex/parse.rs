@@ -1,6 +1,6 @@
 //! Parses Go regexp syntax (`regexp/syntax` with the `Perl | DotNL` flags) into whatever a [`Build`] makes of it.
 //!
-//! An explicit stack instead of recursion: the text's nesting never becomes our call depth.
+//! The parser keeps its own stack and doesn't recurse, so a deeply nested pattern can't overflow the call stack.
 
 use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange, Look};
 
@@ -12,7 +12,7 @@ use super::frame::{Flags, Frame, Node};
 
 /// Highest repetition count, alone and multiplied over nested repetitions, as in Go.
 const REPEAT_MAX: u32 = 1000;
-/// Deepest nesting of groups. Compilation recurses over the HIR, so this bounds the call depth.
+/// The deepest nesting of groups and repetitions. Compilation recurses over the HIR, so this bounds the call depth.
 const NEST_MAX: usize = 200;
 
 /// A parsed expression.

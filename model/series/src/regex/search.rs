@@ -5,7 +5,7 @@ use regex_syntax::hir::Hir;
 
 use super::{GoRegexError, compile_part, expand, parse_hir};
 
-/// An expression without anchors of its own; `.` matches no newline.
+/// An expression that may match any part of a text. By default, `.` doesn't match a newline.
 #[derive(Debug)]
 pub struct Search {
     regex: meta::Regex,

@@ -60,7 +60,7 @@ impl Shape {
     }
 }
 
-/// All texts that a list stands for, unless they are too many.
+/// Returns all texts that a list stands for, or `None` if they are too many.
 fn texts(list: &List, classes: &[ClassUnicode]) -> Option<Texts> {
     let open = |item: &super::list::Item| item.tail().is_some();
     if list.anywhere || list.items.iter().any(open) {
@@ -93,7 +93,7 @@ fn characters(class: &ClassUnicode) -> Option<Vec<char>> {
     (some.len() <= WRITTEN_OUT_CLASS_MAX).then_some(some)
 }
 
-/// Appends the texts that a sequence stands for.
+/// Appends the texts that a sequence stands for. Returns `None` if they are too many, or if a class is too large.
 fn write_out(sequence: &[u8], characters: &[Option<Vec<char>>], all: &mut Vec<String>) -> Option<()> {
     let mut texts = vec![String::new()];
     let mut rest = sequence;

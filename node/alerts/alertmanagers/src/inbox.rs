@@ -13,7 +13,8 @@ pub(crate) struct Inbox {
     by_rule: HashMap<Arc<str>, VecDeque<RuleAlerts>>,
     /// The number of alerts plus the number of evaluations.
     weight: usize,
-    /// Whether this node lost the leadership before these evaluations.
+    /// Whether this node lost the leadership since the inbox was last read. The evaluations in `by_rule` arrived after
+    /// that.
     pub has_leadership_ended: bool,
 }
 

@@ -90,8 +90,9 @@ impl Queue {
         }
     }
 
-    /// Queues a failed batch again, behind all other alerts in case the batch itself caused the failure. Returns how
-    /// many alerts were dropped to make room.
+    /// Queues a failed batch again, behind all other alerts in case the batch itself caused the failure. Skips an alert
+    /// whose newer state is queued, and the whole batch if the queue was cleared meanwhile. Returns how many alerts
+    /// were dropped to make room.
     pub(crate) fn put_back(&mut self, batch: Batch) -> u64 {
         let mut dropped = 0;
         for alert in batch.alerts {

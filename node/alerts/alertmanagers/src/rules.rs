@@ -66,7 +66,8 @@ impl Rules {
             holds_resolved,
             MAX_RESOLVED_BYTES - self.resolved_bytes,
         );
-        // The alerts of a deleted rule aren't repeated: the rule may have moved, and fire under another name.
+        // The resolved alerts of a deleted rule aren't repeated. The rule may have moved, and may now fire the same
+        // alerts under another identifier.
         if !evaluation.is_deleted && !rule.alerts.is_empty() {
             self.resolved_bytes += rule.resolved_bytes;
             self.rules.insert(evaluation.rule.clone(), rule);

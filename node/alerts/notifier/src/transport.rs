@@ -24,8 +24,8 @@ const RENDER_TIME: Duration = Duration::from_secs(10);
 const MAX_INLINE_TIME: Duration = Duration::from_millis(20);
 /// The size limit for a file with a secret.
 const MAX_FILE_BYTES: u64 = 1 << 20;
-/// The size limits of the caches. A cache that exceeds them is emptied, which drops what old configurations have left
-/// in it.
+/// The size limits of the caches. A full cache is emptied, which drops what old configurations have left in it. A token
+/// that exceeds `MAX_TOKEN_BYTES` together with its key isn't cached.
 const MAX_CLIENTS: usize = 256;
 const MAX_TOKENS: usize = 1_024;
 const MAX_TOKEN_BYTES: usize = 8 << 10;
@@ -47,7 +47,8 @@ impl<'a> NodeTransport<'a> {
         }
     }
 
-    /// Does work whose time doesn't count as rendering.
+    /// Awaits `work`, and postpones `render_until` by the time that it took, because waiting doesn't count as
+    /// rendering.
     fn waiting<'b, T>(&'b self, work: impl Future<Output = T> + Send + 'b) -> Pending<'b, T> {
         Box::pin(async move {
             let began = std::time::Instant::now();

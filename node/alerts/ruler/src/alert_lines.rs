@@ -28,7 +28,7 @@ pub(crate) const MAX_ALERTS: usize = 100;
 pub(crate) const MAX_READS: usize = 20;
 /// How many alerts have their lines read concurrently.
 const AT_ONCE: usize = 4;
-/// The most log queries of one expression that are read.
+/// Lines are read for at most this many of the log queries in one expression.
 const MAX_SOURCES: usize = 4;
 /// After this time the lines of an alert are read again. It is the default `group_interval`.
 pub(crate) const REFRESH_MS: i64 = 5 * 60_000;
@@ -39,7 +39,8 @@ const RETRY_MS: i64 = 60_000;
 #[derive(Default)]
 pub(crate) struct RecentLines {
     pub(crate) by_series: LinesBySeries,
-    /// When the lines of each series are read next, in the time of the rule's queries.
+    /// When the lines of each series are read next. It is compared with the time at which the rule's queries are
+    /// evaluated, not with the wall clock.
     due_ms: HashMap<Labels, i64>,
 }
 

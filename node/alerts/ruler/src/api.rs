@@ -80,7 +80,7 @@ impl RulerApi for Ruler {
             if view.level < level::ON_CALL {
                 refuse_on_call(&request)?;
             }
-            // Senders post their alerts all the time, and don't look at the counts.
+            // `PutAlerts` keeps the cached counts, because its senders post all the time and don't look at the counts.
             let changes_counts = !is_read(&request) && !matches!(request, RulerRequest::PutAlerts(_));
             let name = tenant.clone();
             let tenant = tenant.to_string();
@@ -334,10 +334,12 @@ impl Ruler {
         join_all(nodes.map(|node| self.node_is_quiet(node, lease_end(node)))).await;
     }
 
-    /// Waits until a node says that it is quiet, its process is gone, or its lease has ended without a response.
+    /// Waits until a node says that it is neither sending nor reporting, its process is gone, or its lease has ended
+    /// without a response. A node that says it is still busy is waited for until `LEASE` has passed.
     async fn node_is_quiet(&self, node: u64, lease_end: Instant) {
         let began = Instant::now();
-        // The lease ends a node's attempts, but not their reports, so the node is asked even if its lease is over.
+        // A node stops sending notifications when its lease ends, but may still be reporting earlier deliveries. So it
+        // is asked even if its lease is over.
         let mut deadline = lease_end.max(began + FRESH_WITHIN);
         while Instant::now() < deadline {
             let respond_by = deadline.min(Instant::now() + FRESH_WITHIN);

@@ -45,10 +45,11 @@ pub(crate) trait Log: Send + Sync {
     /// The node that leads, as far as this replica knows.
     fn leader(&self) -> Option<u64>;
 
-    /// Waits until [`Log::lead_term`] isn't `known` any more. Returns `false` if the replica is closed.
+    /// Waits until [`Log::lead_term`] differs from `known`. Returns `false` if the replica is closed.
     fn changed(&self, known: Option<u64>) -> BoxFuture<'_, bool>;
 
-    /// Waits until this replica knows the leader of a later term. It may miss terms, and never returns once it is closed.
+    /// Waits until this replica knows the leader of a term after `term`. Terms in between may be skipped. Once the
+    /// replica is closed, the future never completes.
     fn election_after(&self, term: u64) -> BoxFuture<'_, Election>;
 
     /// The formats that the cluster allows.

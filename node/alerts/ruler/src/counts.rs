@@ -1,5 +1,5 @@
 //! Counts a tenant's alerts. Every open page of the web UI polls the counts every few seconds. Responses are cached, so
-//! that the pages share one during an alert storm.
+//! that during an alert storm the alerts aren't counted again for each page.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

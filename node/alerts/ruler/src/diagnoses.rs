@@ -58,8 +58,8 @@ impl Diagnoses {
         *self.diagnoser.lock() = Some(diagnoser);
     }
 
-    /// Returns a copy of the notification in which the diagnosed alert has its diagnosis, and no other alert has the
-    /// annotation value `auto`. Returns `None` if no alert asks for a diagnosis.
+    /// Returns a copy of the notification without the annotations `diagnosis: auto`. Of the firing alerts that had one,
+    /// the oldest gets a diagnosis if that is possible. Returns `None` if no alert asks for a diagnosis.
     pub(crate) async fn fill_in(
         &self,
         tenant: &Arc<str>,
@@ -98,7 +98,8 @@ impl Diagnoses {
         Some(filled)
     }
 
-    /// Returns the recent diagnosis of an alert, or starts a new one. Returns `None` if that would exceed the limits.
+    /// Returns the recent diagnosis of an alert, or starts a new one. Returns `None` if that would exceed the limits,
+    /// or if there is no diagnoser.
     fn text_of(&self, tenant: &Arc<str>, alert: &Labels) -> Option<Text> {
         let diagnoser = self.diagnoser.lock().as_ref()?.upgrade()?;
         let mut by_tenant = self.by_tenant.lock();

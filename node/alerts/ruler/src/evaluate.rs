@@ -1,5 +1,5 @@
-//! Evaluates a bundle of rule groups, each at its tick. They go through their stages together, with one read and one
-//! write for each stage.
+//! Evaluates a bundle: rule groups of one tenant that are due together, each at its own tick. They go through their
+//! stages (see `plan.rs`) together, with one read and one write for each stage.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -146,9 +146,10 @@ impl Evaluator {
     }
 
     /// Stores the samples of recording rules. If storage is full or doesn't respond, a group with alerting rules
-    /// continues without the samples, and any other group waits.
+    /// continues without the samples. A group without alerting rules waits for the write, and fails if the write does.
     ///
-    /// A bundle of several groups fails instead, so that each of its groups is retried alone.
+    /// A bundle of several groups never continues without its samples. It fails, so that each of its groups is retried
+    /// alone.
     async fn record(
         &self,
         scope: &Scope,
@@ -231,7 +232,8 @@ impl Evaluator {
     }
 }
 
-/// Queues `ALERTS` for writing, and waits for the write only while storage is fast.
+/// Queues `ALERTS` for writing, and waits for the write only while storage is fast. A rule with very many samples puts
+/// them into `deferred` instead.
 async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     let (large, mut small): (Vec<_>, Vec<_>) = steps
         .iter_mut()

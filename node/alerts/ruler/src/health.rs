@@ -37,8 +37,8 @@ pub(crate) async fn of_cluster(ruler: &Ruler) -> Option<String> {
     None
 }
 
-/// Returns why rules aren't evaluated, if they aren't. Only the leader knows that it evaluates no rules, and it says so
-/// in their errors.
+/// Returns the reason if the leader is configured not to evaluate rules. Only the leader knows that, so it writes the
+/// reason into the error of each rule.
 pub(crate) fn of_rules(groups: &[LoadedGroup]) -> Option<String> {
     let mut rules = groups.iter().flat_map(|group| &group.rules);
     let rule = rules.find(|rule| rule.last_error.starts_with(NOT_EVALUATED))?;

@@ -81,7 +81,7 @@ pub(crate) struct Job {
     pub(crate) may_be_repeat: bool,
     /// Whether the previous tick took long, or there was none.
     pub(crate) may_be_slow: bool,
-    /// Whether a rule may have to fit series to their history.
+    /// Whether a rule may call a function that fits a baseline to the history of a series, which can be slow.
     pub(crate) may_fit: bool,
     /// Whether a rule may wait for the store of the archive. `None` until the group is planned.
     pub(crate) reads_archive: Option<bool>,
@@ -101,7 +101,7 @@ pub(crate) struct RuleOutcome {
     pub(crate) deferred: Vec<Sample>,
     /// The additional memory of the alerts, reserved until the worker has counted them.
     pub(crate) reservation: Option<Reservation>,
-    /// The series that the rule wrote, or `None` if this node didn't evaluate it.
+    /// The series that the rule wrote, or `None` if this leader hasn't evaluated the rule yet.
     pub(crate) written: Option<Written>,
 }
 

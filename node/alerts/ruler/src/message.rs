@@ -13,7 +13,8 @@ use crate::tenant::GroupName;
 /// Why postcard can't decode a slice of bytes.
 pub(crate) type PostcardError = postcard::DeserializerError<postcard::UnexpectedEnd, !>;
 
-/// A request to the ruler of this or another node. It is serialised by position, so variants are only appended.
+/// A request to the ruler of this or another node. A variant is serialised as its index, so new variants must be added
+/// at the end.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Message {
     /// A user's request.
@@ -29,7 +30,8 @@ pub(crate) enum Message {
     /// Sent by a new leader. It succeeds if this node is not sending any notification, and otherwise fails with
     /// `Overloaded`. Leaders of other releases rely on that code.
     IsQuiet,
-    /// From format level 6 on: the sender was the leader while these groups were evaluated, and is still alive.
+    /// From format level 6 on: the sender lost the leadership while it was evaluating these groups, and is still alive.
+    /// So the unfinished evaluations must not count as crashes.
     Survived { tenant: String, groups: Vec<GroupName> },
     /// From format level 6 on: a read whose response is compressed, and includes the deliveries, acknowledgements and
     /// escalations of alerts.
@@ -70,7 +72,7 @@ impl Message {
         let apart = alerts
             .iter()
             .map(|alert| (&alert.deliveries, &alert.acknowledgement, &alert.next_escalation));
-        // Releases before format level 7 ignore what follows the part that they know.
+        // The fields of format level 7 come last, because earlier releases ignore trailing bytes.
         let newer = alerts.iter().map(|alert| {
             let acknowledgement = alert.acknowledgement.as_ref();
             (
@@ -110,7 +112,8 @@ impl Message {
     }
 }
 
-/// Whether a request changes nothing.
+/// Whether a request is a read that any replica can serve. `Counts` and `Health` aren't listed, because they are never
+/// sent as a `Message`.
 pub(crate) fn is_read(request: &RulerRequest) -> bool {
     use RulerRequest::{
         Alerts, Calendar, Config, ConfigWithRevision, Events, Fragments, OnCall, RuleGroups, Rules, Silences,

@@ -130,7 +130,7 @@ pub(crate) fn may_call(text: &str, is: fn(&FunctionSpec) -> bool) -> bool {
     })
 }
 
-/// Whether a group may have to fit series to their history.
+/// Whether a group may call a function that fits a baseline to the history of a series.
 pub(crate) fn may_fit(group: &RuleGroup) -> bool {
     let of_rules = group.rules.iter().flat_map(|rule| {
         let templates = rule.labels.values().chain(rule.annotations.values());

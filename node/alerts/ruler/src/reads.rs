@@ -83,7 +83,8 @@ pub(crate) async fn look(
         rows = rows::of_kinds(table, tenant_name, kinds);
     }
     note_list(ruler, read_bytes);
-    // Silences are compiled only if they are matched.
+    // Only `Alerts` needs the compiled matchers of silences. At `i64::MAX` every silence has expired, so none is
+    // compiled.
     let now_ms = if *request == RulerRequest::Alerts {
         ruler.clock.now_ms()
     } else {
@@ -165,7 +166,7 @@ fn has_link(table: &Table, tenant_name: &str, hash: &LinkHash) -> bool {
         rows::of_kinds(table, tenant_name, &[Kind::CalendarLink]),
         i64::MAX,
     );
-    // The caller reports rows that can't be read.
+    // If the rows can't be read, return `true`, so that the caller reads them again and reports the error.
     links.map_or(true, |tenant| person_of(&tenant, hash).is_some())
 }
 

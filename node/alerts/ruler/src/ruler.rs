@@ -41,7 +41,7 @@ const LARGE_RESPONSES: QueueOptions = QueueOptions {
 /// Settings and bounds.
 #[derive(Debug, Clone)]
 pub struct RulerOptions {
-    /// The external URL of the tenant's web UI.
+    /// The external URL of the web UI. Tenants other than the default one are below `/tenants/`.
     pub external_url: Arc<str>,
     /// The interval of rule groups that set none, in milliseconds.
     pub evaluation_interval_ms: i64,
@@ -183,7 +183,7 @@ impl Ruler {
                 // limit.
                 bytes: share.limit_bytes.max(share.held_bytes),
             },
-            // A storm of warnings must not hold up a page.
+            // Critical alerts get extra room, so that a storm of warnings can't keep them from being routed.
             max_critical_bytes: share.limit_bytes + share.limit_bytes / ROUTED_PER_CRITICAL,
             max_bytes: self.options.max_alerts_bytes,
         }
@@ -194,7 +194,8 @@ impl Ruler {
         if tenant == DEFAULT_TENANT {
             return self.options.external_url.clone();
         }
-        // Escape the other characters that a tenant's name may contain, because they would end a link in Markdown.
+        // Escape all but letters, digits, `-`, `_` and `.`, because other characters of a tenant's name could end a
+        // link in Markdown.
         const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
         let tenant = utf8_percent_encode(tenant, ESCAPED);
         format!("{}/tenants/{tenant}", self.options.external_url).into()

@@ -28,7 +28,8 @@ const RETRY_MS: i64 = 250;
 /// Groups are evaluated in one bundle as long as the durations of their last ticks add up to at most this. A slower
 /// group is evaluated alone, so it delays no other group.
 const BUNDLE_US: u64 = 250_000;
-/// A group whose last tick took longer than this counts as slow for its slot.
+/// A group whose last tick took longer than this counts as slow. A slow LogQL group needs an additional slot (see
+/// `slots.rs`).
 const SLOW_US: u64 = 1_000_000;
 
 /// A rule group at the leader.
@@ -50,8 +51,8 @@ struct Scheduled {
     is_suspended: bool,
     /// Whether this leader has completed an evaluation of the group.
     has_counted: bool,
-    /// Whether the group may fit series. That is slow whenever the fit cache lacks them, however fast the last tick
-    /// was.
+    /// Whether the group may fit baselines to the history of series. That is slow whenever the fits aren't cached,
+    /// however fast the last tick was.
     may_fit: bool,
 }
 

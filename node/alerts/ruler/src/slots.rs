@@ -16,10 +16,11 @@ pub(crate) struct Slots {
     /// A slow or new LogQL group needs a slot here in addition to its `logql` slot. So such groups leave half of the
     /// `logql` slots to quick groups.
     slow_logql: FairQueue,
-    /// The slots for PromQL groups that read the archive, which keep their slots for as long as the store hangs.
+    /// The slots for PromQL groups that read the archive, kept apart because such a group holds its slot for as long as
+    /// the store hangs.
     archive: FairQueue,
-    /// The slots for PromQL groups that fit series to their history, which keep their slots for minutes after a
-    /// failover.
+    /// The slots for PromQL groups that fit baselines to the history of series, kept apart because such a group holds
+    /// its slot for minutes after a failover.
     fitting: FairQueue,
 }
 

@@ -127,7 +127,7 @@ impl Delivery<'_> {
     }
 
     /// Chooses the login mechanism. Returns `None` unless credentials are configured and the server offers a login,
-    /// because a global login must not stop mail to an open relay.
+    /// because credentials in the global settings must not stop mail to a server that needs none.
     fn mechanism(&self, extensions: &Extensions, is_private: bool) -> Result<Option<Mechanism>, MailError> {
         let both = self.mail.login.as_ref().zip(extensions.get("AUTH"));
         both.map(|(login, offered)| Mechanism::choose(offered, login, is_private))

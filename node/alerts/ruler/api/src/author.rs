@@ -6,8 +6,8 @@ use quorate_proto::ErrorCode;
 const MAX_NAME_BYTES: usize = 200;
 const MAX_COMMENT_BYTES: usize = 1_000;
 
-/// Returns the author of a change, which is the name of the login. `name` is used only if no login is required. Fails
-/// if the name or the comment is too long.
+/// Returns the author of a change, which is the name of the login. `name` is used instead if no login is required and
+/// it isn't blank. Fails if the name or the comment is too long.
 pub(crate) fn author(grant: &Grant, name: &str, comment: &str) -> Result<String, ApiError> {
     for (what, text, max) in [
         ("name", name, MAX_NAME_BYTES),

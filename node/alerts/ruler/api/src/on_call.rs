@@ -124,7 +124,7 @@ impl OnCallState {
             .map_err(|_| ApiError::new(ErrorCode::Internal, what))
     }
 
-    /// The overrides, as schedules take them.
+    /// Returns the overrides in the form that is needed to compute shifts.
     pub fn overrides(&self) -> Overrides {
         Overrides::stored(self.overrides.iter().cloned())
     }

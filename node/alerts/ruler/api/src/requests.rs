@@ -67,7 +67,7 @@ pub enum RulerRequest {
     ApplyRules {
         /// The groups of each namespace. A namespace without groups is deleted.
         namespaces: BTreeMap<String, Vec<RuleGroup>>,
-        /// Whether all other namespaces are deleted.
+        /// Whether all other namespaces are deleted, except those of Kubernetes and of the web UI.
         prune: bool,
     },
     /// Like `Rules`, but the response may leave out the alerts of the rules, which can be many.
@@ -91,7 +91,8 @@ pub enum RulerRequest {
     /// Wraps a change of rules, which then replaces and deletes only the stored groups in these languages. An unwrapped
     /// change affects only PromQL groups. This request exists from format level 7 on.
     InLanguages(Vec<Language>, Box<RulerRequest>),
-    /// Like `Acknowledge`, but for this many milliseconds. This request and those below exist from format level 7 on.
+    /// Like `Acknowledge`, but the acknowledgement expires after this many milliseconds. This request and those below
+    /// exist from format level 7 on.
     AcknowledgeFor(AcknowledgeChange, i64),
     /// Reads the state that decides who is on call.
     OnCall,

@@ -1,7 +1,7 @@
 //! Revisions, and the preconditions that changes put on them (RFC 9110, section 13).
 //!
-//! The revision of a rule group, a namespace or a silence is a hash of its content. So nothing is stored for it, and it
-//! also covers what a leader of an earlier release has changed.
+//! The revision of a rule group, a namespace or a silence is a hash of its content. So revisions needn't be stored, and
+//! they are right even after a change by a leader whose release knows no revisions.
 
 use quorate_alerting::notify::{Silence, TemplateFile, mask_secrets};
 use quorate_alerting::rules::RuleGroup;
@@ -92,8 +92,8 @@ pub fn silence_revision(silence: &Silence) -> u64 {
     hash(&(&silence.matchers, times_ms, &silence.created_by, &silence.comment))
 }
 
-/// Returns the revision of a notification configuration. Hashing its secrets would let readers guess them. So `nonce`
-/// is hashed instead, which is a random number that every change replaces.
+/// Returns the revision of a notification configuration. Hashing its secrets would let readers guess them. So the text
+/// is hashed with its secrets masked, together with `nonce`, a random number that every change replaces.
 pub fn config_revision(text: &str, templates: &[TemplateFile], nonce: Option<u64>) -> u64 {
     hash(&(mask_secrets(text), templates, nonce))
 }

@@ -34,7 +34,8 @@ pub struct Namespace {
     pub file: PathBuf,
     /// The rule groups of the namespace.
     pub groups: Vec<RuleGroup>,
-    /// The file's own text, if a node parses it the same way. The node's errors then have the right line numbers.
+    /// The text of the file, if a node can parse it as it is and get the same groups. The line numbers in the node's
+    /// errors then refer to the file.
     pub text: Option<String>,
 }
 
@@ -51,7 +52,8 @@ pub struct RuleSet {
     pub warnings: Vec<String>,
     /// The errors in the files.
     pub diagnostics: Vec<String>,
-    /// Rules that would replace each other.
+    /// A message for each file whose namespace is already taken by another file, so that their rules would replace each
+    /// other.
     pub conflicts: Vec<String>,
     /// Folders and patterns without a rule file.
     pub empty: Vec<String>,

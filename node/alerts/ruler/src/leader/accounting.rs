@@ -1,4 +1,4 @@
-//! Keeps the accounts of a tenant up to date as its state changes.
+//! Keeps the memory accounts of a tenant (see `accounts.rs`) up to date as its state changes.
 
 use quorate_alerting::notify::Limits;
 

@@ -32,8 +32,8 @@ impl Worker {
         let matchers = matchers.map_err(|error| ApiError::new(ErrorCode::BadData, error.to_string()))?;
         let is_wanted = |alert: &Alert| {
             let is_selected = if alerts.fingerprints.is_empty() {
-                // A Watchdog alert can be acknowledged only by its fingerprint, not by matchers. It never resolves, so
-                // an acknowledgement would stop its heartbeats for ever.
+                // An alert that is expected to fire, such as Watchdog, can be acknowledged only by its fingerprint, not
+                // by matchers. It never resolves, so an acknowledgement would stop its heartbeats for ever.
                 comment.is_none() || Severity::of(&alert.labels) != Severity::Expected
             } else {
                 alerts.fingerprints.contains(&alert.fingerprint())

@@ -64,8 +64,8 @@ pub(super) struct Sending {
     pub(super) needless: CancellationToken,
 }
 
-/// Starts the attempts. Their guards are taken before the leadership is confirmed. So once a new leader has found this
-/// node idle, no attempt can begin here.
+/// Starts the attempts. Their guards are taken before the leadership is confirmed. So a new leader that asks this node
+/// either sees a guard and waits, or sees none, and then any later confirmation here fails.
 pub(super) fn begin_all(
     leadership: &Arc<Leadership>,
     attempts: Vec<Sending>,
@@ -106,7 +106,7 @@ async fn lease_ends(leadership: &Leadership, mut confirmed: Instant) {
     }
 }
 
-/// Holds the permits while `work` computes, but not while it waits.
+/// Runs `work`. Holds a permit of each semaphore while `work` is being polled, and releases them while it waits.
 async fn with_permits<T>([first, second]: &[Arc<Semaphore>; 2], work: impl Future<Output = T>) -> T {
     let mut work = pin!(work);
     loop {
@@ -171,7 +171,7 @@ impl Sending {
             outcome,
             noted,
         });
-        // A failure needs no report: the next leader finds the intent open, and sends it.
+        // A failure needs no report: the next leader finds the notification still stored as unsent, and sends it.
         if committed.await.is_err() && is_delivered {
             turn.ruler.report(delivered).await;
         }

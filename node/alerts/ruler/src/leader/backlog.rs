@@ -21,8 +21,8 @@ pub(super) struct Batch {
 pub(super) struct Backlog {
     pub(super) batches: VecDeque<Batch>,
     pub(super) len: usize,
-    /// The alerts that the notifications had when reconciliation began. When it ends, those that no rule has are
-    /// resolved.
+    /// The alerts of rules that the notification state had when reconciliation (`Worker::reconcile`) began. At its end,
+    /// those that no rule fires any more are resolved.
     pub(super) unconfirmed: Vec<Labels>,
     pub(super) is_reconciling: bool,
     pub(super) is_within_batch: bool,
@@ -36,7 +36,7 @@ impl Backlog {
         self.len + self.unconfirmed.len()
     }
 
-    /// Whether only a part of an evaluation's alerts has been routed.
+    /// Whether only a part of an evaluation's alerts has been routed, or a reconciliation is under way.
     pub(super) fn is_within_batch(&self) -> bool {
         self.is_within_batch || self.is_reconciling
     }

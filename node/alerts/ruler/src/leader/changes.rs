@@ -27,7 +27,7 @@ const MAX_RULES_BYTES: usize = 64 << 20;
 /// A change of at most this many alerts is small enough to run on the runtime's worker thread.
 const FEW: usize = 100;
 
-/// The groups that a change stores, and with `None` those that it deletes.
+/// The groups that a change affects, each with its new content, or with `None` if it is deleted.
 type NewGroups = BTreeMap<GroupName, Option<RuleGroup>>;
 
 pub(super) fn refuse<T: Into<String>>(what: T) -> ApiError {
@@ -132,7 +132,8 @@ impl Worker {
         })
     }
 
-    /// Leaves out the deletions of groups in other languages, and refuses to replace such a group.
+    /// Protects the stored groups whose language is not in `languages`. Their deletions are left out, and replacing one
+    /// by a group in another language is refused.
     fn without_other_languages(
         &self,
         languages: &[Language],
@@ -185,7 +186,8 @@ impl Worker {
                     let stored = self.groups_of(&namespace).map(|(_, group)| group);
                     let stored =
                         namespace_revision(stored.filter(|group| languages.contains(&group.language)));
-                    // An earlier attempt of the same request may have deleted it already.
+                    // An earlier attempt of the same request may have deleted the namespace already. So deleting a
+                    // missing namespace ignores the precondition.
                     if stored.is_some() || !new.is_empty() {
                         check(&precondition, format_args!("the namespace {namespace:?}"), stored)?;
                     }
@@ -384,7 +386,8 @@ impl Worker {
     }
 
     /// Refuses to replace a configuration that the web UI maintains. What was written in the browser may exist nowhere
-    /// else, so a file replaces it only if the request names its revision.
+    /// else, so a file replaces it only if the request names its revision. An empty text, which deletes it, is not
+    /// refused.
     fn spare_web_ui(&self, new: &NotifySource) -> Result<(), ApiError> {
         let stored = self.tenant.source.get(&());
         let is_lost = stored.is_some_and(|stored| is_of_web_ui(&stored.text) && stored != new);

@@ -1,7 +1,7 @@
 //! Commits the changes of all tenants to the log, whatever their size (ALR-2).
 //!
-//! A change is split into parts. A tenant has at most one part waiting at a time, and parts are taken in order. So a
-//! change of any size delays that of another tenant by one entry.
+//! A large change is split into parts. A tenant has at most one part waiting at a time, and parts are taken in order.
+//! So a change of any size delays another tenant's change by at most one Raft entry.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::backend::Log;
 use crate::rows::Formats;
 
-/// How many parts fill an entry.
+/// A part has at most the size of the largest Raft entry divided by this.
 const PARTS_OF_ENTRY: usize = 8;
 /// The bytes that an entry needs besides its rows.
 const FRAME_BYTES: usize = 64;
@@ -43,8 +43,8 @@ pub(super) struct Committer {
 }
 
 impl Committer {
-    /// Returns a committer, and a future that proposes its entries until one fails. `number` is the number of the state
-    /// that the first entry applies to.
+    /// Returns a committer, and a future that proposes its entries until one fails. `number` is the current number of
+    /// the table's state. Each entry names the number that it expects, and fails if the table has another.
     pub(super) fn new(
         log: Arc<dyn Log>,
         number: u64,
@@ -88,8 +88,8 @@ impl Committer {
         Ok(())
     }
 
-    /// Commits a large change entry by entry, which is needed during an upgrade. A new leader repairs a change that is
-    /// half done.
+    /// Commits a large change as several independent entries, because format level 3 has no atomic change that spans
+    /// entries. A new leader repairs a change that is half done.
     async fn commit_in_turn(&self, rows: Vec<Row>) -> Result<(), ApiError> {
         let max = self.log.max_entry_bytes() - FRAME_BYTES;
         let mut entry = Vec::new();

@@ -55,8 +55,8 @@ struct Leadership {
     term: u64,
     evaluator: Evaluator,
     committer: Committer,
-    /// The permit that a group needs for its evaluation if it may have crashed a process. Such groups run one at a
-    /// time, so that those which didn't cause the crash are cleared of suspicion.
+    /// The single permit for evaluating a group whose last evaluations never finished, and so may have crashed a
+    /// process. Such groups run one at a time, so that those which didn't cause the crash are cleared of suspicion.
     suspects: Arc<Semaphore>,
     /// Becomes true once the previous leader can't be sending any more, and has had time to report its deliveries.
     handed_over: watch::Sender<bool>,

@@ -54,7 +54,8 @@ impl Worker {
         self.tenant.notifications.is_needless(id, context)
     }
 
-    /// Claims the attempts that are due. They begin after the next commit.
+    /// Marks the notifications that are due as being sent, and returns their attempts. These begin after the next
+    /// commit.
     pub(super) fn claim_attempts(&mut self) -> Vec<Sending> {
         if !self.outbox.held.is_empty() && *self.leadership.handed_over.borrow() {
             let held = std::mem::take(&mut self.outbox.held);

@@ -27,7 +27,7 @@ pub(super) type IntegrationId = (Arc<str>, u32);
 pub(super) struct QueuedNotification {
     pub(super) id: String,
     pub(super) place: IntegrationId,
-    /// The name of the notification's first alert.
+    /// The `alertname` of the notification's first alert, or of its group if the alerts aren't in memory.
     pub(super) topic: String,
     /// How many attempts have been made.
     pub(super) attempts: u32,
@@ -140,8 +140,8 @@ impl Outbox {
     }
 
     /// Registers a claimed attempt, and returns the token that cancels it. An escalation is cancelled when the worker
-    /// ends, because no later acknowledgement could cancel it. Other attempts continue, because with `on_doubt: drop`
-    /// the next leader would not repeat them.
+    /// ends, because an acknowledgement that the next leader takes couldn't stop it. Other attempts continue, because
+    /// with `on_doubt: drop` the next leader would not repeat them.
     pub(super) fn token(&mut self, id: &str, is_escalation: bool) -> CancellationToken {
         let token = if is_escalation {
             self.ended.child_token()

@@ -36,12 +36,13 @@ impl Worker {
         }
     }
 
-    /// The link of a rule's alerts.
+    /// Returns the generator URL of a rule's alerts, which shows the rule's expression in the web UI.
     pub(super) fn link(&self, group: &RuleGroup, rule: &Rule) -> Arc<str> {
         group.language.link(&self.url, &rule.expr).into()
     }
 
-    /// Takes up to `max` alerts from the backlog.
+    /// Routes up to `max` alerts of the backlog. After the changes come the `unconfirmed` alerts, which are resolved if
+    /// no rule fires them.
     pub(super) fn route_backlog(&mut self, mut max: usize) {
         while max > 0
             && let Some(mut batch) = self.backlog.batches.pop_front()

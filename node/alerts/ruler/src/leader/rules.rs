@@ -42,7 +42,8 @@ fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Returns a name for each rule. Like the rule's alerts, the name stays when the rule is edited or moved.
+/// Returns an identifier for each rule. It stays the same when the rule moves within its group, or is edited without a
+/// change of its name or labels.
 fn identities(name: &GroupName, group: &RuleGroup) -> Vec<Arc<str>> {
     let mut seen = HashMap::new();
     let identities = group.rules.iter().map(|rule| {
@@ -244,7 +245,8 @@ impl Worker {
         }
     }
 
-    /// Records that an evaluation has ended without a result, but without a crash.
+    /// Records that an evaluation has ended without a result, but did not crash its node. It no longer counts as
+    /// unfinished, and a suspended group is resumed.
     pub(super) fn survived(&mut self, name: &GroupName) {
         match self.unfinished(name) {
             0 | 1 => drop(self.tenant.unfinished.remove(name)),
@@ -292,7 +294,8 @@ impl Worker {
                 alerts: done.alerts,
                 is_deleted: false,
             });
-            // This has to happen before the rule's reservation is dropped.
+            // Charge the new alerts to the account before `done.reservation` is dropped, so that their memory is
+            // counted at all times.
             self.count_alerts();
         }
     }
@@ -376,7 +379,7 @@ impl Worker {
         } else {
             self.tenant.progress.remove(name);
         }
-        // A tick may have begun in this very millisecond.
+        // The stale markers get the next millisecond, because a tick may have written samples for this one.
         let end_ms = self.now_ms() + 1 - self.leadership.ruler.query_offset_ms(old);
         for (identity, (rule, alerts, written)) in left {
             let ends = written

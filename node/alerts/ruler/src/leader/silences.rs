@@ -15,8 +15,8 @@ use super::worker::Worker;
 
 /// How long silences are kept after their end, unless their room is needed.
 const KEEP_MS: i64 = 5 * 24 * 3_600_000;
-/// A tenant's ended silences may take at most the pool's size divided by this. So expiring a large silence frees its
-/// memory at once.
+/// A tenant's ended silences may take at most the pool's size divided by this. So a silence larger than that is
+/// removed, and its memory freed, as soon as it is expired.
 const POOL_PER_ENDED_BYTE: usize = 64;
 /// How often old silences are looked for.
 const SWEEP_EVERY_MS: i64 = 60_000;
@@ -126,7 +126,8 @@ impl Worker {
         let known = known
             .transpose()?
             .filter(|(_, known)| known.state(now_ms) != SilenceState::Expired);
-        // An old silence must keep showing what it muted, so a change of the matchers creates a new one.
+        // A silence must keep showing what it has muted. So a change of the matchers expires it and creates a new
+        // silence.
         let id = match known {
             Some((id, known)) if known.matchers == silence.matchers => {
                 if silence.bytes() > known.bytes() {

@@ -49,8 +49,8 @@ pub(super) struct Worker {
     pub(super) backlog: Backlog,
     pub(super) outbox: Outbox,
     pub(super) uncommitted: Uncommitted,
-    /// Responses that are held back until the handover is complete. They answer acknowledgements of alerts that the
-    /// previous leader may be about to escalate (ALR-7).
+    /// Responses that are held back until the previous leader has stopped sending. They answer acknowledgements of
+    /// alerts that it may be about to escalate (ALR-7).
     after_handover: Vec<(oneshot::Sender<Reply>, Reply)>,
     /// The latest clock reading that the state may contain.
     latest_ms: i64,
@@ -150,8 +150,8 @@ impl Worker {
         Ok(worker)
     }
 
-    /// Whether the stored times may be set back to `now_ms`. If only this node's clock is behind, they must stay
-    /// unchanged for the next leader.
+    /// Whether stored times that lie in the future may be set back to `now_ms`. They may not if only this node's clock
+    /// is behind, because they are then right for the next leader.
     fn may_set_back(&self, now_ms: i64) -> bool {
         let view = self.leadership.ruler.view.get();
         self.leadership.ruler.clock.is_trusted()
@@ -159,7 +159,8 @@ impl Worker {
             && !mutant!("ruler_stays_ahead")
     }
 
-    /// Fails if the clock was set back, so that the leader restarts with new timers (CLK-3).
+    /// Handles a jump of the clock. If it was set back, this fails, so that the leader restarts with new timers
+    /// (CLK-3).
     fn follow_clock(&mut self) -> Result<(), ApiError> {
         let now_ms = self.now_ms();
         if self.latest_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS && self.may_set_back(now_ms) {
@@ -360,7 +361,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Reconciles after the external labels have changed, because that changes the identity of every alert of a rule.
+    /// Reconciles after the external labels or the relabelling have changed, because that can change the labels, and so
+    /// the identity, of every alert of a rule.
     fn follow_labeling(&mut self) {
         let labeling = labeling(&self.leadership, &self.name);
         let address =

@@ -100,7 +100,7 @@ impl Account {
         ApiError::new(ErrorCode::TooLarge, what)
     }
 
-    /// Begins to reserve memory for work that runs beside the tenant's worker.
+    /// Returns an empty reservation, for work that runs outside the tenant's worker, such as an evaluation.
     pub(crate) fn reservation(self: &Arc<Account>) -> Reservation {
         Reservation {
             account: self.clone(),
@@ -131,8 +131,7 @@ impl Reservation {
     /// Like `grow_to`, but for a small reservation that the tenant's large ones must not block. The configured limit
     /// doesn't apply.
     ///
-    /// The bound is the tenant's assured amount, plus the greater of its share of the pool and what it was allowed
-    /// before.
+    /// The bound is the tenant's assured amount, plus the greater of its share of the pool and `allowed_bytes`.
     pub(crate) fn grow_beyond_limit_to(&mut self, bytes: usize) -> bool {
         self.grow_beyond_share(bytes, usize::MAX)
     }

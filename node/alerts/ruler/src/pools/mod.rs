@@ -66,8 +66,8 @@ impl Kind {
         }
     }
 
-    /// Returns the size of this kind's pool. Alerts and silences count with the size of one copy, although the leader
-    /// has two or three.
+    /// Returns the size of this kind's pool. An alert or a silence is charged once, but the leader holds it two or
+    /// three times in memory, so these pools take more memory than their size.
     fn total_bytes(self, budget_bytes: usize) -> usize {
         match self {
             Kind::Rules => budget_bytes / 8,
@@ -187,8 +187,8 @@ impl Pool {
         self.total_bytes - self.total_bytes / TOTAL_PER_KEPT_BYTE
     }
 
-    /// Returns how much a tenant may hold regardless of the large tenants. Their usage is counted only up to the size
-    /// of the shared part, because they may have stored more under an earlier release or a larger budget.
+    /// Returns the small amount that a tenant may hold even if large tenants fill the shared part. What they hold
+    /// beyond that part (from an earlier release or a larger budget) is ignored, so that it can't use up the reserve.
     fn assured_bytes(&self, others: Sum) -> usize {
         let large_bytes = (others.bytes - others.assured_bytes).min(self.shared_bytes());
         let free_bytes = self

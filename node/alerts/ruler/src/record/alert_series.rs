@@ -37,7 +37,8 @@ struct Shared {
     not_stored: Counter,
 }
 
-/// The queue of a tenant. Samples are written in their order; the writer ends with the last clone.
+/// The queue of a tenant. Samples are written in order. The task that writes them ends once the last clone is dropped
+/// and the queue is empty.
 #[derive(Clone)]
 pub(crate) struct AlertSeries {
     writes: mpsc::UnboundedSender<Write>,

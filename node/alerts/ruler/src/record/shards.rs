@@ -28,7 +28,8 @@ impl Recorder for Shards {
         samples: Vec<&'a Sample>,
     ) -> BoxFuture<'a, Result<Option<Refusal>, ApiError>> {
         async move {
-            // The limit on the bytes of a request is for senders. These samples are in memory already.
+            // The limit on the bytes of a request protects against external senders. It is raised to the maximum here,
+            // because these samples are in memory already.
             let limits = DecodeLimits {
                 max_decompressed_bytes: MAX_REQUEST_BYTES,
                 ..self.0.decode_limits(tenant)

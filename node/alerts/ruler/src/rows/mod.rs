@@ -23,7 +23,7 @@ const FIRST: u8 = 1;
 /// The second version of a value's encoding. From format level 6 on, it is used for groups with their delivery details
 /// and for intents without texts. From level 7 on, it is also used for episodes whose acknowledgement expires.
 const SECOND: u8 = 2;
-/// Replaces the texts of a [`FirstIntent`] to mark the intent as open.
+/// The value of `texts` that marks a [`FirstIntent`] as open.
 const OPEN: &str = "open";
 
 /// Why the rows of a tenant can't be decoded, as when a newer version has written them.
@@ -53,7 +53,7 @@ pub(crate) enum Formats {
     Level7,
 }
 
-/// The key of a row within its tenant. Variants are serialised by position, so they are only appended.
+/// The key of a row within its tenant. A variant is serialised as its index, so new variants must be added at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 enum RowKey {
     Rules(GroupName),
@@ -98,9 +98,9 @@ pub(crate) enum Kind {
     Fragment = 14,
 }
 
-/// An intent in the format of level 3. An earlier release would send an open intent's `texts`, but this release doesn't
-/// store texts. So an open intent is written as [`IntentState::Unknown`], and the earlier release decides again at its
-/// next flush whether to notify.
+/// An intent (a notification that is to be sent) in the format of level 3. An earlier release would send an open
+/// intent's `texts`, but this release doesn't store texts. So an open intent is written as [`IntentState::Unknown`],
+/// and the earlier release decides again at its next flush whether to notify.
 #[derive(Debug, Serialize, Deserialize)]
 struct FirstIntent {
     group: GroupId,
@@ -171,8 +171,8 @@ fn prefix(tenant: &str) -> Vec<u8> {
     postcard::to_vec(tenant).unwrap_or_default()
 }
 
-/// Groups the rows by tenant, leaving out dashboards. Also returns the keys of the parts that a leader has staged but
-/// not completed.
+/// Groups the rows by tenant, leaving out dashboards. Also returns the keys of staged parts, which are left over from a
+/// large change that a leader did not finish committing.
 pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Bytes>) {
     let mut tenants = BTreeMap::<String, Vec<_>>::new();
     let mut staged = Vec::new();
