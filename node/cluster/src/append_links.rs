@@ -1,4 +1,5 @@
-//! Carries the append streams of all groups of a lane to a peer over one gRPC stream.
+//! Carries the append streams of many groups to a peer over one gRPC stream. These are the groups of one lane, which
+//! share a connection.
 //!
 //! Each stream has a window of pending bytes, because the receiving node queues messages without a limit. So a
 //! group with a slow replica doesn't hold up the others.

@@ -101,7 +101,7 @@ impl FromStr for Scope {
 /// The permission that a request requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
-    /// Nothing: probes can't log in.
+    /// No credential. This is for health probes, which can't log in.
     Nothing,
     /// Any valid credential.
     Login,
@@ -189,7 +189,7 @@ pub struct RefusedRequests {
     pub why: String,
 }
 
-/// A node's id, with the requests that it refused or the error of asking it.
+/// A node's id, with the requests that it refused, or with the error if the node couldn't be asked.
 pub type RefusedBy = (u64, Result<Vec<RefusedRequests>, String>);
 
 /// A token without its secret.

@@ -32,7 +32,8 @@ pub trait BackupApi: Send + Sync {
     /// Turns off the report that the cluster's backups have stopped. Returns whether that was being reported.
     fn disable(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>>;
 
-    /// Ends the quiet state of a restored cluster. Returns whether it was quiet.
+    /// Ends the quiet state of a restored cluster, in which it evaluates no rules and sends no notifications. Returns
+    /// whether it was quiet.
     fn resume(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>>;
 
     /// Whether the cluster has archived data.

@@ -9,11 +9,11 @@ use crate::{ApiError, Change};
 /// name. The inputs have the tenant's limits, and their own retention.
 pub const INPUTS_SUFFIX: &str = "/inputs";
 
-/// The cleaning of tenants.
+/// Configures how the pushed samples of each tenant are cleaned before they are stored.
 pub trait CleaningApi: Send + Sync {
-    /// Replaces the file of a tenant. An empty one ends its cleaning.
+    /// Replaces the cleaning configuration of a tenant with `yaml`. An empty text turns its cleaning off.
     fn apply(&self, tenant: String, yaml: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
 
-    /// Returns the tenant's file, the elected server of each HA pair, and the progress of aggregation.
+    /// Returns the tenant's configuration, the elected server of each HA pair, and the progress of aggregation.
     fn describe(&self, tenant: &str) -> Result<GetCleaningResponse, ApiError>;
 }

@@ -15,7 +15,7 @@ pub struct Overview {
     pub status: ClusterStatus,
     /// The number of ring slots that each shard owns.
     pub slots: BTreeMap<u32, usize>,
-    /// The report of each node by its id, or the error of asking it.
+    /// The report of each node by its id, or the reason why there is none.
     pub reports: BTreeMap<u64, Result<NodeReport, NoReport>>,
 }
 

@@ -31,7 +31,8 @@ pub fn message(timestamp_ms: i64, histogram: &Histogram) -> v1::Histogram {
     }
 }
 
-/// Converts a message that a node has sent, whose counts are therefore floats.
+/// Converts a message that a node has sent. Nodes send only float histograms, so the bucket deltas of an integer
+/// histogram are ignored.
 pub fn histogram(sent: &v1::Histogram) -> Histogram {
     let spans = |spans: &[v1::BucketSpan]| {
         let span = |span: &v1::BucketSpan| Span {

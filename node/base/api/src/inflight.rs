@@ -1,4 +1,4 @@
-//! The bound on memory that write requests hold: bytes in flight.
+//! The bound on memory that requests hold: bytes in flight.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +15,7 @@ const SMALL_BYTES: u64 = 16 << 10;
 /// The reserve is the budget divided by this number.
 const BYTES_PER_RESERVED_BYTE: u64 = 8;
 
-/// A budget of bytes shared by everything that receives writes. Clones share it.
+/// A budget for the bytes that requests in flight hold, such as all writes of samples. Clones share it.
 #[derive(Debug, Clone)]
 pub struct BytesInFlight {
     inner: Arc<Budget>,
@@ -24,7 +24,7 @@ pub struct BytesInFlight {
 #[derive(Debug)]
 struct Budget {
     limit: u64,
-    /// The part of `limit` that only small charges get.
+    /// The part of `limit` that only small charges get, and a request that is nearly alone.
     reserve: u64,
     used: AtomicU64,
 }
@@ -40,8 +40,8 @@ impl BytesInFlight {
         BytesInFlight::of(limit, limit / BYTES_PER_RESERVED_BYTE)
     }
 
-    /// Creates a budget in which concurrent requests get only `shared` bytes. A request that is alone may still take
-    /// the whole `limit`.
+    /// Creates a budget in which concurrent requests get only `shared` bytes together. A request that is small or
+    /// nearly alone may still use the whole `limit`.
     pub fn shared_up_to(limit: u64, shared: u64) -> BytesInFlight {
         BytesInFlight::of(limit, limit.saturating_sub(shared))
     }

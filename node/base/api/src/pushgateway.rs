@@ -17,7 +17,7 @@ pub struct GroupPush<'a> {
     pub body: &'a [u8],
     /// The format of `body`.
     pub format: ExpositionFormat,
-    /// Whether the group keeps its metrics of other names.
+    /// Whether the group keeps the metrics that `body` doesn't name. Otherwise the push replaces the whole group.
     pub keeps_others: bool,
     /// How long the group stays without another push. 0 means forever, and `None` uses the configured time.
     pub ttl_ms: Option<i64>,

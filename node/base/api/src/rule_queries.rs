@@ -52,7 +52,7 @@ pub struct RuleQueryResult {
 /// Evaluates the queries of rules. They don't wait behind users' queries, so the caller must limit how many run at
 /// once.
 pub trait RuleQueries: Send + Sync {
-    /// The experimental parts of PromQL that are on.
+    /// The experimental features of PromQL that are enabled.
     fn features(&self) -> Features;
 
     /// Whether any samples may be in the archive.

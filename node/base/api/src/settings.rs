@@ -9,13 +9,14 @@ use quorate_proto::v1::{MembershipSettings, SetSettingsRequest};
 
 /// The number of group ids that are reserved for each signal.
 pub const MAX_GROUPS_OF_SIGNAL: u32 = 64;
-/// Newly added record groups only get records whose timestamps are at least this many minutes after the change.
+/// Newly added record groups, which store spans or log lines, only get records whose timestamps are at least this many
+/// minutes after the change.
 pub const GROUP_SWITCH_MINUTES: u64 = 15;
 
 /// The type of a setting and its bounds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SettingKind {
-    /// A number from 1 up to this one.
+    /// A number from 1 up to the given maximum.
     Count(u32),
     /// 1 for true, and 0 for false.
     Switch,

@@ -69,8 +69,9 @@ impl WriteReport {
         Some(out)
     }
 
-    /// Returns an upper bound on how many of OpenTelemetry's data `points` were refused, and the reasons. Shards count
-    /// samples, and one point may have many.
+    /// Returns an upper bound on how many of a request's `points` (OpenTelemetry data points) were refused, and the
+    /// reasons. The exact number is unknown, because shards count samples, and one point may become many. Returns
+    /// `None` if nothing was refused.
     pub fn rejected_points(&self, points: u64) -> Option<(u64, String)> {
         Some((self.refused_samples().min(points), self.refusals()?))
     }

@@ -33,8 +33,8 @@ use quorate_runtime::FairQueue;
 /// A counter for each protocol.
 pub type ByProtocol = Family<[(&'static str, &'static str); 1], Counter>;
 
-/// Concurrent requests with spans share `1 / BUDGET_PER_SPAN_BYTE_IN_FLIGHT` of the memory budget, so that they never
-/// make the node refuse samples.
+/// Concurrent requests with spans or log lines share `1 / BUDGET_PER_SPAN_BYTE_IN_FLIGHT` of the memory budget, so that
+/// they never make the node refuse samples.
 const BUDGET_PER_SPAN_BYTE_IN_FLIGHT: u64 = 5;
 
 /// The version of this program.

@@ -32,7 +32,7 @@ pub enum Encoding {
     Zstd,
     /// A frame of LZ4.
     Lz4,
-    /// A block of Snappy, or its format for streams. Senders have one name for both.
+    /// Snappy's block format or its stream format. Senders use the same name for both, so the first bytes decide.
     Snappy,
 }
 

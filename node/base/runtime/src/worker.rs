@@ -3,8 +3,8 @@
 use quorate_lanes::at_low_priority;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Runs `work` on this thread. If it is `long`, another thread takes over the other tasks of this worker, so that
-/// heartbeats are not delayed.
+/// Runs `work` on this thread. If it is `long`, another thread takes over the other tasks of this Tokio worker thread,
+/// so that heartbeats are not delayed.
 pub fn off_worker<T>(long: bool, work: impl FnOnce() -> T) -> T {
     let many = |handle: Handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread;
     if long && Handle::try_current().is_ok_and(many) {

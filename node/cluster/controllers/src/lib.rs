@@ -1,5 +1,5 @@
-//! The control loops that keep a cluster in its desired state. They are apart from `quorate_cluster`, because the paths of
-//! samples, alerts and spans use that crate and need none of them.
+//! The control loops that keep a cluster in its desired state. They are not in `quorate_cluster`, because the code for
+//! samples, alerts and spans depends on that crate and needs none of these loops.
 //!
 //! | module | runs on | does |
 //! |---|---|---|

@@ -1,4 +1,5 @@
-//! Decides when a slow read is also sent to a second replica, and limits how often that happens.
+//! Decides when a slow read is hedged, which means that it is also sent to a second replica. A read is slow once it
+//! exceeds the 95th percentile of recent reads. A budget limits how often that happens.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -313,7 +313,7 @@ impl Router {
         let mut balancer = self.balancer.lock();
         match error.map(|error| error.code) {
             None => balancer.succeeded(pick),
-            // The node still serves its local data.
+            // This isn't held against the node, because it can still serve the data that isn't archived.
             Some(ErrorCode::ArchiveUnavailable) => balancer.inconclusive(pick),
             // A node from which one shard has moved still serves the others.
             Some(code) if code.retryable() && code != ErrorCode::StaleRing => {

@@ -1,8 +1,8 @@
 //! The queue in which tenants wait for a limited number of permits.
 //!
 //! A free permit goes to the waiting tenant with the fewest running requests, and tenants with equally many get permits
-//! round robin. So a tenant that runs nothing waits for one request of a flood, however long the flood's queue is. The
-//! requests of one tenant start in the order of their arrival.
+//! round robin. So if another tenant floods the queue, a tenant that runs nothing waits only until one running request
+//! ends. The requests of one tenant start in the order of their arrival.
 
 mod options;
 mod state;
@@ -44,8 +44,8 @@ impl FairQueue {
         self.acquire_within(tenant, Bound::NONE, deadline).await
     }
 
-    /// Like [`acquire`](Self::acquire), for a tenant that has a limit of its own on its running requests. The limit
-    /// of a tenant's latest request applies to all that wait.
+    /// Like [`acquire`](Self::acquire), for a tenant that has a limit of its own on its running requests. The
+    /// `max_running` of the tenant's latest request applies to all its waiting requests.
     pub async fn acquire_within(
         &self,
         tenant: &str,

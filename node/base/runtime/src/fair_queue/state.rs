@@ -23,7 +23,7 @@ pub struct QueueStats {
     pub timed_out: u64,
 }
 
-/// A tenant's running requests, and its `served_at`. The lowest rank gets the next permit.
+/// The number of a tenant's running requests, and its `served_at`. The lowest rank gets the next permit.
 type Rank = (usize, u64);
 
 #[derive(Debug)]

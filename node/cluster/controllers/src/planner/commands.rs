@@ -42,7 +42,7 @@ pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
         {
             continue;
         }
-        // Every node has the meta group's data already.
+        // A move of the meta group doesn't count against the limits on copies, because every node has its data already.
         if planned.group == META_GROUP || copies.admit(info, &planned.add, planned.reason == Reason::Repair) {
             let begin = MoveCommand::Begin {
                 voters: info.replicas.iter().map(|voter| voter.replica).collect(),
@@ -102,8 +102,8 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
         .take_while(|planned| planned.reason == Reason::Repair);
     let restores_copies = moving.reason == MoveReason::Repair && !info.is_repairing();
     let delays_repair = !restores_copies && repairs.any(|planned| planned.group == group);
-    // The move is stranded if the voters that would stay have lost their majority. The current voters may still have
-    // one.
+    // A move that only removes voters is stranded if the voters that would stay have no majority among themselves, even
+    // though the current voters may still have one.
     let mut blocked = assessment.plan.blocked.iter();
     let is_stranded =
         joining.is_empty() && blocked.any(|b| b.group == group && b.obstacle == Obstacle::NoQuorum);

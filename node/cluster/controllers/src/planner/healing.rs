@@ -167,7 +167,8 @@ fn time_left_ms(cluster: &Cluster, survey: &Survey, node: u64, now_ms: i64) -> R
     let absence = Absence::of(cluster, survey, node);
     let missed_ms = match absence.confirmed_ms() {
         Some(missed_ms) => missed_ms,
-        // The voters notice a failure at different times.
+        // The voters notice a failure at different times. So the lack of a majority isn't reported as an obstacle until
+        // one voter has missed the node for all of `replace_after`.
         None if absence.longest_ms() < after_ms => 0,
         None => {
             return Err(HealingBlocked::NotConfirmed {
@@ -176,7 +177,8 @@ fn time_left_ms(cluster: &Cluster, survey: &Survey, node: u64, now_ms: i64) -> R
             });
         }
     };
-    // After an outage of the whole cluster, the last nodes get the full time to come back.
+    // Only the time under the current leader counts. So after an outage of the whole cluster, the last nodes get the
+    // full time to come back.
     let leading_ms = survey.leading_ms().ok_or(HealingBlocked::NoLeader)?;
     Ok(after_ms.saturating_sub(missed_ms.min(leading_ms)))
 }

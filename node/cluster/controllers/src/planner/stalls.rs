@@ -65,7 +65,7 @@ impl Received {
 struct Watched {
     stall: Stall,
     progressed: Instant,
-    /// The lowest lag of the targets, in entries, since a snapshot last advanced.
+    /// The lowest lag that the slowest target has had, in entries, since a snapshot last advanced.
     min_lag: u64,
 }
 

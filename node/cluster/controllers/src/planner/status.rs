@@ -92,7 +92,7 @@ pub enum Delay {
         /// The cause, as far as it is known.
         cause: StallCause,
     },
-    /// The voters of a promoted move have no majority.
+    /// The move has made its new replicas voters, and the resulting set of voters has no majority that is up.
     #[error(
         "the new voters have no majority without node {node}, which is down. The move is reverted within a minute, unless \
          the group has begun to count that node's vote; then the group has no quorum until you start the node"

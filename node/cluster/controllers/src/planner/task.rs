@@ -365,8 +365,8 @@ fn changed(mut state: MetaState, commands: &[MemberCommand]) -> Result<Cluster, 
     state.cluster.ok_or_else(forming)
 }
 
-/// Returns the nodes that should be healed but can't be. `NoLeader` is left out, because a leader sees it only in the
-/// first tick of its term.
+/// Returns the nodes whose replicas should be rebuilt but can't be. Blocks that an operator intends are left out. So is
+/// `NoLeader`, because a leader sees it only in the first tick of its term.
 fn blocked_healing(status: &Status) -> BTreeMap<u64, HealingBlocked> {
     let blocked = status.nodes.iter().filter_map(|node| match node.healing? {
         Healing::Blocked(why) if !why.is_intended() && why != HealingBlocked::NoLeader => {

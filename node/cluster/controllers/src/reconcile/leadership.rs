@@ -31,7 +31,7 @@ impl Handovers {
         }
     }
 
-    /// Compares this node with the other voters of its groups. Must be called about once a second.
+    /// Rates this node and the other voters of its groups as possible leaders. Must be called about once a second.
     pub(super) fn rate(&self, view: &View) {
         let mut choices = self.choices.lock();
         let mut before = std::mem::take(&mut *choices);
@@ -111,7 +111,8 @@ impl Handovers {
     }
 
     fn choose(&self, view: &View, replica: &Replica, info: &GroupInfo) -> Option<Handover> {
-        // A new leader would send the snapshot of a move again from its beginning.
+        // During a move, every voter is barred, because a new leader would send the move's snapshot again from its
+        // beginning.
         let is_barred = |node: &u64| info.moving.is_some() || view.is_damaged(replica.id(), *node);
         let is_last_resort = |node: &u64| is_barred(node) || view.members.state(*node) != NodeState::Active;
         let voters = info.replicas.iter().map(|voter| voter.node);
@@ -139,8 +140,8 @@ impl Handovers {
         }
     }
 
-    /// Returns the voter with the longest log among those whose nodes can lead and pass `is_allowed`. A voter that is
-    /// damaged, is leaving or has worse links is the last choice.
+    /// Returns the best other voter among those whose nodes can lead and pass `is_allowed`. The criteria, in order, are
+    /// that it is intact, isn't leaving, has the best links, and has the longest log.
     fn best_among(&self, led: &Replica, is_allowed: fn(&LeaderChoice, u64) -> bool) -> Option<ReplicaId> {
         let status = led.group().status();
         let view = self.view.get().filter(|_| status.role == Role::Leader)?;

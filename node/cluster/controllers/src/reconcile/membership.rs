@@ -85,7 +85,7 @@ pub trait StepContext: Send + Sync {
     /// Hands the leadership to a voter.
     fn transfer_leader(&self, to: ReplicaId) -> impl Future<Output = Result<(), TransferError>> + Send;
 
-    /// Is called just before a step is taken.
+    /// A hook that is called just before a step is taken. By default it does nothing.
     fn begins(&self, _step: &Step) {}
 }
 

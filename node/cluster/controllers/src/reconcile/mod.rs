@@ -69,8 +69,8 @@ impl Reconciler {
         }
     }
 
-    /// Runs a task for each open replica, so that no group waits for another. This is [`run`](Self::run) without
-    /// preferred leaders and without the node's health. It never returns.
+    /// Runs a task for each open replica, so that no group waits for another. Unlike [`run`](Self::run), it makes no
+    /// handovers to better leaders or away from an unfit node. It never returns.
     pub async fn keep_groups(self: Arc<Self>) {
         let mut changes = self.replicas.subscribe();
         let mut tasks = JoinSet::new();
@@ -169,7 +169,7 @@ impl Reconciler {
 async fn keep_entries(replica: &Replica, mut trigger: ReconcileTrigger) {
     loop {
         trigger.needed(replica.leads()).await;
-        // A new group takes no writes before its first tick.
+        // A new group takes no writes until `reconcile` has initialized it, so it gets the shorter tick.
         let is_new = replica.serves() && !replica.is_initialized();
         next_tick(if is_new { FIRST_TICK } else { TICK }).await;
         if replica.leads() && replica.reconcile().await {

@@ -106,7 +106,8 @@ pub(super) fn next_step(
             }
         }
         (MoveStep::Switching { .. }, None) => Step::Propose(MoveCommand::Finish { id: moving.id }),
-        // A voter that can't be refilled doesn't hold up the move, which may be the one that replaces it.
+        // Waiting for a lagging voter (`Await`) doesn't hold up the move, because this move may be the one that
+        // replaces that voter.
         (MoveStep::CatchingUp { joining, replaced }, None | Some(Step::Await(_))) => {
             let staying = wanted.replicas.iter().filter(|r| !replaced.contains(&r.node));
             let promote = Step::Propose(MoveCommand::Promote {
@@ -120,8 +121,9 @@ pub(super) fn next_step(
     }
 }
 
-/// Whether a promoted move must be reverted to Raft's current voters, instead of taking the step `forward`. That is the
-/// case if the new voters depend on a lost replica, while a majority of the current voters has caught up.
+/// Whether a move in the step `Switching` must be reverted to Raft's current voters, instead of taking the step
+/// `forward`. That is the case if the new voters depend on a lost replica, while a majority of the current voters has
+/// caught up.
 fn must_revert(
     membership: &GroupMembership,
     wanted: &GroupInfo,
@@ -135,7 +137,7 @@ fn must_revert(
     };
     *present != new
         && new.intersection(&followers.lost).any(is_needed)
-        // A voter whose node was wiped isn't in the placement any more.
+        // All current voters must still be in the placement. One whose node was wiped isn't.
         && present.is_subset(&ids(wanted.serving()))
         && followers.missing(present, &BTreeSet::new()).is_none()
 }

@@ -1,4 +1,5 @@
-//! Finds damaged replicas of shards and span groups, and has them replaced from intact ones (`docs/internals/scrub.md`).
+//! Finds damaged replicas of shards and record groups, and has them replaced from intact ones
+//! (`docs/internals/scrub.md`).
 //!
 //! Each node reads its own replicas and reports to the meta group. The leader of a group begins the repair.
 

@@ -58,7 +58,7 @@ pub(super) async fn keep_scrubbing(scrubber: &Scrubber) {
     let mut views = scrubber.context.view.subscribe();
     let mut replicas = scrubber.context.replicas.subscribe();
     loop {
-        // Older nodes couldn't read the reports.
+        // Nothing is scrubbed below this format level, because nodes of older releases couldn't read the reports.
         let view = scrubber
             .context
             .view
@@ -97,7 +97,7 @@ impl Passes<'_> {
                     || context.replicas.damage(group, held.replica).is_some())
             {
                 // Among equally urgent replicas, the one that was scrubbed longest ago goes first, so a short interval
-                // starves none.
+                // starves none. A pass that has begun goes before that.
                 let last = view.members.scrubs.pass(group, held.replica);
                 all.insert(
                     key,
@@ -199,7 +199,8 @@ impl Passes<'_> {
             tracing::debug!(group, replica, %error, "the result of a scrub isn't stored yet");
             next_tick(TICK).await;
         }
-        // The meta group refuses the report of a replica that has left meanwhile.
+        // Wait until the view shows the report, or until the replica is gone from it. The meta group refuses the report
+        // of a replica that has left meanwhile.
         let is_known = |view: &View| {
             let is_this = |own: &Own<'_>| (own.group, own.held.replica) == (group, replica);
             view.members.scrubs.pass(group, replica) == pass || !self.scrubber.own(view).iter().any(is_this)

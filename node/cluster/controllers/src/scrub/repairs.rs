@@ -106,7 +106,8 @@ fn repair(
 ) -> Option<ScrubCommand> {
     let context = &scrubber.context;
     let scrubs = &view.members.scrubs;
-    // The planner would cancel a move to any other node.
+    // The repair copies to the node of the damaged replica. That node must be active and fit, or the planner would
+    // cancel the move.
     let can_receive = |damaged: &ReplicaInfo| {
         context.peers.may_lead(damaged.node) && view.members.state(damaged.node) == NodeState::Active
     };
