@@ -1,4 +1,4 @@
-//! The cluster that a node's data directory belongs to.
+//! Which cluster a node's data directory belongs to. A directory is *bound* once its identity records that cluster.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -36,8 +36,8 @@ pub struct Binding {
     identity: Mutex<Option<Identity>>,
     incarnations: Arc<Incarnations>,
     own: u64,
-    /// The previous identity, if this directory has been replaced by another one. The node counts as empty until it has
-    /// rejoined.
+    /// The identity stored in this directory, if the node has run with another data directory since it last used this
+    /// one. The node counts as empty until it has rejoined.
     former: Option<Identity>,
     bootstrap: Mutex<Bootstrap>,
     /// Whether this process has begun to rejoin a cluster. It must not bootstrap then, because it would carry that
@@ -98,12 +98,12 @@ impl Binding {
         }
     }
 
-    /// What the directory was bound to when the node started, if it has been replaced by another one.
+    /// Returns the identity that the directory had at the start, if the node has run with another directory in between.
     pub fn former(&self) -> Option<&Identity> {
         self.former.as_ref()
     }
 
-    /// The starts of this node and its peers.
+    /// Returns the records of when this node and its peers were started.
     pub fn incarnations(&self) -> &Arc<Incarnations> {
         &self.incarnations
     }
@@ -152,7 +152,8 @@ impl Binding {
             ));
         }
         self.dir.check_empty().map_err(|e| e.to_string())?;
-        // An older bootstrapping node doesn't ask for the terms.
+        // This is checked again here, because a bootstrapping node of an older release doesn't look at
+        // `bootstrap_terms`.
         if *self.bootstrap.lock() == Bootstrap::Forbidden {
             return Err(format!("allow_bootstrap is false on node {}", self.own));
         }

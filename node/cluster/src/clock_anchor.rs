@@ -47,8 +47,9 @@ struct Anchor {
 pub(super) struct ClockAnchor(Mutex<Option<Anchor>>);
 
 impl ClockAnchor {
-    /// Records the result of a comparison. If no majority responded, the clock stays trusted as long as it hasn't
-    /// jumped since a majority last agreed with it. So a node that is down does not stop the others.
+    /// Records the result of a comparison. If a majority disagrees, the clock is no longer trusted. If there is no
+    /// majority either way, it stays trusted as long as it hasn't jumped since a majority last agreed with it. So a
+    /// node that is down does not stop the others.
     pub(super) fn compared(&self, reading: Reading, found: Comparison) {
         let majority = |count: usize| 2 * count > found.nodes;
         let mut anchor = self.0.lock();

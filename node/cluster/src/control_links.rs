@@ -64,7 +64,7 @@ impl ControlLinks {
     }
 }
 
-/// Puts all requests that are waiting into one message.
+/// Puts the requests that are waiting into one message, up to `MAX_BUNDLED_MESSAGES` of them.
 fn bundles(queue: mpsc::Receiver<ControlRequest>) -> impl Stream<Item = ControlRequests> + Send {
     stream::unfold(queue, |mut queue| async move {
         let mut requests = vec![queue.recv().await?];

@@ -1,4 +1,4 @@
-//! The database that all groups of a node share, and the column family of the small ones.
+//! The database that all groups of a node share, and the column family in which the small groups keep their state.
 
 use std::io;
 use std::sync::Arc;

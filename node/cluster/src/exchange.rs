@@ -45,7 +45,7 @@ impl<Q: Send + 'static, A: Send + 'static> Exchanges<Q, A> {
                     let responses = responses(message).into_iter();
                     responses.for_each(|(number, response)| running.answered(number, response));
                 };
-                // Dropping these senders notifies the remaining waiters.
+                // `run` returns the senders of the unanswered requests. Dropping them makes those requests fail.
                 drop(running.run(&peers, node, opening, each).await);
             });
             exchange

@@ -30,7 +30,7 @@ const IN_TOUCH: Duration = Duration::from_millis(500);
 /// The shortest time between two probes.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
 
-/// Decides whether this node accepts writes at the moment, and says why if it doesn't.
+/// Decides whether this node accepts writes at the moment, and says why if it doesn't. The gate is then *closed*.
 pub struct Gate {
     clock: Arc<dyn Clock>,
     anchor: ClockAnchor,
@@ -106,9 +106,11 @@ impl Gate {
         }
     }
 
-    /// The message for the operator while this node's cluster yields to another one.
+    /// Returns the message for the operator while this node refuses requests because its cluster was probably
+    /// bootstrapped by mistake, beside an earlier one. Returns `None` otherwise.
     pub fn second_cluster(&self) -> Option<String> {
-        // The lock is created only once there is a claim, so that writes on nodes without one don't have to take it.
+        // The lock is created only once another cluster has appeared, so that writes on other nodes don't have to take
+        // it.
         self.second_cluster.get()?.lock().clone()
     }
 

@@ -85,7 +85,8 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     peers.note_release(node, &reply.version, reply.highest_level.max(level::FIRST));
     peers.note_authority(node, reply.has_authority);
     if is_of_cluster {
-        // The report says how much of the response's time was due to the peer's CPUs.
+        // The report is noted before the response, because it says how much of the response's time was due to the
+        // peer's CPUs.
         peers.note_report(node, reply.connectivity.as_ref());
         peers.note_response(node, began);
         peers.note_led(node, reply.led.clone());

@@ -8,8 +8,8 @@ use std::fmt;
 use quorate_fault::mutant;
 use quorate_proto::internal::HelloResponse;
 
-/// For this long after its bootstrap, a cluster may have been created by accident, and so may have to yield. After
-/// that, a node with an old disk must not be able to stop the cluster.
+/// For this long after its bootstrap, a cluster may have been created by accident, and so may have to *yield*: to stop
+/// serving in favour of an earlier one. After that, a node with an old disk must not be able to stop the cluster.
 const YOUNG_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A cluster since its bootstrap, its restore or its last recovery.

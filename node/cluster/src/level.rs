@@ -48,11 +48,12 @@ pub const ACTIVE_SERIES: u32 = 6;
 pub const BACKFILL: u32 = 6;
 /// From here on, nodes join and leave, and replicas move.
 pub const MEMBERS: u32 = 6;
-/// A node that knows this level gives an empty member new replicas only if its groups have a quorum without it.
+/// A node that supports this level gives new replicas to a member that rejoins only if that member's groups have a
+/// quorum without it.
 pub const CHECKED_REPLACEMENT: u32 = 7;
 /// From here on, a cluster can be backed up, and recovered after a lost majority.
 pub const BACKUPS: u32 = 6;
-/// From here on, every node that may thin backups respects their holds.
+/// From here on, every node that may delete old backups keeps those that are on hold.
 pub const BACKUP_HOLDS: u32 = 7;
 /// From here on, every node can hold replicas of span groups.
 pub const SPANS: u32 = 6;

@@ -111,7 +111,8 @@ async fn check_until_up(peers: &Peers, node: u64, uses_relays: bool) -> u64 {
                 tracing::warn!(node, address, %cause, "new connections to a peer fail");
             }
         }
-        // This also bounds the checks of a peer whose link works, and whose requests fail for another reason.
+        // The wait comes before the return. So a peer whose link works, but whose requests keep failing for another
+        // reason, is checked only once per interval.
         next.await;
         if matches!(checked, Checked::Up) || peers.info(node).is_none() {
             return node;

@@ -9,7 +9,8 @@ const TIME: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(1
 /// After working for this long, earlier relapses are forgotten.
 const FORGIVEN_AFTER: Duration = Duration::from_secs(600);
 
-/// How long something that has failed has to work before it is trusted again. The time doubles with each relapse.
+/// How long something that has failed has to work before it is trusted again. The time doubles with each relapse, which
+/// is a failure soon after it was trusted again.
 #[derive(Debug, Default)]
 pub(super) struct HoldDown {
     good_since: Option<Duration>,

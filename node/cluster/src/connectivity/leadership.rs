@@ -9,8 +9,8 @@ use super::hold_down::HoldDown;
 use super::rating::{Drawback, Rating, Voters};
 use super::table::Connectivity;
 
-/// For this long after a node's source has recovered, the recovery doesn't make that node a better leader. Nodes retry
-/// a failed source within 30 s, so when an outage ends, one node always recovers before the others.
+/// For this long after a node's discovery or Kafka source has recovered, the recovery doesn't make that node a better
+/// leader. Nodes retry a failed source within 30 s, so when an outage ends, one node always recovers before the others.
 const SOURCE_RECOVERY: Duration = Duration::from_secs(35);
 
 /// Returns how long a drawback has to last before it counts. A link that is down may be about to get a relay, a leader
@@ -78,8 +78,8 @@ impl LeaderChoice {
     ) {
         self.own = links.rating(links.own, voters, now);
         let gets_only_heartbeats = |node: u64| may_lead(node) && !links.is_usable(node);
-        // The count includes voters that don't even receive heartbeats. A wrong MTU has that effect on a link that
-        // needs a new connection.
+        // `without_entries` are the voters that entries can't reach. That includes those that get no heartbeats either,
+        // because a wrong MTU also stops the heartbeats on a link that needs a new connection.
         let without_entries = voters.nodes.iter().filter(|node| !links.is_usable(**node));
         let cannot_commit = without_entries.count() * 2 > voters.nodes.len()
             && voters.nodes.iter().copied().any(gets_only_heartbeats)
@@ -88,7 +88,7 @@ impl LeaderChoice {
             let rival = self.rivals.entry(node).or_default();
             let incarnation = links.incarnation(node);
             if rival.incarnation != incarnation {
-                // A restart is no sign of a link that flaps.
+                // The voter has restarted. Its history is forgotten, because a restart is no sign of a link that flaps.
                 *rival = Rival {
                     incarnation,
                     ..Rival::default()

@@ -96,7 +96,7 @@ pub(super) struct Link {
     hold_down: HoldDown,
     /// When the last two overdue probes were noticed, the newest first.
     overdue: [Option<Duration>; 2],
-    /// Whether there were requests or entries since the last probe.
+    /// Whether there were requests or entries since the last call of `take_idleness`.
     has_traffic: AtomicBool,
 }
 

@@ -1,5 +1,5 @@
-//! Which links between the nodes work, and what follows from that: relays, and the choice of leaders
-//! (`docs/internals/adr/0032-half-working-networks.md`).
+//! Tracks which links between the nodes work. From that it chooses leaders, and relays: third nodes that carry the
+//! traffic of a link that is down (`docs/internals/adr/0032-half-working-networks.md`).
 //!
 //! This module has no clock and no network, so the simulation runs it too. [`Peers`](crate::Peers) feeds it with probes.
 

@@ -1,4 +1,4 @@
-//! How well a node would lead a group, by its links and its sources.
+//! Rates how well a node would lead a group, by its links and by the discovery and Kafka sources that it can read.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(super) struct Rating {
     pub(super) round_trip: Option<Duration>,
     /// Whether `round_trip` is too long for an election. An existing leader keeps working across such links.
     pub(super) is_too_far: bool,
-    /// The number of the voter's failing sources, or `None` if it hasn't reported them.
+    /// The total weight of the sources that the voter can't read, or `None` if it hasn't reported that lately.
     pub(super) failing_sources: Option<u32>,
 }
 

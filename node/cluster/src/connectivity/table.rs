@@ -44,7 +44,7 @@ pub struct Connectivity {
     pub(super) own: u64,
     links: BTreeMap<u64, Link>,
     reports: BTreeMap<u64, Report>,
-    /// This node's failing sources by their kind.
+    /// For each kind of source, such as discovery or Kafka, the total weight of those that this node can't read.
     failing_sources: BTreeMap<&'static str, u32>,
     /// This node's last round trips to itself, by the time at which they ended.
     cpu_delays: BTreeMap<Duration, Duration>,

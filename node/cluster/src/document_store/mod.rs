@@ -164,8 +164,8 @@ impl DocumentStore {
     }
 }
 
-/// Access to the parts of a tenant's state that are older than documents. These parts have their own commands and
-/// fields in the meta group, and no revisions.
+/// Access to the parts of a tenant's state that were introduced before documents existed. These parts have their own
+/// commands and fields in the meta group, and no revisions.
 impl DocumentStore {
     /// Reads the scrape configurations of all tenants locally. While the `Arc` is the same, none of them has changed.
     pub fn scrape_configs(&self) -> Result<Arc<ScrapeTexts>, ApiError> {
@@ -199,7 +199,7 @@ impl DocumentStore {
         Ok(())
     }
 
-    /// Sets the retention of a tenant that a feature keeps for itself.
+    /// Sets the retention of an internal tenant, in which a feature stores its own data.
     pub async fn set_retention(&self, tenant: String, retention_ms: u64) -> Result<(), ApiError> {
         let command = Command::SetLimits {
             tenant: Some(tenant),

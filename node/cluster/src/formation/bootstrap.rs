@@ -114,7 +114,7 @@ pub(super) fn new_identity(binding: &Binding, peers: &Peers) -> Identity {
     if let Some(level) = common_level {
         peers.note_bootstrap_level(level);
     }
-    // An older version would be bound without the origin.
+    // The origin stays empty unless all nodes support it, because a node of an older version wouldn't store it.
     let all_know_origins = common_level.is_some_and(|common| common >= level::ORIGIN);
     let origin = (all_know_origins && !mutant!("origin_ignored")).then_some(instance.origin);
     Identity {

@@ -17,13 +17,14 @@ pub struct Situation {
     pub own: u64,
     /// The conditions under which this node takes part in a bootstrap.
     pub terms: BootstrapTerms,
-    /// The cluster of this node's data directory, if the directory has been replaced by another one.
+    /// The cluster of this node's data directory, if the node has run with another directory since it last used this
+    /// one.
     pub former: Option<ClusterInstance>,
     /// The responses of its peers to `Hello`.
     pub responses: BTreeMap<u64, HelloResponse>,
     /// The peers that haven't responded, as text.
     pub silent: Vec<String>,
-    /// A member of some cluster that looks for this node, and isn't one of its peers.
+    /// A member of some cluster that has called this node as one of its own members, and isn't among this node's peers.
     pub claim: Option<NodeAddress>,
     /// Whether this node has certificates.
     pub has_certificates: bool,

@@ -1,14 +1,14 @@
 //! How a cluster is bootstrapped, and how an empty node rejoins it.
 //!
-//! The peer with the lowest id bootstraps: once every configured peer has responded and all are empty, it makes the
-//! cluster id, binds itself, then binds each peer. All else follows from what a data directory is bound to, so that
-//! every step can be repeated and interrupted anywhere. An empty node that finds a bound peer never bootstraps and
-//! never votes under its old replica ids: it asks the meta group for new ones. A directory with a database but no
-//! identity may join like this, and is never part of a bootstrap.
+//! A node is *bound* once its data directory records the cluster that it belongs to. The peer with the lowest id
+//! bootstraps: once every configured peer has responded and all are empty, it makes the cluster id, binds itself, then
+//! binds each peer. Each step depends only on that record, so it can be interrupted and repeated. An empty node that
+//! finds a bound peer never bootstraps and never votes under its old replica ids: it asks the meta group for new ones.
+//! A directory with a database but no identity may join like this, and is never part of a bootstrap.
 //!
-//! The bootstrapping node listens for a moment before it bootstraps. If a member of a cluster looks for the node, then
-//! the node used to belong to that cluster and has lost its disk. In that case a node with certificates joins like any
-//! other empty node, and a node without them waits.
+//! Before it bootstraps, the node waits briefly for calls. A call from a member of an existing cluster (a *claim*)
+//! means that the node belonged to that cluster and has lost its disk. In that case a node with certificates joins like
+//! any other empty node, and a node without them waits.
 
 mod bootstrap;
 mod decision;
@@ -139,7 +139,8 @@ fn follow(peers: &Peers, ClusterInstance { cluster_id, origin }: &ClusterInstanc
     is_followed.then_some(()).ok_or(StartError::PeersChanged)
 }
 
-/// Returns the identity that this node had when the cluster was bootstrapped, as if it had lost nothing.
+/// Returns the identity that this node had when the cluster was bootstrapped, as if it had lost nothing. Only the
+/// planted bug `wiped_keeps_id` uses this.
 fn old_identity(
     binding: &Binding,
     peers: &Peers,

@@ -1,5 +1,5 @@
 //! Adds missing groups to the placement. This runs on the leader of the meta group, and each kind of group says which
-//! groups it wants. A new group gets as many replicas as a shard has. From then on, the [planner](crate::planner)
+//! groups it wants. A new group gets as many replicas as a shard has. From then on, `quorate_controllers::planner`
 //! decides where its replicas are.
 
 use std::sync::Arc;

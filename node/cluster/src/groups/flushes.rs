@@ -20,7 +20,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// in memory.
 const MAX_UNFLUSHED_BYTES: u64 = 8 << 20;
 
-/// Flushes all replicas whose kind has no schedule of its own, at every `interval` or after many changes. Then it
+/// Flushes the small groups, whose kind has no schedule of its own, at every `interval` or after many changes. Then it
 /// reclaims the disk space of the entries that any log has purged. While disk space is low, it reclaims much sooner.
 /// Never returns.
 pub async fn run_flushes(host: GroupHost, interval: Duration) {
@@ -40,7 +40,7 @@ async fn flush_small_groups(host: &GroupHost, interval: Duration) {
         due.retain(|replica| has_interval_ended || replica.flush_bytes() >= MAX_UNFLUSHED_BYTES);
         stream::iter(due)
             .for_each_concurrent(CONCURRENT_FLUSHES, |replica| async move {
-                // Without space, the replica waits until it is due again.
+                // A flush for which there is no disk space is skipped, and tried again when the replica is next due.
                 let _waits = replica.flush().await;
             })
             .await;

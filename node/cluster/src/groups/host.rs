@@ -95,7 +95,8 @@ impl GroupHost {
         }
         let opened = self.log.open_group(key.group, key.replica, machine, config);
         let group = opened.await.map_err(|error| match error {
-            // A state that is lost as a whole looks like a new one, and only the log tells them apart.
+            // A state that is completely lost looks like a new, empty one. The loss shows only here, because the log
+            // has purged entries that the state hasn't applied.
             OpenError::AppliedBehindPurged { .. } if spec.is_dispensable => {
                 OpenReplicaError::DamagedState(error.to_string())
             }

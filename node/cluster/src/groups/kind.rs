@@ -137,7 +137,7 @@ impl Loaded {
         }
     }
 
-    /// Returns the replica's state machine, in which a restore installs a seed.
+    /// Returns the replica's state machine, so that a restore can install the data of a backup in it.
     pub fn machine(&self) -> &Arc<dyn StateMachine> {
         &self.machine
     }

@@ -71,10 +71,10 @@ impl Leaders {
         }
     }
 
-    /// Calls `try_at` with the leader of a group, unless the group is stalled because its voters are full. Follows
-    /// changes of leadership until the deadline, and then returns the last error. If the local replica has lost its
-    /// quorum, it gives up after `lost_tries` retries. A try at another node may be dropped and repeated, so it has to
-    /// be idempotent.
+    /// Calls `try_at` with the leader of a group, unless the group commits nothing because its voters lack memory or
+    /// disk space. Follows changes of leadership until the deadline, and then returns the last error. If the local
+    /// replica has lost its quorum, it gives up after `lost_tries` retries. A try at another node may be dropped and
+    /// repeated, so it has to be idempotent.
     pub async fn at_leader<T, F: Future<Output = Result<T, CallError>>>(
         &self,
         group: GroupId,
@@ -159,7 +159,7 @@ impl Leaders {
                 _ => {}
             }
         }
-        // A claim may be out of date, so it is tried only once.
+        // A peer's report that it leads the group may be out of date, so that peer is tried only in the first attempt.
         let claimed = || Some(self.peers.claimed_leader(group).filter(|_| attempt == 0)?.0);
         if let Some(node) = self.hinted(group).or_else(claimed) {
             return Some((node, None));
@@ -190,7 +190,7 @@ impl Leaders {
         })
     }
 
-    /// Notes whether a node that was guessed responded at all.
+    /// Reports to the balancer whether a guessed node has served the request or redirected it.
     fn guessed(&self, pick: &Pick<u64>, answered: bool) {
         let now_ms = self.now_ms();
         let mut balancer = self.balancer.lock();

@@ -31,8 +31,8 @@ struct Follower {
     leader_node: u64,
 }
 
-/// Tells the [room](crate::room) to accept the entries of groups whose leader holds much less data than this node.
-/// Never returns.
+/// While this node's disk is below its reserve, tells the [room](crate::room) to accept the entries of groups whose
+/// leader holds much less data than this node. Never returns.
 pub async fn fetch_missed_removals(host: GroupHost, peers: Arc<Peers>) {
     loop {
         next_tick(CHECK_INTERVAL).await;

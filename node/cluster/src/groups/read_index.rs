@@ -29,8 +29,8 @@ use crate::peers::{Peers, Purpose, response_within};
 
 /// How long a replica that is behind asks its leader for the entries that the leader is holding back.
 const HURRY_FOR: Duration = Duration::from_millis(20);
-/// The number of attempts for a group that has lost its quorum as far as this node knows. Other nodes may still reach
-/// it.
+/// The number of attempts for a group that has lost its quorum as far as this node knows. There are several, because
+/// other nodes may still reach a majority of it.
 const LOST_ATTEMPTS: u32 = 3;
 /// How long to look for the leader of a group that has no replica on this node. Without a local replica, the node can't
 /// tell that the quorum is lost, so it gives up after this time.
@@ -38,7 +38,8 @@ const LEADER_WITHIN: Duration = Duration::from_secs(3);
 /// The timeout of a single call to a leader. The call is then retried, because leadership may have moved.
 const CALL_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// The timeout for a witness: a node that is asked only which leaders it follows.
+/// The timeout for a witness: a node that is asked only which leaders its replicas follow. Its answer can confirm this
+/// node's leadership, which saves a round of heartbeats.
 const WITNESS_WITHIN: Duration = Duration::from_millis(20);
 
 /// The maximum number of requests that wait to be sent on the stream to a peer, and that the peer serves concurrently.
@@ -317,7 +318,8 @@ impl ReadIndexes {
         groups.iter().filter_map(of).collect()
     }
 
-    /// Responds with the read indexes of the groups that this node leads, and with the leaders that it follows in others.
+    /// Responds with the read index of each group in `request.groups`, and with the leader that this node's replica
+    /// follows in each group in `request.followed`.
     pub fn answer(&self, request: ReadIndexRequest) -> BoxFuture<'_, ReadIndexResponse> {
         Box::pin(async move {
             let timeout = Duration::from_millis(request.timeout_ms.into());

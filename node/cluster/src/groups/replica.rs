@@ -105,9 +105,9 @@ impl Replica {
             || mutant!("joining_replica_answers")
     }
 
-    /// Whether the replica's state may be read without a read index. The replica must serve, and its log must have
-    /// reached the entry that makes it a voter. The placement alone isn't enough, because it lists the new replica of a
-    /// wiped node as a voter while that is still empty.
+    /// Whether the replica's state may be read without a read index. `serves` must be true, and the replica's log must
+    /// have reached the entry that makes it a voter. The placement alone isn't enough, because it lists the new replica
+    /// of a wiped node as a voter while that is still empty.
     pub fn serves_stale_reads(&self) -> bool {
         let is_learner = self.group.status().role == Role::Learner;
         self.serves() && (!is_learner || mutant!("joining_replica_answers"))

@@ -29,7 +29,7 @@ pub struct Replicas {
 }
 
 impl Replicas {
-    /// Nothing is open yet.
+    /// Creates the table for these kinds, without any open replica.
     ///
     /// # Panics
     /// If the id ranges of two kinds overlap.
@@ -143,7 +143,8 @@ impl Replicas {
         all
     }
 
-    /// Every open replica, by group and replica id.
+    /// Returns every open replica, ordered by group and replica id. Unlike `all`, this includes those that don't serve,
+    /// such as the new replica that succeeds one that is leaving.
     pub fn with_successors(&self) -> Vec<Arc<Replica>> {
         self.open.read().values().cloned().collect()
     }

@@ -38,7 +38,8 @@ pub(super) struct Known {
     /// The history that each peer has reported for itself, by node.
     pub(super) current: BTreeMap<u64, History>,
     /// The histories of directories that were replaced, by meta replica and node. They are kept because a node that was
-    /// away may know a history of such a directory that the cluster has lost.
+    /// away may come back with a history of such a directory. A comparison then shows whether the directory was rolled
+    /// back meanwhile.
     pub(super) replaced: BTreeMap<(ReplicaId, u64), History>,
 }
 
@@ -153,7 +154,7 @@ pub enum Conflict {
         /// The id of this node.
         node: u64,
     },
-    /// The node has got new replicas while it ran without this directory.
+    /// The node has since run with another data directory, and has got new replica ids there.
     #[error("has been replaced: the node has run with another one since")]
     #[serde(skip)]
     Replaced,

@@ -1,12 +1,13 @@
 //! Detects a data directory that was rolled back to an earlier state (IDS-5).
 //!
 //! Raft relies on a replica never forgetting what it has synced. A restored disk image has forgotten, and can't know
-//! it. So each node numbers its incarnations, and its peers remember the numbers. A process exchanges nothing with a
-//! peer until it has compared both directories with what the other remembers.
+//! it. So each node numbers its starts (*incarnations*), and its peers remember the numbers. A node *admits* a peer,
+//! and exchanges data with it, only after it has compared each side's starts with what the other side remembers.
 //!
 //! A start is counted only when the node is about to work with a peer. So a directory that is merely behind has done no
 //! harm, and its node stops. A directory that has counted a start after its rollback has helped to write another
-//! history. Then the node that remembers the lost history stops, because its replicas may hold the only copy of it.
+//! history. Then the node that remembers the abandoned history stops, because its replicas may hold the only copy of
+//! the writes in that history.
 //!
 //! A directory that the node has replaced by another one is outdated too, but its replicas aren't members any more. So
 //! it can rejoin as an empty one does.
@@ -116,7 +117,7 @@ enum Outcome {
     Empty,
     Agrees,
     Refused(Refusal),
-    /// The peer has yet to store that this node's rollback is accepted.
+    /// The operator has accepted this node's rollback, but the peer still remembers the later state.
     NotYetAccepted,
     /// The peer knows a later directory of this node.
     KnowsSuccessor,
@@ -437,7 +438,7 @@ impl State {
         if let Some(refusal) = refusal_of(&identity.member_of(), response, SystemClock.now_ms()) {
             return Ok(Outcome::Refused(refusal));
         }
-        // Older versions report nothing.
+        // Older versions report no starts, and count as agreeing.
         let report = postcard::from_bytes::<Report>(&response.starts).ok();
         let Some(Report {
             own: theirs,
