@@ -21,15 +21,15 @@ const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const AMPLE_BYTES: u64 = 2 << 30;
 /// Writes are taken again below this share of the budget, so that a node does not flap.
 const RESUME_PERCENT: u64 = 90;
-/// Above this share of the budget, a node even stops storing the writes that other nodes have room for. This share plus
-/// the memory of queries is still less than twice the budget, and by default the machine has twice the budget.
+/// Above this share of the budget, a node's replicas also stop storing the entries that their leaders send. This share
+/// plus the memory of queries is still less than twice the budget, and by default the machine has twice the budget.
 const EXHAUSTED_PERCENT: u64 = 125;
 /// From this share of the budget on, shards are flushed early.
 const RELIEVE_PERCENT: u64 = 80;
 /// The shortest time between two trims, which return freed memory to the kernel. Each one walks over the whole heap.
 const TRIM_PAUSE: Duration = Duration::from_secs(5);
-/// Memory is trimmed this often in any case. A flush frees the heads of a shard without growing the process, so it
-/// triggers no trim itself.
+/// Memory is trimmed this often in any case. A flush frees a shard's unflushed samples without growing the process, so
+/// it triggers no trim itself.
 const TRIM_INTERVAL: Duration = Duration::from_secs(30);
 /// The time between two periodic trims is at least this many times as long as the last trim took, because allocations
 /// wait for a trim.
@@ -207,7 +207,8 @@ impl MemoryBudget {
         self.exhausted.load(Ordering::Relaxed)
     }
 
-    /// Records a reading, and returns whether shedding began or ended with it.
+    /// Records a reading of the resident memory. Returns whether the node has begun or ceased to refuse writes because
+    /// of it.
     pub(crate) fn note(&self, resident: u64) -> bool {
         self.resident.store(resident, Ordering::Relaxed);
         let resident = self.resident_without_queries();

@@ -113,7 +113,7 @@ impl PeerDiscovery {
             };
             let mut client = LocatorClient::new(channel.clone());
             async move {
-                // The peer monitor logs which peers don't respond.
+                // A failure isn't logged here, because `probe_peers` logs which peers don't respond.
                 let response = response_within(CALL_TIMEOUT, client.find_member(request)).await;
                 response
                     .inspect_err(|refusal| self.peers.note_refusal(refusal))
@@ -156,7 +156,9 @@ impl PeerDiscovery {
             cluster_id: request.cluster_id,
             origin: request.origin,
         };
-        // A false claim only delays a node that has yet to bootstrap its cluster.
+        // A claim says that this node is a member of the caller's cluster. An unbound node records any claim, because a
+        // false one only delays its bootstrap. A bound node records it only if it is alone or has to yield, and only if
+        // the caller has a certificate or the node is open to anybody.
         let may_claim = identity.is_none_or(|identity| {
             let yields = self.peers.is_alone()
                 || identity.member_of().yields_to(

@@ -19,7 +19,8 @@ use crate::peers::Peers;
 /// The timeout for checking the quorums. It is below the timeout of a command for the meta group.
 const QUORUM_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// The groups that have to show a quorum before `node` gets new replicas for its request `nonce`.
+/// Returns the groups that must have a quorum without `node` before it gets new replicas. There are none if the request
+/// `nonce` was already granted.
 pub fn groups_at_stake(cluster: &Cluster, node: u64, nonce: u64) -> Vec<GroupId> {
     if cluster.joins.get(&node) == Some(&nonce) || mutant!("empty_node_admitted_at_once") {
         return Vec::new();

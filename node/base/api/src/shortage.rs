@@ -34,7 +34,7 @@ impl Shortage {
     }
 }
 
-/// Whether a disk has less than twice its reserve free. The node then trims its logs, and the status warns.
+/// Whether a disk has less than twice its reserve free. The node then purges its Raft logs early, and the status warns.
 pub fn is_disk_low(free_bytes: u64, reserve_bytes: u64) -> bool {
     free_bytes / 2 < reserve_bytes
 }

@@ -1,5 +1,5 @@
-//! Tracks which links between the nodes work. From that it chooses leaders, and relays: third nodes that carry the
-//! traffic of a link that is down (`docs/internals/adr/0032-half-working-networks.md`).
+//! Tracks which links between the nodes work. The choice of leaders and of relays depends on that. A relay is a third
+//! node that carries the traffic of a link that is down (`docs/internals/adr/0032-half-working-networks.md`).
 //!
 //! This module has no clock and no network, so the simulation runs it too. [`Peers`](crate::Peers) feeds it with probes.
 

@@ -107,8 +107,8 @@ impl Availability {
     }
 
     /// Whether a shard that has returned `read_index` also accepts writes and answers queries. If its leader is
-    /// distant, the local replica must reach that index in time. Otherwise queries would go to other nodes, and wait
-    /// behind the entries that fill the link.
+    /// distant, the local replica must reach that index in time. If it doesn't, queries would go to other nodes, and
+    /// wait behind the entries that fill the link.
     async fn works(&self, shard: GroupId, read_index: u64) -> bool {
         if self.leaders.fails_writes(shard) {
             return false;

@@ -72,9 +72,11 @@ impl Leaders {
     }
 
     /// Calls `try_at` with the leader of a group, unless the group commits nothing because its voters lack memory or
-    /// disk space. Follows changes of leadership until the deadline, and then returns the last error. If the local
-    /// replica has lost its quorum, it gives up after `lost_tries` retries. A try at another node may be dropped and
-    /// repeated, so it has to be idempotent.
+    /// disk space.
+    ///
+    /// Follows changes of leadership until the deadline, and then returns the last error. If the local replica has lost
+    /// its quorum, it gives up after `lost_tries` retries. A try at another node may be dropped and repeated, so it has
+    /// to be idempotent.
     pub async fn at_leader<T, F: Future<Output = Result<T, CallError>>>(
         &self,
         group: GroupId,

@@ -1,4 +1,4 @@
-//! The credentials that the cluster gave out, and what was done with them.
+//! The tokens and users of the cluster, and the audit log of changes.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -56,7 +56,8 @@ pub struct StoredToken {
     pub scopes: Vec<String>,
     /// When the token was made, in milliseconds since 1970.
     pub created_ms: i64,
-    /// When the token expires. The node that is shown the token checks that, because replicas share no clock.
+    /// When the token expires. The node that receives the token in a request checks that, because replicas share no
+    /// clock.
     pub expires_ms: i64,
 }
 

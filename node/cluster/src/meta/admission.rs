@@ -59,7 +59,8 @@ pub enum AdmissionError {
     /// The invitation has expired.
     #[error("the token has expired; `quorate cluster invite` makes a new one")]
     Expired,
-    /// The invitation was already used: either by another data directory, or by this one and it has expired since.
+    /// The invitation was already used, and this request can't count as a repetition: it comes from another data
+    /// directory, the invitation has expired since, or the node has joined again since.
     #[error(
         "node {0} has used the token already; `quorate cluster invite` makes one for another node, and \
          `quorate cluster invite --node {0}` one for node {0} if it has lost its data or hasn't finished joining"

@@ -21,9 +21,9 @@ pub struct Cluster {
     pub id: String,
     /// The encoded ring, see `quorate_ring::Ring::encode`.
     pub ring: Vec<u8>,
-    /// Copies of every shard.
+    /// The number of voters that each shard should have.
     pub replication_factor: u32,
-    /// What is stored and refused.
+    /// The limits for all tenants that don't override them, such as the retention.
     pub limits: ClusterLimits,
     /// Nodes by id.
     pub nodes: BTreeMap<u64, NodeInfo>,

@@ -1,4 +1,5 @@
-//! Small documents by kind, tenant and name. Applying them never parses them, so all versions decide alike.
+//! Small documents by kind, tenant and name. The state machine never parses their bodies, so replicas of all releases
+//! apply a change in the same way.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -100,7 +101,7 @@ impl DocumentChange {
 /// The outcome of a [`DocumentChange`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DocumentOutcome {
-    /// The document has this revision now. After a removal, it is that of [`Documents::revision`].
+    /// The document has this revision now. After a removal, this is the value of [`Documents::revision`].
     Stored(u64),
     /// Nothing changed, because the document has another revision than expected. This is its current state.
     Conflict(Option<Document>),

@@ -40,7 +40,8 @@ pub enum MoveCommand {
         /// The time by the proposer's clock, in milliseconds since 1970.
         now_ms: i64,
     },
-    /// Makes the joining replicas voters, and those that they replace leaving. The group's leader proposes it.
+    /// Turns the joining replicas into voters, and marks the voters that they replace as leaving. The group's leader
+    /// proposes it.
     Promote {
         /// The move.
         id: u64,
@@ -58,11 +59,11 @@ pub enum MoveCommand {
         id: u64,
     },
     /// Gives a group learners on exactly these nodes, except on those that hold another replica of it. This is refused
-    /// for the meta group, of which every node keeps a replica.
+    /// for the meta group, because every node must keep its replica of that group.
     SetLearners(Vec<u64>),
     /// Sets the node that should lead. It must hold a voter.
     PreferLeader(u64),
-    /// Reverts a promoted move, because Raft can't change to its voters. The group's leader proposes it.
+    /// Reverts a move after its `Promote`, because Raft can't change to the new voters. The group's leader proposes it.
     Revert {
         /// The move. It gets a new id, so that a late `Finish` can't end it.
         id: u64,

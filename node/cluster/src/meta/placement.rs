@@ -26,8 +26,9 @@ pub fn is_record_group(group: GroupId) -> bool {
     RECORD_GROUPS.contains(&group)
 }
 
-/// Whether the replicas of a group are scrubbed, and repaired when they are damaged. The meta group checks commands with
-/// this, so it can't depend on the kinds that a node has.
+/// Whether the replicas of a group are scrubbed, and repaired when they are damaged. The meta group uses this when it
+/// applies commands, so the answer must be the same on all nodes. That is why it follows from the id and not from the
+/// group's kind.
 pub fn is_scrubbed(group: GroupId) -> bool {
     is_shard(group) || is_record_group(group)
 }

@@ -20,7 +20,7 @@ pub struct Recovery {
     /// An id above every replica id that the lost nodes may know. If a state's `next_replica` has reached this id, the
     /// state has already applied this command.
     pub next_replica: ReplicaId,
-    /// Says where the groups that are bootstrapped again get their state from.
+    /// The change of the document that says where the groups in `Revival::Founded` get their data from.
     pub seeds: DocumentChange,
 }
 
@@ -31,7 +31,7 @@ pub enum Revival {
     Forced {
         /// The replica that is now the only voter.
         voter: ReplicaInfo,
-        /// New replicas.
+        /// New replicas, which begin as learners.
         learners: Vec<ReplicaInfo>,
     },
     /// No replica has survived, so these new ones bootstrap the group again.

@@ -105,7 +105,8 @@ fn report(
         info.is_some_and(|info| info.members().any(|(held, _)| held.replica == *replica))
     });
     let record = scrubs.replicas.entry(key).or_default();
-    // A report may arrive again after a later one.
+    // A pass from an earlier epoch than the stored one is ignored, because a retried report may arrive after a later
+    // one.
     let pass = pass.filter(|pass| record.pass.is_none_or(|last| last.epoch <= pass.epoch));
     record.pass = pass.or(record.pass);
     let damage = damage.map(|what| String::from_iter(what.chars().take(MAX_DAMAGE_CHARS)));

@@ -1,4 +1,5 @@
-//! The scrape configurations of tenants, as texts. Applying them never parses them, so all versions decide alike.
+//! The scrape configurations of tenants, as texts. The state machine never parses them, so replicas of all releases
+//! apply a change in the same way.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! What is known of the integrity of each replica of a shard or span group: its last scrub, and its damage.
+//! What is known of the integrity of each replica of a shard or record group: its last scrub, and its damage.
 
 use std::collections::BTreeMap;
 
@@ -155,7 +155,7 @@ impl Scrubs {
         intact.peek().is_some() && intact.all(|voter| removed.contains(&voter.node))
     }
 
-    /// Whether an operator has asked for a scrub since the last one of a replica began.
+    /// Whether an operator has asked for a scrub since the replica's last finished scrub began.
     pub fn is_requested(&self, group: GroupId, replica: ReplicaId) -> bool {
         self.pass(group, replica).map_or(0, |pass| pass.epoch) < self.requested
     }

@@ -112,7 +112,7 @@ pub enum Command {
 pub enum Reply {
     /// Applied, or nothing to do.
     Done,
-    /// The meta replica allotted to a joining node, and all others of that group.
+    /// The response to `Join`: the node's new replica of the meta group, and all replicas of that group.
     Joined {
         /// The joiner's replica of the meta group.
         meta_replica: ReplicaId,
@@ -121,7 +121,8 @@ pub enum Reply {
     },
     /// Refused; nothing changed.
     Refused(String),
-    /// The number of the tenant's series that the shard may have, or `u64::MAX` for any number.
+    /// The total quota of series that the shard was granted in this epoch, including what it has returned since.
+    /// `u64::MAX` means that the tenant has no limit.
     Leased(u64),
     /// No quota can be granted until the listed shards have reported what they hold.
     LeaseAwaits(Vec<GroupId>),

@@ -30,8 +30,8 @@ struct MetaDirectory<'a> {
 }
 
 impl Directory for MetaDirectory<'_> {
-    /// Returns only this node if it leads. Otherwise returns the other nodes: reachable ones first, and within each
-    /// class the last known leader, then the voters, then the rest.
+    /// Returns only this node if it leads with a quorum. Otherwise returns the other nodes, the reachable ones first.
+    /// Among equally reachable nodes, the last known leader comes first, then the voters, then the rest.
     fn candidates(&self, _: u32) -> Result<Vec<u64>, ApiError> {
         let peers = self.peers;
         if self

@@ -206,8 +206,8 @@ impl LeaderState {
         }
     }
 
-    /// Waits until this is no longer the state of the replica. Each wait checks its condition first, so a change since
-    /// [`LeaderState::of`] is not missed.
+    /// Waits until the replica is no longer in the state `self`. Each wait checks its condition first, so a change
+    /// since [`LeaderState::of`] is not missed.
     async fn ended(self, group: Group) {
         let term = match self {
             LeaderState::NotLeader => None,

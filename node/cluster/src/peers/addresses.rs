@@ -30,7 +30,7 @@ pub(super) struct Addresses {
     advertised: Option<NodeAddress>,
 }
 
-/// A member of another cluster looks for this node as one of its own.
+/// A statement by a member of another cluster that this node is a member of that cluster too.
 #[derive(Debug, Clone)]
 pub(crate) struct Claim {
     /// The member that looks for this node.
@@ -126,8 +126,9 @@ impl Peers {
         if refusal.code() == Code::Unimplemented {
             self.note_responder(node, false);
         }
-        // A node that can't call this one back doesn't say who it is. It may well be the right one, so the connections
-        // that are in use stay open, unlike above.
+        // `UnknownCaller` comes from a node that can't call this one back to verify it, and doesn't say who has
+        // refused. It may well be the right node. So new requests dial again, but the connections that are in use stay
+        // open, unlike above.
         if code_of(refusal) == ErrorCode::UnknownCaller
             && let Some(peer) = self.table.write().get_mut(&node)
         {
@@ -178,7 +179,7 @@ impl Peers {
     }
 
     /// Switches to an address at which `node` has responded. An unknown node is added and gets `Hello` calls from now
-    /// on, because it has a newer member list.
+    /// on, because it may have a newer member list.
     pub(crate) fn found_at(&self, node: u64, grpc: &str) {
         let mut table = self.table.write();
         if node == self.own || self.is_removed(node) {

@@ -25,8 +25,8 @@ pub const MAX_FRAME_BYTES: u32 = 256 << 10;
 /// Largest message between nodes: a capped log read plus one entry, with room to spare.
 pub const MAX_MESSAGE_BYTES: usize = 80 << 20;
 
-/// The timeout for a connection and its handshakes. It allows for four of the longest round trips through a relay, or
-/// for two and a lost packet.
+/// The timeout for a connection and its handshakes. It allows for four round trips through a relay over the slowest
+/// supported links, or for two such round trips and a lost packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The interval and the timeout of HTTP/2 pings on connections that are never idle while they are in use. The pings end
 /// calls to a frozen process, and calls through a proxy that has lost its other side.
@@ -87,8 +87,8 @@ pub struct Dial {
 }
 
 impl Dial {
-    /// Returns a direct connection that isn't tied to the peer's route: nothing closes it, and its failure makes no
-    /// suspect.
+    /// Returns a direct connection that isn't tied to the peer's route: a change of the route doesn't close it, and its
+    /// failure triggers no check of the link.
     pub fn direct(node: u64, address: &str) -> Dial {
         Dial {
             node,

@@ -23,8 +23,8 @@ const FULLY_PADDED_PEERS: usize = 16;
 /// A broken link gets a relay within this time. It covers the wait for the next probe, that probe's timeout, a failed
 /// new connection, and Raft's reconnect.
 const RELAYED_WITHIN: Duration = Duration::from_secs(6);
-/// A peer's last response may come up to this long after a replica's last contact with a majority. Only later responses
-/// show that the peer is still reachable.
+/// When all peers fail together, a peer's last response may still come up to this long after a replica's last contact
+/// with a majority. Only later responses show that the peer is still reachable.
 const LAST_RESPONSE: Duration = Duration::from_millis(500);
 
 /// Returns the current time on the clock that [`Connectivity`] uses.

@@ -132,7 +132,8 @@ impl Peers {
         others.map(|(id, _)| *id).collect()
     }
 
-    /// Ids of the other members, and of configured nodes that may have become members.
+    /// Returns the ids of the nodes that get `Hello` calls: the other members, and the other known nodes, which may
+    /// have become members.
     pub(crate) fn greeted(&self) -> Vec<u64> {
         self.table
             .read()

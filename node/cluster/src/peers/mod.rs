@@ -175,7 +175,7 @@ pub struct Peers {
     /// The groups whose leaders have reported that they commit nothing, each with that node and the time of the report.
     stalls: RwLock<BTreeMap<GroupId, (u64, Instant)>>,
     level: AtomicU32,
-    /// The common level that the bootstrapping node has found.
+    /// The highest format level that all nodes support, as the bootstrapping node has found it.
     bootstrap_level: OnceLock<u32>,
     table: RwLock<BTreeMap<u64, Peer>>,
     /// The state of all links. Lock order: this may be locked while `table` is held, but not the other way round.

@@ -7,7 +7,8 @@ use quorate_sorting::Order as _;
 
 use super::Peers;
 
-/// Hashes by the name of what they stand for, such as "the section kafka".
+/// A hash of each setting or file that must be equal on all nodes, by its name in warnings, such as "the section
+/// kafka".
 pub type LocalSetup = BTreeMap<String, u64>;
 
 impl Peers {

@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 const HOUR_MS: i64 = 3_600_000;
 /// For how long the cluster has to run before it accepts a step of the wall clock.
 pub const REMOVAL_HOLD_MS: i64 = 24 * HOUR_MS;
-/// The time between two candidates, which bounds their number.
+/// The shortest time between two entries of `RemovalClock::candidates`, which bounds their number.
 const CANDIDATE_INTERVAL_MS: i64 = HOUR_MS;
-/// A shorter delay is normal after a restart, and is not reported.
+/// After a restart, it is normal for the removal time to be up to this far behind the wall clock. That is not reported.
 const MAX_NORMAL_DELAY_MS: i64 = HOUR_MS;
 
 /// The time by which data expires. It advances with elapsed time, and is never later than the wall clock.
@@ -23,7 +23,8 @@ pub struct RemovalClock {
     /// The readings that may become the removal time once they are old enough, the oldest first.
     candidates: Vec<Candidate>,
     steady_ms: i64,
-    /// For how long the wall clock has been behind `steady_ms`.
+    /// For how long the wall clock has been behind `steady_ms`, which is the time that it would show if it had never
+    /// been set back.
     behind_for_ms: i64,
 }
 
@@ -95,7 +96,8 @@ impl RemovalClock {
         self.wall_ms.saturating_sub(self.removal_ms)
     }
 
-    /// Whether the wall clock has jumped ahead, or the cluster was down for long.
+    /// Whether removal is held back: the removal time is far behind the wall clock, because that has jumped ahead or
+    /// the cluster was down for long.
     pub fn is_holding(&self) -> bool {
         self.delay_ms() > MAX_NORMAL_DELAY_MS
     }

@@ -67,8 +67,8 @@ impl StoredClock {
         self.clock.wall_ms().saturating_sub(wall_ms) > MAX_CLOCK_LAG_MS
     }
 
-    /// Whether `current` has to be stored. A correction of the wall clock is stored at once. Otherwise a later jump
-    /// would count as a continuation of the corrected one.
+    /// Whether `current` has to be stored. If the wall clock was set back, that is stored at once. Otherwise a later
+    /// jump ahead would count as a continuation of the jump that was just corrected.
     pub(crate) fn is_outdated_by(&self, current: &RemovalClock) -> bool {
         let interval = if current.is_holding() {
             HOLDING_SAVE_INTERVAL

@@ -177,7 +177,7 @@ impl DiskSpace {
         JOURNAL_BYTES.max(self.reading().map_or(0, floor_of))
     }
 
-    /// Whether fewer than `bytes` are known to be free and unclaimed.
+    /// Whether fewer than `bytes` are known to be free and unclaimed. Always `false` while the reserve is free.
     pub fn has_less_than(&self, bytes: u64) -> bool {
         self.is_below_reserve()
             && self

@@ -31,8 +31,8 @@ use crate::meta::{MoveStep, is_record_group};
 use crate::peers::Peers;
 use crate::view::CurrentView;
 
-/// An exhausted node still stores this many bytes of commands. That covers the entries that were in flight, and the
-/// time that the nodes need to tell each other of their shortages.
+/// A node that has run out of disk or memory (see `Room::is_exhausted`) still stores this many bytes of commands. That
+/// covers the entries that were in flight, and the time that the nodes need to tell each other of their shortages.
 const GRACE_BYTES: u64 = 4 << 20;
 
 /// What [`Room`] needs to know of its node, once that has started.
@@ -103,7 +103,8 @@ impl Room {
         Some(shortfall.stall(&self.describe(group)))
     }
 
-    /// Fails if the leaders would refuse a write, and decoding it would take memory that this node lacks.
+    /// Fails if this node is over its memory budget and some shard would refuse a write anyway. The request is then
+    /// refused before decoding it takes more memory.
     pub fn admit_request(&self) -> Result<(), ApiError> {
         if !self.memory().is_some_and(MemoryBudget::sheds) {
             return Ok(());
@@ -111,8 +112,8 @@ impl Room {
         self.refusal_of_shards().map_or(Ok(()), Err)
     }
 
-    /// Returns the refusal of the first shard that takes no data. One is enough, because most writes have samples for
-    /// every shard.
+    /// Returns the refusal of the first shard that takes no data. One such shard is enough to fail a write, because
+    /// most writes have samples for every shard.
     pub fn refusal_of_shards(&self) -> Option<ApiError> {
         let context = self.context.get()?;
         if !self.is_any_node_short(context) {

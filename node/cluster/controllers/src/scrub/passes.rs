@@ -96,8 +96,8 @@ impl Passes<'_> {
                 && (context.replicas.replica(group, held.replica).is_some()
                     || context.replicas.damage(group, held.replica).is_some())
             {
-                // Among equally urgent replicas, the one that was scrubbed longest ago goes first, so a short interval
-                // starves none. A pass that has begun goes before that.
+                // Among equally urgent replicas, one whose pass has begun goes first. Next is the one that was scrubbed
+                // longest ago, so a short interval starves none.
                 let last = view.members.scrubs.pass(group, held.replica);
                 all.insert(
                     key,

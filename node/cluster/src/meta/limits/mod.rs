@@ -234,12 +234,12 @@ impl Tenants {
         own.filter(|(_, ms)| *ms < all.retention_ms).collect()
     }
 
-    /// Whether `epoch` began after this state. A node that knows that epoch has newer limits.
+    /// Whether `epoch` is later than the epoch of this state, which means that this state's limits are out of date.
     pub fn is_before(&self, epoch: u64) -> bool {
         self.changes + 1 < epoch
     }
 
-    /// The sum of a tenant's quotas.
+    /// Returns the quota that all shards hold for a tenant: what they were granted, minus what they have returned.
     pub fn leased(&self, tenant: &str) -> u64 {
         let leases = self.leases.get(tenant).into_iter().flatten();
         leases.fold(0, |sum, (shard, granted)| {
