@@ -139,7 +139,8 @@ impl ReplicaState for OpenShard {
         let stats = self.replica.storage().stats();
         let series = stats.series + stats.ended_series + stats.indexed_series;
         Usage {
-            // A sample in the head counts about the byte that it will take, so that a flush doesn't change the size.
+            // A sample in the head counts as one byte, which is about its size on disk, so that a flush doesn't change
+            // the total.
             bytes: stats.flushed_bytes + stats.head_samples + series * SERIES_BYTES,
             received_bytes: self.replica.storage().received_bytes(),
             active_series: stats.active_series,
@@ -176,14 +177,16 @@ impl ReplicaState for OpenShard {
 }
 
 impl OpenShard {
-    /// Proposes the cluster's limits if the shard's differ, and the current time if the shard's time is behind. Both
-    /// must be in the log, because applying an entry may depend only on the log. Returns false if the limits were there
-    /// already.
+    /// Proposes the cluster's limits if the shard's differ. Otherwise proposes the current time if the shard's is
+    /// behind. Both must be in the log, because applying an entry may depend only on the log.
+    ///
+    /// Returns false if the limits were there already.
     async fn propose_limits_and_time(&self) -> bool {
         let replica = &self.replica;
         let gate = &self.kind.gate;
         let shard = self.replica.id();
-        // The reconciler's view may be older than limits that a command has put into the log since.
+        // The view is read afresh, because the reconciler's may be older than limits that a command has put into the
+        // log since.
         let Some(view) = self.kind.view.get() else {
             return true;
         };

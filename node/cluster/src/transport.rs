@@ -1,5 +1,5 @@
-//! Carries `raft-log`'s opaque messages over gRPC: the bulk log of each lane, heartbeats and votes, and
-//! snapshots each on a connection of their own.
+//! Carries `raft-log`'s opaque messages over gRPC. There are separate connections for the log entries of each lane, for
+//! heartbeats and votes, and for snapshots.
 
 use std::pin::Pin;
 use std::sync::Arc;

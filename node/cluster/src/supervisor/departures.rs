@@ -59,7 +59,8 @@ impl KeptReplicas<'_> {
         if is_named || replica >= self.next_replica {
             return Action::Keep;
         }
-        // Such a replica may have forgotten how it voted, so it must not vote again.
+        // A replica that has no log, or dates from before the node came back empty, may have forgotten how it voted. So
+        // it must not vote again.
         let is_forgotten = replica < self.meta_replica || !has_log;
         match info {
             // A node needs its meta replica to follow the placement at all.
@@ -237,8 +238,8 @@ impl Departures {
         let Some((replica, stage)) = replicas.find(|(_, stage)| is_unused(stage)) else {
             return;
         };
-        // A restart follows the meta state as this node last stored it. If that still named the replica, it would be opened
-        // again, empty, and could vote twice.
+        // The meta state is flushed first, because a restart follows the stored one. If that still named the replica,
+        // the replica would be opened again, empty, and could vote twice.
         flush_meta(&self.meta).await;
         // The last reference to its state must be dropped before its rows are deleted.
         *stage = Stage::Closed(None);

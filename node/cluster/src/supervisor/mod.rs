@@ -201,7 +201,8 @@ fn bootstrap(replica: ReplicaId, voters: Vec<ReplicaId>, is_preferred: bool) -> 
     voters.contains(&replica).then_some(Bootstrap { voters, delay })
 }
 
-/// Opens this node's replica of the meta group and, as an initial voter, bootstraps it. `founders` are nodes with their replicas.
+/// Opens this node's replica of the meta group. An initial voter also bootstraps the group, unless the group was
+/// restored. `founders` lists the initial voters as pairs of node id and replica id.
 pub fn open_meta<'a>(
     host: &'a GroupHost,
     replica: ReplicaId,

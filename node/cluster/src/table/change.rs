@@ -55,7 +55,7 @@ pub struct Change {
     pub from: u64,
     /// The rows that the change sets and deletes.
     pub rows: Vec<Row>,
-    /// The ids of staged changes that are complete with these rows.
+    /// The ids of the staged changes to apply after `rows`. All their parts must be stored by then.
     pub unpack: Vec<u64>,
 }
 
@@ -133,7 +133,7 @@ fn unpack(packed: &[u8]) -> Result<Vec<Row>, String> {
     Ok(Change::decode(&whole)?.rows)
 }
 
-/// Bytes that are copied as a whole. Postcard writes them as it writes a list of bytes.
+/// Bytes that are serialized in one piece instead of byte by byte. Postcard's encoding is the same either way.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Blob(pub Bytes);
 

@@ -105,7 +105,7 @@ impl Disk {
             .iter()
             .filter(|(key, value)| !before.get(*key).is_some_and(|old| is_same(old, value)));
         let changed: Vec<(&Bytes, &Bytes)> = changed.collect();
-        // A batch that has to grow needs twice its size for a moment, which is much after a large change.
+        // The batch is allocated at its full size, because growing it would briefly take twice the memory.
         let bytes = changed
             .iter()
             .map(|(key, value)| ROW_BYTES + key.len() + value.len());

@@ -194,7 +194,7 @@ where
     }
 }
 
-/// The kind of caller that uses a method.
+/// Returns the kind of caller that uses the gRPC method at `path`.
 fn kind(path: &str) -> ClientKind {
     if is_guarded(path) {
         ClientKind::Peer

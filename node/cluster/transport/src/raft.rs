@@ -141,7 +141,7 @@ impl Appends {
             None if frame.group == 0 && frame.target_replica == 0 => return,
             None => self.open(frame.stream, frame.group, frame.target_replica),
         };
-        // If the stream has ended on this side, its last frame has reported that.
+        // The send fails if the stream has ended on this side. The peer learns that from the stream's last frame.
         let _ = requests.send(frame.payload);
     }
 

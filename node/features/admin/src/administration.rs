@@ -60,7 +60,7 @@ pub struct Administration {
 }
 
 impl Administration {
-    /// Describes this node's replica of a group.
+    /// Returns the Raft handle of a group, if this node has an open replica of it.
     fn local_group(&self, group: u32) -> Option<Group> {
         self.replicas.get(group).map(|replica| replica.group().clone())
     }

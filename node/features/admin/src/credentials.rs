@@ -290,7 +290,7 @@ pub async fn follow_tokens(
                 has_changed = before.is_some() || people.is_some();
             }
         }
-        // Most commands change something else.
+        // Most meta commands leave tokens and users alone, so they are reloaded only if `access` was replaced.
         if let Some(current) = current
             && last.as_ref().is_none_or(|last| !Arc::ptr_eq(last, &current))
         {

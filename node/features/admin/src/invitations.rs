@@ -28,7 +28,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Invitations {
     /// The meta group, with its audit log.
     pub audit: Audit,
-    /// Shows whether groups have a quorum.
+    /// The read indexes, which are used to check whether groups have a quorum.
     pub indexes: Arc<ReadIndexes>,
     /// The identity that this node is bound to.
     pub identity: Identity,
@@ -62,7 +62,7 @@ fn hosts(node: &NodeInfo) -> Result<Vec<String>, ApiError> {
 }
 
 impl Invitations {
-    /// Makes an invitation, unless no node could join with it.
+    /// Makes an invitation. Fails if no node could join with it.
     pub async fn invite(&self, request: InviteRequest, grant: &Grant) -> Result<InviteResponse, ApiError> {
         self.check_level()?;
         let is_loopback = self.check_host(&request.host)?;
@@ -213,7 +213,7 @@ impl Invitations {
                 .await?;
             self.catch_up().await?;
         }
-        // Another node may have taken the next id meanwhile.
+        // The id is read again, because another joining node may have taken the one that the first check predicted.
         let (node_id, _) = self.check(&admit)?;
         let roster = self
             .audit
@@ -317,7 +317,7 @@ impl Invitations {
         })
     }
 
-    /// Fails if the members couldn't work with such a node. Returns its hosts.
+    /// Checks the addresses, weight and zone of a node that wants to join. Returns the host names for its certificate.
     fn check_node(&self, node: &NodeInfo) -> Result<Vec<String>, ApiError> {
         let hosts = hosts(node)?;
         let grpc = &node.grpc;

@@ -39,7 +39,7 @@ pub(super) fn in_force(view: &View, tenant: Option<&str>) -> LimitsInForce {
 
 /// Refuses a local retention that can't work. The meta group can't decide that, because it depends on the configuration.
 pub(super) fn check_local_retentions(wanted: &LimitChanges, backups: &dyn BackupApi) -> Result<(), ApiError> {
-    // The meta group refuses these limits for a tenant.
+    // The changes for a single tenant aren't checked here, because the meta group refuses a tenant's local retention.
     for (name, value) in wanted.changes.iter().filter(|_| wanted.tenant.is_none()) {
         let (Some(local), Some(value_ms)) = (LocalRetention::named(name), *value) else {
             continue;

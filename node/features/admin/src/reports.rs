@@ -46,9 +46,9 @@ pub struct Reports {
     pub disk_reserve_bytes: u64,
     /// What this node waits for before it is ready.
     pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
-    /// The source of the reads of the archive.
+    /// Provides the statistics on this node's reads from the archive.
     pub backups: Arc<dyn BackupApi>,
-    /// What tenants hold in the rules group.
+    /// Returns how much memory the tenants hold in each pool of the rules group.
     pub pools: Arc<dyn Fn() -> Vec<PoolReport> + Send + Sync>,
     /// The cached reports, and when they arrived.
     pub last: Mutex<Option<(Instant, ByNode)>>,

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 const VERSION: u8 = 1;
 /// The most sessions that one person can have. A further sign-in ends the oldest.
 const MAX_SESSIONS: usize = 10;
-/// Each sign-in removes this many people whose sessions have all expired.
+/// Each sign-in removes the documents of up to this many people whose sessions have all expired.
 const SWEPT_PER_SIGN_IN: usize = 2;
 /// How often a change is tried while the same person signs in elsewhere.
 const MAX_ATTEMPTS: usize = 10;
@@ -142,7 +142,7 @@ pub(crate) async fn open(
     hash: TokenHash,
     record: Change,
 ) -> Result<(), ApiError> {
-    // A node whose clock is ahead must not end the sessions of others.
+    // Expiry is judged by the removal clock, so that a node whose clock is ahead doesn't end the sessions of others.
     let past_ms = store.removal_clock(session.created_ms).removal_ms();
     let documents = store.local();
     let has_expired = |(_, document): &(&str, &Document)| {

@@ -27,20 +27,21 @@ pub(crate) struct Facts<'a> {
     pub kinds: Vec<KindSpec>,
     /// The links of this node, and those that its peers have lately reported.
     pub links: Vec<LinkStatus>,
-    /// By node, the weight of the discovery and Kafka sources that it can't read. Nodes that don't report this are missing.
+    /// By node, a weighted count of the discovery and Kafka sources that it can't read. Nodes that don't report this
+    /// count are missing.
     pub failing_sources: BTreeMap<u64, u32>,
     /// The membership status, or `None` if the format level doesn't support membership changes yet.
     pub membership: Option<Result<MembershipStatus, String>>,
     pub backups: Result<BackupStatus, String>,
     /// How far the removal of expired data is behind the clock.
     pub removal_delay_ms: i64,
-    /// The tokens, and the certificates of this node and its clients, that are to be replaced.
+    /// The credentials that expire soon or have expired: tokens, and the certificates of this node and its clients.
     pub expiring: Vec<Expiring>,
 }
 
 impl Facts<'_> {
-    /// Returns the nodes that are running. A node that this node can't connect to still counts as up if another node
-    /// can connect to it, or if it can connect to other nodes.
+    /// Returns the nodes that are running. A node without a report still counts as up if a link to or from it works,
+    /// unless the failed links to it have all been down for less than `STALE_LINKS`.
     pub(super) fn up_nodes(&self) -> BTreeSet<u64> {
         let working = self.links.iter().filter(|link| link.state != LinkState::Down);
         let connected: BTreeSet<u64> = working.flat_map(|link| [link.from, link.to]).collect();

@@ -14,7 +14,7 @@ use super::problem::{self, sentence};
 
 /// The largest clock skew that is not a problem. The standard alert on clocks has the same threshold.
 const MAX_CLOCK_SKEW_MS: u64 = 1_000;
-/// The committed entries that a replica may have left to apply.
+/// A replica is reported as behind if it has more committed entries than this left to apply.
 const MAX_LAG_ENTRIES: u64 = 5_000;
 
 pub(super) fn problems(facts: &Facts<'_>, up: &BTreeSet<u64>, lacks_leader: bool) -> Vec<Problem> {

@@ -10,7 +10,7 @@ use super::facts::Facts;
 use super::nodes::of_node;
 use super::problem::{self, listed};
 
-/// A pool is shown once tenants hold this share of it, in percent.
+/// A pool is the memory that tenants share for one kind of data. It is shown once this percentage of it is in use.
 const NOTABLE_PERCENT: u64 = 10;
 /// The usage from which a pool counts as full, in percent. Tenants share three quarters of a pool. Above this usage, a
 /// new tenant gets hardly more than the part that is reserved for it.

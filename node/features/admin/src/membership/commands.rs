@@ -35,7 +35,7 @@ pub(super) enum MembershipError {
     Unconfirmed { from: u32, to: u32 },
     #[error("the replicas of node {node} can't be moved, so nothing was changed: {obstacle}")]
     Undrainable { node: u64, obstacle: String },
-    /// The meta group's own message.
+    /// The meta group refuses the command, with this message.
     #[error("{0}")]
     Refused(String),
 }

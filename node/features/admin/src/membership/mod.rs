@@ -22,7 +22,7 @@ use commands::MembershipError;
 /// The timeout of each step of a linearizable read of the meta state.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The members of the cluster, and what changes them.
+/// Reports the members of the cluster, and carries out an operator's changes to them.
 pub struct Membership {
     /// Records changes.
     pub audit: Audit,

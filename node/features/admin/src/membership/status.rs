@@ -12,7 +12,8 @@ use quorate_proto::v1::{
     self, BlockedMove, GroupPlacement, LeaderMove, Member, MembershipStatus, ReplicaMove, healing, member,
 };
 
-/// Builds the membership status, except for the id of the responding node and its index in the meta log.
+/// Builds the membership status. The caller adds the id of the responding node, its index in the meta log, the scrubs
+/// and the warnings.
 pub(super) fn describe(
     cluster: &Cluster,
     plan: &Status,
@@ -91,7 +92,7 @@ fn describe_member(cluster: &Cluster, plan: &Status, node: &NodeInfo, now_ms: i6
 }
 
 fn state(cluster: &Cluster, node: u64) -> member::State {
-    // Every member keeps a learner of the meta group.
+    // A learner of the meta group doesn't count, because even a drained member keeps one.
     let is_needed = |(&group, info): (&u32, &GroupInfo)| {
         let held = info.held_by(node);
         held.is_some_and(|(_, role)| (group, role) != (META_GROUP, ReplicaRole::Learner))

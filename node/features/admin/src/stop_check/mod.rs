@@ -85,7 +85,8 @@ async fn staleness(meta: &MetaReplica, own: u64) -> Option<String> {
 async fn gather(reports: &Reports) -> BTreeMap<u64, NodeFacts> {
     let peers = &reports.peers;
     let gathered = reports.gather().await;
-    // If writes are already refused, a restart with more memory is the remedy.
+    // A node without room counts as unfit only while the cluster still takes writes. Once writes are refused, the
+    // remedy is a restart with more memory, and this check must not prevent it.
     let mut responses = gathered.values().filter_map(|report| report.as_ref().ok());
     let takes_writes = !responses.any(NodeReport::says_writes_are_refused);
     let nodes = gathered.into_iter().filter_map(|(node, report)| {

@@ -22,7 +22,7 @@ pub trait AnalysisApi: Send + Sync {
     -> BoxFuture<'_, Result<Explanations, ApiError>>;
     /// Ranks the series that changed with an alert or an expression.
     fn diagnose(&self, caller: Caller, params: DiagnoseParams) -> BoxFuture<'_, Result<Diagnosis, ApiError>>;
-    /// Finds the lines and spans of the same service, instance, pod or host as a series.
+    /// Finds the log lines and spans of the same service, instance, pod or host as a series.
     fn related(&self, caller: Caller, params: RelatedParams) -> BoxFuture<'_, Result<Related, ApiError>>;
     /// Lists what could be dropped, slowed down or moved.
     fn advise(&self, caller: Caller, params: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>>;

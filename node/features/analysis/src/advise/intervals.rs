@@ -1,4 +1,4 @@
-//! Finds scrape jobs whose series would look the same with only every second sample.
+//! Finds scrape jobs whose series would look the same with only every other sample.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -22,8 +22,8 @@ use super::run::{AdviceRun, COMPLETE, DAY_MS, HOUR_MS, NAME, quoted, selector};
 use super::snippets;
 use super::uses::COUNTING;
 
-/// The longest interval of a job that is examined. With a longer one, the usual ranges of dashboards have too few
-/// samples.
+/// The longest scrape interval that is proposed, so a job is examined only if its interval is at most half as long.
+/// With a longer one, the usual ranges of dashboards have too few samples.
 const MAX_INTERVAL_MS: i64 = 60_000;
 /// A range, and the lookback, must span this many intervals to survive a failed scrape.
 const INTERVALS_PER_RANGE: i64 = 4;
@@ -200,7 +200,7 @@ impl<'a> Job<'a> {
     }
 }
 
-/// Whether every second sample would be enough. Returns `None` if the series is too short to tell.
+/// Whether every other sample would be enough. Returns `None` if the series is too short to tell.
 fn is_smooth(samples: &SampleColumns) -> Option<bool> {
     let points: Vec<(i64, f64)> = samples.iter().filter(|(_, value)| value.is_finite()).collect();
     if points.last()?.0 - points.first()?.0 < MIN_SPAN_MS || points.len() < 3 {

@@ -49,7 +49,8 @@ pub(super) async fn check(
         read: COMPLETE,
     };
     let metadata = run.context.query.metadata(run.caller.clone(), all).await?.value;
-    // The statistics count a new metric as churn too.
+    // The statistics count a new metric as churn too, so churn is examined only for metrics that existed over an hour
+    // ago.
     let earlier = run
         .metrics_between(run.now_ms - DAY_MS, run.now_ms - HOUR_MS)
         .await?;

@@ -181,7 +181,8 @@ fn timed_out() -> ApiError {
 /// were well.
 fn conclude(mut report: Report, unanswered: Option<ApiError>, is_late: bool) -> Result<Report, ApiError> {
     if let Some(error) = unanswered.filter(|_| report.advice.is_empty()) {
-        // A write that runs out of time reports a missing quorum.
+        // After the deadline the error becomes a timeout, because a write that runs out of time reports a missing
+        // quorum.
         return Err(if is_late { timed_out() } else { error });
     }
     report

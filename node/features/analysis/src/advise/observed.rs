@@ -10,7 +10,8 @@ use quorate_read::Read;
 use super::observer::{INTERVAL, LAST_READ, OBSERVED_SINCE, from_labels};
 use super::run::{AdviceRun, COMPLETE, DAY_MS, quoted, show_second};
 
-/// A read counts for at least this long, whatever history is asked for, so that monthly reports keep their metrics.
+/// A read marks its metric as used for at least this long, whatever history is asked for. So a metric that only a
+/// monthly report reads isn't proposed for dropping.
 const MIN_LOOKBACK_MS: i64 = 32 * DAY_MS;
 /// A node that has stored nothing for this long may be serving reads that are not recorded.
 const STALE_AFTER_MS: i64 = 2 * INTERVAL.as_millis() as i64;
@@ -19,7 +20,7 @@ const STALE_AFTER_MS: i64 = 2 * INTERVAL.as_millis() as i64;
 pub(super) struct Observed {
     /// The period in which no read is missing. Some reads before and after it may be known too.
     pub period: Period,
-    /// When each thing was read last.
+    /// The time at which each metric or selector was last read.
     pub reads: HashMap<Read, i64>,
 }
 
@@ -113,7 +114,8 @@ fn common(periods: &BTreeMap<u64, Period>, members: &[u64], now_ms: i64) -> Resu
         common.since_ms = common.since_ms.max(period.since_ms);
         common.until_ms = common.until_ms.min(period.until_ms);
     }
-    // A node may have come and gone between two writes of the others.
+    // A removed node may have lost its last reads, and the others don't notice a node that came and went between two of
+    // their writes. So the period begins only after that node's last write is stale.
     for (_, removed) in periods.iter().filter(|(node, _)| !members.contains(node)) {
         common.since_ms = common.since_ms.max(now_ms.min(removed.until_ms + STALE_AFTER_MS));
     }

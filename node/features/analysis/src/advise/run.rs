@@ -41,9 +41,10 @@ pub(super) struct AdviceRun<'a> {
     pub params: AdviseParams,
     pub now_ms: i64,
     pub report: Report,
-    /// The metrics that already have a line of advice. Two snippets for one metric would contradict each other.
+    /// The metrics that already have a line of advice. They get no second one, because two snippets for one metric
+    /// would contradict each other.
     pub advised: BTreeSet<String>,
-    /// The first failure of a part because the cluster didn't respond in time.
+    /// The first error with which a part of the report failed for lack of time, a quorum or a leader.
     pub unanswered: Option<ApiError>,
 }
 
@@ -230,7 +231,8 @@ impl<'a> AdviceRun<'a> {
         Ok((count, found.report.shards.iter().map(|read| read.shard).collect()))
     }
 
-    /// Whether a metric had samples in the hour before the history began. `one` is any of its series.
+    /// Whether a metric had samples in the hour before the history began. `one` may be any series of the metric, and is
+    /// tried first.
     pub(super) async fn is_old(&self, metric: &str, one: Option<&Labels>) -> Result<bool, ApiError> {
         let of_one = one.map(|labels| {
             let matchers = labels

@@ -34,8 +34,8 @@ pub(super) struct Sources {
     configured: BTreeMap<String, bool>,
     /// The targets by their label `job`.
     targets: BTreeMap<String, Targets>,
-    /// The jobs whose series may lose the labels of their target. The keys are the scrape interval and the phase of the
-    /// jobs' targets.
+    /// The jobs whose series may lose the labels of their target, and so can be recognized only by their timestamps.
+    /// The keys are the scrape interval and the phase (the offset within the interval) of the jobs' targets.
     disguised: BTreeMap<i64, BTreeMap<i64, BTreeSet<String>>>,
     /// The nodes' own metrics.
     own: BTreeSet<String>,

@@ -174,7 +174,8 @@ fn too_short(Period { since_ms, until_ms }: Period, history: &str) -> String {
     )
 }
 
-/// Whether a metric is the sum or the count of a histogram or summary that is in use.
+/// Whether `metric` is the sum or the count of a histogram or summary, and `is_used` is true of any part of that
+/// family.
 fn completes(metric: &str, is_used: impl Fn(&str) -> bool) -> bool {
     let family = metric
         .strip_suffix("_sum")

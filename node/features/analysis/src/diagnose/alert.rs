@@ -111,8 +111,8 @@ impl Sought {
     }
 }
 
-/// Finds the alert that the request refers to. Among several, it picks the firing one that began first, or else the
-/// resolved one that began last.
+/// Finds the alert that the request refers to. Among several active ones, it prefers firing to pending, and then picks
+/// the one that began first. If none is active, it picks the resolved one that began last.
 pub(super) async fn find(
     request: &Request,
     ruler: &dyn RulerApi,

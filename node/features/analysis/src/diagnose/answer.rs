@@ -10,7 +10,8 @@ use super::summary;
 use super::wording::{inert_pattern, rounded, shortened, when};
 use crate::related::identity::{instance, services};
 
-/// Describes the best pattern of lines and the best series. `reference` is the wording for the time of the diagnosis.
+/// Describes the best pattern of log lines and the best series. `reference` names the time of the diagnosis in the
+/// sentences, for example as "the alert".
 pub(super) fn answer(diagnosis: &Diagnosis, reference: &str) -> String {
     let timing = |onset: f64| when(onset - diagnosis.time, reference);
     let pattern = likeliest_pattern(diagnosis);

@@ -5,8 +5,8 @@ use quorate_series::{show_duration_ms, show_time_ms};
 
 const UNCLEAR: &str = "the subject didn't change clearly at the given time";
 
-/// Why there is no subject. If several series or quantities give different reasons, the greatest in this order is
-/// reported. Times are Unix milliseconds.
+/// Why no change of the subject (the alert or expression that is diagnosed) was found. If several series or quantities
+/// give different reasons, the variant that is declared last is reported. Times are Unix milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Missing {
     Expression,

@@ -45,13 +45,13 @@ impl Grid {
         (elapsed_ms.div_ceil(self.step_ms.unsigned_abs()) as usize).min(self.len - 1)
     }
 
-    /// The shortest range for `rate` that covers a step and always has two samples, in whole seconds.
+    /// The shortest range for `rate` that covers a step and always has two samples. It is rounded up to whole seconds.
     pub(super) fn rate_window_ms(&self, interval_ms: i64) -> i64 {
         let window_ms = self.step_ms.max(interval_ms) + interval_ms * 3 / 2;
         (window_ms + 999) / 1000 * 1000
     }
 
-    /// The oldest sample that is read. The first point needs a window before it.
+    /// The time from which samples are read. It lies before the grid, because the first point needs a window before it.
     pub(super) fn read_from_ms(&self) -> i64 {
         self.start_ms - self.rate_window_ms(self.step_ms)
     }

@@ -14,7 +14,7 @@ pub(super) const MIN_HISTORY: usize = 12;
 const EXACT_MS: i64 = 90_000;
 /// A change that is further than this from the given time is not the one that was meant.
 const NEAR_MS: i64 = 300_000;
-/// The surprise at which certainty is capped. Beyond it, one change is no more certain than another.
+/// The `Shift::surprise` at which certainty is capped. Beyond it, one change is no more certain than another.
 const STRONG_SURPRISE: f64 = 6.0;
 /// The most earlier changes that are skipped.
 const MAX_EARLIER: usize = 4;
@@ -191,8 +191,8 @@ impl Incident {
         self.shift.surprise.min(STRONG_SURPRISE)
     }
 
-    /// Whether the change is a single point, after which the series returned. The return is required because an alert
-    /// may fire at the first point of a change.
+    /// Whether the change is a single point, after which the series went back to its level. A change at the very last
+    /// point is no outlier, because an alert may fire at the first point of a change.
     fn is_outlier(&self, values: &[f64]) -> bool {
         let during = &self.shift.during;
         during.len() == 1 && values[during.end..].iter().any(|value| !value.is_nan())

@@ -33,7 +33,8 @@ impl Measurer {
             && name.is_some_and(|name| !ALERT_SERIES.contains(&name) && !slo::series::is_generated(name))
     }
 
-    /// Passes the signals of a series to `emit`. A series of a classic histogram or a summary is returned instead.
+    /// Passes the signals of a series to `emit`. A series of a classic histogram or a summary is returned as a piece
+    /// instead. Its `_count` series is both emitted and returned.
     pub(super) fn measure(&self, series: &RawSeries, emit: &mut impl FnMut(Signal)) -> Option<Piece> {
         let RawSeries { labels, samples } = series;
         let interval_ms = grid::interval_ms(&samples.timestamps).unwrap_or(self.grid.step_ms);

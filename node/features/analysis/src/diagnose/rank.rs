@@ -1,4 +1,5 @@
-//! Keeps the best candidates, folds those that say the same, and orders them so that the first lines differ.
+//! Keeps the best candidates, and orders them so that the first lines of the ranking differ from each other. Candidates
+//! that say the same are *folded*: they share one line, which shows the best of them.
 //!
 //! Series of different services are never folded: a caller changes just as the component that it calls does. Without a
 //! label that names a service, any label may name one, so only copies are folded.

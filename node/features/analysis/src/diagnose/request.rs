@@ -34,7 +34,8 @@ pub(super) struct Intervals {
 }
 
 impl Request {
-    /// The caller with an earlier deadline, because the diagnosis has to respond in time without lines and spans.
+    /// Returns the caller for reading log lines and spans. Its deadline is earlier, so that the diagnosis can still
+    /// respond in time if those reads are too slow.
     pub(super) fn caller_for_records(&self) -> Caller {
         let now = Instant::now();
         let left = self.caller.deadline.saturating_duration_since(now);

@@ -130,7 +130,7 @@ impl Mentions {
         for reading in templates.flat_map(|text| template::readings(text)) {
             self.add(&parsed.in_words().into(), &reading, &Reading::default())?;
         }
-        // The names and selectors of the expression are among the inputs of the rules.
+        // `Rules::inputs` already covers the names and selectors of the expression. Only a read of all series is left.
         if Read::of_expr(&parsed.expr).contains(&Read::Everything) {
             self.of_unknown.insert(parsed.in_words().into());
         }

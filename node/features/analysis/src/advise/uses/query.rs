@@ -234,7 +234,8 @@ fn text_of<'t>(token: &'t Token<'_>) -> Option<&'t str> {
     }
 }
 
-/// Reads matchers from `at` on, up to the first token that isn't part of one.
+/// Reads the inside of braces from `at` on. Matchers go to `conditions`, and items without an operator to `loose`.
+/// Returns the index of the next token to read.
 fn braces<'t, 'q>(
     tokens: &'t [Token<'q>],
     mut at: usize,
@@ -278,7 +279,7 @@ fn selection(name: &str, op: MatchOp) -> Selection {
     pattern(name, op).map_or(Selection::Unknown, Selection::Pattern)
 }
 
-/// What the matchers of `__name__` select.
+/// Returns the metrics that the `=` and `=~` matchers of `__name__` select.
 fn names(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<Selection> {
     let mut found = Vec::new();
     for Condition { op, value, .. } in conditions

@@ -31,8 +31,8 @@ impl<'a> Variables<'a> {
 
     /// Expands `text` with every combination of values. The results have no references, but may contain [`ANY`].
     pub(super) fn expand(&self, text: &str) -> Vec<String> {
-        // A threshold or a range stays numeric, whatever other values its variable may have. In a name, those other
-        // values matter.
+        // If all known values make the text a number or a duration, it is a threshold or a range, and unknown values
+        // don't matter. Otherwise it may be a name, so it is expanded again with `ANY` for the unknown values.
         let is_numeric = |text: &String| text.split(':').all(|part| part.is_empty() || is_number(part));
         let expanded = has_reference(text).then(|| {
             let numbers = self

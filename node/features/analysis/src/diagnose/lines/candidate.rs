@@ -127,7 +127,8 @@ fn has_word(text: &str, word: &str) -> bool {
 pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candidate<'a>> {
     let mut services_of = HashMap::<&str, BTreeSet<&str>>::new();
     let mut novelties = HashMap::<&str, BTreeSet<usize>>::new();
-    // At the start of the history, every pattern looks new.
+    // How often a service has new patterns is counted only in the later half of the steps before `earliest`, because
+    // every pattern looks new at the start of the history.
     let settled = (history.first + history.earliest) / 2 + 1..history.earliest;
     for one in history.patterns {
         services_of
@@ -193,7 +194,8 @@ fn first_steps_of_services<'a>(history: &History<'a>) -> HashMap<&'a str, usize>
 }
 
 /// Removes the patterns that a service has logged steadily ever since it started. They are new, but not a change.
-/// Startup lines are kept. Patterns that report trouble are kept too, because some services log nothing else.
+/// Startup lines are kept. Patterns that report trouble are kept too, because some services log nothing else, but the
+/// score of a steady warning is halved.
 fn weigh_young_services(all: &mut Vec<Candidate<'_>>, history: &History<'_>) {
     let first_steps = first_steps_of_services(history);
     let is_routine = |one: &Candidate<'_>| {
@@ -246,7 +248,8 @@ fn severity(one: &Candidate<'_>) -> f64 {
     }
 }
 
-/// Prefers the services that errors name, that report trouble, or whose series have changed.
+/// Prefers the services that errors name, that report trouble, or whose series have changed, by lowering the scores of
+/// the other services' patterns. Also lowers the scores of symptoms.
 fn weigh_services(all: &mut [Candidate<'_>], clues: &Clues) {
     let logging = BTreeSet::from_iter(all.iter().map(|one| one.service));
     let troubled = BTreeSet::from_iter(all.iter().filter(|one| one.is_trouble).map(|one| one.service));

@@ -10,11 +10,11 @@ use super::candidate::{Candidate, SLACK_STEPS};
 const MIN_CORRELATION: f64 = 0.7;
 /// Patterns whose counts differ by at most this share are also taken to be logged by the same requests.
 const MAX_DIFFERENCE: f64 = 0.2;
-/// This many brief patterns of a service count as a burst, such as a startup, if each begins within [`BURST_GAP_MS`] of
-/// another.
+/// A brief pattern is part of a burst, such as a startup, if this many brief patterns of its service, itself included,
+/// begin within [`BURST_GAP_MS`] of it.
 const MIN_BURST: usize = 4;
 const BURST_GAP_MS: u64 = 5_000;
-/// The weight of a burst of patterns, such as a startup.
+/// The factor for the score of a pattern that represents a burst, unless the pattern reports trouble.
 const BURST_WEIGHT: f64 = 0.8;
 
 /// Groups the candidates, with the likeliest cause first. Each group begins with the pattern that represents it.

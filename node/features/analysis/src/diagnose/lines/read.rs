@@ -27,7 +27,8 @@ const MAX_LEFT_OUT: usize = 50;
 /// The most left-out pairs that a warning names.
 const MAX_NAMED: usize = 3;
 
-/// The lines of a diagnosis, in the steps of its grid. The last step ends with the grid.
+/// The numbers of log lines by pattern, in steps as long as those of the diagnosis's grid. The last step ends where the
+/// grid ends.
 pub(in crate::diagnose) struct Counted {
     /// The start of step 0, which is at least a step before the grid.
     pub(super) start_ms: i64,
@@ -42,7 +43,8 @@ struct Volume {
     lines: f64,
 }
 
-/// Counts the lines by pattern. Returns `None` if there are no lines, or with a warning if they can't be read.
+/// Counts the lines by pattern. Returns `None` if there are no lines or logs are disabled. If the lines can't be read,
+/// it also returns `None`, and adds a warning.
 pub(in crate::diagnose) async fn read(
     lines: &dyn LineApi,
     request: &Request,
