@@ -50,7 +50,7 @@ pub(crate) struct ArchiveMetrics(pub(crate) Weak<Node>);
 
 impl Collector for ArchiveMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        // A node that is starting doesn't know yet.
+        // `is_used` fails while the node is starting, and the metrics are left out until then.
         let is_used = |node: &Arc<Node>| archive_status::is_used(node).unwrap_or(false);
         let Some(node) = self.0.upgrade().filter(is_used) else {
             return Ok(());
@@ -84,7 +84,7 @@ fn encode_replicas(node: &Node, encoder: &mut DescriptorEncoder<'_>) -> Result<(
 
 fn encode_node(node: &Node, encoder: &mut DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
     let reads = archive_status::reads(node);
-    // The status of backups reports a document that can't be read.
+    // A read error is ignored here, because the status of backups already reports it.
     let state = ArchiveState::read(&node.context.documents.local()).unwrap_or(None);
     let gauges = [
         (

@@ -370,7 +370,7 @@ impl Coordinator<'_> {
 
     fn progress(&self, started_ms: i64) -> Progress {
         let groups = self.progress.lock();
-        // The other groups are small.
+        // Only the shards count for `share`, because the other groups are small.
         let shards = groups.iter().filter(|(group, _)| is_shard(**group));
         Progress {
             started_ms,

@@ -32,7 +32,7 @@ impl From<BackupError> for ApiError {
     fn from(error: BackupError) -> ApiError {
         match error {
             BackupError::Cluster(error) => error,
-            // A client would retry other codes, and each retry would fail as slowly.
+            // The code is `Disabled` because a client would retry on other codes, and each retry would fail as slowly.
             error => ApiError::new(ErrorCode::Disabled, error.to_string()),
         }
     }

@@ -51,7 +51,8 @@ impl UploadError {
 impl From<StoreError> for UploadError {
     fn from(error: StoreError) -> UploadError {
         match error {
-            // Waiting would only hide the cause from a command that times out meanwhile.
+            // A full store fails the upload at once. Retrying would only hide the cause from a command that times out
+            // meanwhile.
             error if error.is_full() => failed(error),
             StoreError::Request { .. } | StoreError::Unavailable { .. } => {
                 UploadError::Request(error.to_string())

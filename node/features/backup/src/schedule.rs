@@ -47,7 +47,8 @@ pub(crate) async fn run(node: &Node, local: &Uploads) {
 
 async fn lead(node: &Node, local: &Uploads) {
     let mut documents = node.context.documents.subscribe(DocumentKind::Backups);
-    // Each leader counts only its own term, so no time is counted twice.
+    // Thinning counts the time that has elapsed. Each leader adds only the time of its own term, so none is counted
+    // twice.
     let mut counted_until = Instant::now();
     let unwritten = Unwritten::default();
     loop {
@@ -61,8 +62,8 @@ async fn lead(node: &Node, local: &Uploads) {
     }
 }
 
-/// Makes a backup if one is requested or due. Returns how long the caller may sleep. The time that elapsed before
-/// `counted_until` is already recorded, either in the store or in `unwritten`.
+/// Makes a backup if one is requested or due. Returns how long the caller may sleep. Thinning has already recorded the
+/// time that elapsed before `counted_until`, either in the store or in `unwritten`.
 async fn step(
     node: &Node,
     local: &Uploads,
@@ -87,7 +88,8 @@ async fn step(
     if let Err(idle) = next(&queue) {
         return Ok(idle);
     }
-    // A node that has just started may lead before it has applied the end of the last backup, and would repeat that one.
+    // The queue is read again from the latest state. A node that has just started may lead before it has applied the
+    // end of the last backup, and would otherwise repeat that backup.
     let queue = Queue::read(&*documents.latest().await?)?.unwrap_or_default();
     let (mut order, requests) = match next(&queue) {
         Ok(next) => next,
@@ -199,7 +201,7 @@ fn next_order(
         return Ok((order, requests.map(|request| request.number).collect()));
     }
     let store = own.filter(|_| interval_ms > 0).ok_or(Duration::MAX)?;
-    // A time far in the future comes from a clock that was wrong.
+    // The distance is absolute, so that a time far in the future, from a clock that was wrong, doesn't delay backups.
     let left_ms =
         |since_ms: i64, pause_ms: i64| pause_ms.unsigned_abs().saturating_sub(now_ms.abs_diff(since_ms));
     let failed = queue.failed.as_ref().filter(|failed| failed.store == store);

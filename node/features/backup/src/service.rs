@@ -301,7 +301,8 @@ impl BackupApi for Backups {
             let Some(store) = self.node.own_store() else {
                 return self.check_no_store();
             };
-            // A quiet cluster accepts writes, which the backup that it was restored from lacks.
+            // A quiet cluster can't make a backup. The one that it was restored from is no substitute, because it lacks
+            // the writes that the cluster has accepted since.
             if self.node.services.view.known()?.is_quiet() {
                 let what = format!(
                     "nothing was changed, because a restored cluster makes no backups until `quorate cluster resume`. \
@@ -311,7 +312,8 @@ impl BackupApi for Backups {
             }
             let (code, why) = match tokio::time::timeout(MAX_WAIT, self.back_up_now(store, &change)).await {
                 Ok(Ok(Ok(()))) => return Ok(()),
-                // A client would retry other codes, and each retry would fail as slowly.
+                // The code is `Disabled` because a client would retry on other codes, and each retry would fail as
+                // slowly.
                 Ok(Ok(Err(why))) => (ErrorCode::Disabled, format!("{why}. {WITHOUT_BACKUP}")),
                 // The cluster is at fault and not the store, so the change would fail without a backup too.
                 Ok(Err(error)) if matches!(error.code, ErrorCode::NoQuorum | ErrorCode::NoLeader) => (
@@ -344,8 +346,8 @@ impl BackupApi for Backups {
                 let what = "this node still makes backups; first remove store.url on all nodes, or set backup.interval to 0";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
-            // Nodes that still make backups would treat the store as a new one, and create it again if its volume isn't
-            // mounted.
+            // Disabling is refused while the nodes' settings differ. It makes the cluster forget its backups, so a node
+            // that still makes them would treat the store as new, and create it again if its volume isn't mounted.
             let mut differences = self.node.context.peers.setup_warnings().into_iter();
             if let Some(warning) = differences.find(|warning| warning.contains(STORE_SETUP)) {
                 let what = format!("other nodes may still make backups. {warning}");
@@ -395,7 +397,7 @@ impl BackupApi for Backups {
     }
 
     fn archive_reads(&self) -> Option<ArchiveReads> {
-        // The status of backups reports the error.
+        // An error is ignored here, because the status of backups already reports it.
         let is_used = archive_status::is_used(&self.node).unwrap_or(false);
         is_used.then(|| archive_status::reads(&self.node))
     }

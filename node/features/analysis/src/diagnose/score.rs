@@ -19,7 +19,7 @@ use super::signal::{Measure, Signal, Statistic};
 const MIN_CORRELATION: f64 = 0.3;
 /// A signal with a lower score is not listed.
 const MIN_SCORE: f64 = 0.2;
-/// The surprise at which a change gets half of the full weight.
+/// The `Shift::surprise` at which a change loses half as much of its score as a change without any surprise.
 const HALF_SURPRISE: f64 = 3.0;
 /// The weight of a series that is merely new. It fits any step perfectly, and series begin all the time.
 const NEW_WEIGHT: f64 = 0.5;
@@ -80,7 +80,7 @@ struct Match {
 impl Scorer {
     pub(super) fn new(grid: Grid, time_ms: i64, subject: Option<Reference>) -> Scorer {
         let focus = match &subject {
-            // A rate shows a step by the middle of its window.
+            // A rate shows a step at the latest after half of its window, so that is the delay.
             Some(subject) => Focus::new(
                 grid,
                 grid.time_ms(subject.shift.during.start),
@@ -102,7 +102,7 @@ impl Scorer {
             (_, None) => {}
             // The beginning of the series is ignored, but it may still vanish at the time.
             (Measure::Presence, Some(began)) => signal.values[..began].fill(f64::NAN),
-            // What the counter has done since it began is covered by another signal.
+            // This is a `RateOrZero` signal. The counter's plain `Rate` signal covers what it has done since it began.
             (_, Some(_)) => return None,
         }
         if !shape::varies(&signal.values) {
@@ -221,8 +221,8 @@ impl Scorer {
         })
     }
 
-    /// Returns a weight for the duration of a shift. It is needed because a single rare event fits a short rectangle
-    /// perfectly.
+    /// Returns a weight from 0 to 1 that grows with the duration of a shift. Without it, a single rare event would
+    /// score high, because it correlates perfectly with a shift of that short duration.
     fn lasting(&self, signal: &Signal, shift: &Shift) -> f64 {
         let lasted_ms = self.grid.step_ms * shift.during.len() as i64;
         let samples = lasted_ms as f64 / signal.resolution_ms.max(self.grid.step_ms) as f64;

@@ -89,7 +89,7 @@ impl Measure {
     }
 }
 
-/// A matcher for one value of a label.
+/// Returns a matcher for one value of a label. Panics if `op` takes a regular expression and `value` is invalid.
 pub(super) fn matcher(op: MatchOp, name: &str, value: &str) -> Matcher {
     Matcher::new(op, name, value).expect("only a regular expression can be invalid")
 }

@@ -28,7 +28,7 @@ const MINUTE_MS: i64 = 60_000;
 const MAX_SEARCHED_POINTS: usize = 1_000;
 /// The most selectors of the subject whose intervals are looked at.
 const MAX_PROBED: usize = 4;
-/// The surprise at which a change gets half of the full weight, when one of several series is chosen.
+/// The `Shift::surprise` at which a change gets half of the full weight, when one of several series is chosen.
 const HALF_SURPRISE: f64 = 3.0;
 /// The fewest points before a change that are compared, if the data has that many.
 const BASELINE_POINTS: usize = 120;
@@ -143,7 +143,7 @@ pub(super) async fn find(
     let Finding { incident, basis, .. } = &found.finding;
     let (grid, values) = compared_part(request, search.grid, &found.finding, wanted.time_ms);
     let index_of = |searched: usize| grid.index_of(search.grid.time_ms(searched));
-    // A range that the user has set may have other changes.
+    // A range that the user has set may contain other changes, so the shift is measured only within the calm part.
     let calm = shape::only(
         &values,
         index_of(incident.calm.start)..index_of(incident.calm.end - 1) + 1,

@@ -32,7 +32,8 @@ pub(super) async fn all_of_host(
     if !narrowing.add_scopes(SCOPES_OF_HOST).await? {
         return Ok(None);
     }
-    // The scopes are part of the filter, because the streams of `of_streams` may have other labels for them.
+    // The conditions on the cluster and the environment go into the label filter instead of the stream selector,
+    // because the streams of `of_streams` may have other labels for them.
     if !narrowing.conditions.is_empty() {
         filter = format!("(({filter}) and {})", all_of(&narrowing.conditions));
     }

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 
 use quorate_series::{Labels, LabelsBuilder};
 
-/// One thing that a series, a line and a span can have in common, with the names that it has in each signal. The best
-/// name is first.
+/// One thing that a series, a log line and a span can have in common, such as a pod. Each field lists the labels or
+/// attributes that hold it in one signal, in order of preference.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Aspect {
     series_labels: &'static [&'static str],
@@ -238,7 +238,7 @@ impl Aspect {
     }
 }
 
-/// A CronJob names its Jobs after itself and their time.
+/// Returns the name of the CronJob that created a Job. A CronJob names its Jobs `<its name>-<timestamp>`.
 fn cron_job_of(job: &str) -> Option<&str> {
     let (name, time) = job.rsplit_once('-')?;
     let is_time = time.len() >= MIN_DIGITS_OF_JOB_TIME && time.parse::<u64>().is_ok();

@@ -61,7 +61,8 @@ impl<'a, S: Signal> Narrowing<'a, S> {
         Ok(true)
     }
 
-    /// Narrows the records down to the series' scopes. Returns `false` if they belong to another one.
+    /// Narrows the records down to the series' scopes, such as its namespace. Returns `false` if the records belong to
+    /// another scope.
     pub(super) async fn add_scopes(&mut self, scopes: &[&Aspect]) -> Result<bool, ApiError> {
         for scope in scopes {
             if !self.add_aspect(scope).await? && self.is_in_other(scope).await? {

@@ -20,7 +20,7 @@ use super::replica::Replicas;
 use crate::jobs::{self, CALL_TIMEOUT};
 use crate::node::Node;
 
-/// How long a status waits for a group. It is shown without the groups that take longer.
+/// How long the status of the archive waits for a group's response. Groups that take longer are left out of it.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The nodes of a group, reached through the meta group. Shards don't accept requests of this kind, and every node has

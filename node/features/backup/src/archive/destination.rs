@@ -55,7 +55,8 @@ impl Refusal {
     }
 }
 
-/// What the cluster knows of its archive before it has read a store.
+/// What the cluster knows of its archive before it has read a store. "The document" is `ArchiveState` in the meta
+/// group.
 #[derive(Debug)]
 pub(crate) enum Known {
     /// The document says where the items are.

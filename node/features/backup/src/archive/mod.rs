@@ -1,5 +1,7 @@
 //! Moves old data to the archive, as a part of each backup to the cluster's own store
 //! (`docs/internals/adr/0037-the-archive.md`).
+//!
+//! The archive consists of *items*. An item is one piece of a group's data, such as one day of a shard.
 
 mod calls;
 mod destination;

@@ -21,7 +21,7 @@ const COMMAND_CACHE_BYTES: u64 = 1 << 30;
 pub fn archive_reader(config: &Config, gate: Arc<Gate>) -> Arc<ArchiveReader> {
     let urls = config.archive_places();
     let of_disk = || {
-        // The disk monitor reports the error.
+        // An error counts as a size of 0 and isn't logged here, because the disk monitor reports it.
         let disk = rustix::fs::statvfs(&config.data_dir);
         let disk_bytes = disk.map_or(0, |disk| disk.f_blocks.saturating_mul(disk.f_frsize));
         MAX_DEFAULT_CACHE_BYTES.min(disk_bytes / DISK_PER_CACHE_BYTE)

@@ -52,7 +52,7 @@ impl Outcome {
 /// One backup's work on the archive.
 pub(crate) struct Archiving<'a> {
     calls: Calls<'a>,
-    /// The groups with an opening entry, and its index.
+    /// The Raft index of the opening entry of each group that has committed one. See `open`.
     opened: BTreeMap<GroupId, u64>,
     prepared: Mutex<BTreeMap<GroupId, Vec<Prepared>>>,
     uploaded_bytes: Mutex<BTreeMap<GroupId, u64>>,
@@ -81,7 +81,7 @@ impl<'a> Archiving<'a> {
             .insert(format!("archiving {name} waits for the next backup: {why}"));
     }
 
-    /// Makes every group that uses the archive commit its opening entry.
+    /// Makes every group that uses the archive commit its opening entry, the Raft entry with which a backup begins.
     pub(crate) async fn open(&mut self, has_items: bool) -> Result<(), ApiError> {
         let calls = self.calls;
         let node = self.calls.node;

@@ -81,7 +81,7 @@ impl Recovery {
         let own = self.peers.own();
         let view = view.get();
         for &LogKey { group, replica } in self.logs_at_start.iter().filter(|log| log.group != META_GROUP) {
-            // Without a view, it is unknown which logs are left over.
+            // Without a view, every log counts, because it is unknown which ones are left over from removed replicas.
             let is_held = view.as_ref().is_none_or(|view| {
                 let info = view.groups.get(&group);
                 info.and_then(|info| info.held_by(own))
@@ -290,7 +290,7 @@ impl Recovery {
         {
             return Err(refused(why));
         }
-        // The next start forces the logs as they are on the disk.
+        // This empty write syncs the log, because the next start applies the plan to the logs as they are on the disk.
         self.log.write_rider(Vec::new()).await.map_err(internal)?;
         let binding = self.binding.clone();
         let restart = self.restart;

@@ -18,7 +18,7 @@ pub(super) struct Survey {
     pub(super) node: u64,
     pub(super) cluster_id: String,
     pub(super) origin: String,
-    /// The other members that answer this node.
+    /// The other members that answer this node and have data.
     pub(super) reachable: BTreeSet<u64>,
     /// The placement that the node knows. `None` while its meta replica is empty.
     pub(super) placement: Option<Placement>,

@@ -86,7 +86,7 @@ impl Restore {
             let (of_archive, problems): (Vec<_>, Vec<_>) = problems
                 .into_iter()
                 .partition(|problem| problem.backups.is_empty());
-            // Refusing the restore would give up all other data too.
+            // Lost archived data only causes a warning, because refusing the restore would give up all other data too.
             if let Some(first) = of_archive.first() {
                 let objects = of_archive.len();
                 let first = &first.what;
@@ -134,8 +134,8 @@ impl Restore {
         shards_of(&self.manifest)
     }
 
-    /// The size of one copy of all groups before their first compaction. Until then, a child has all samples of its parent.
-    /// Archived data doesn't count, because it stays in the store.
+    /// The size of one copy of all groups before their first compaction. If shards are split, each new shard holds all
+    /// samples of its parent until then. Archived data doesn't count, because it stays in the store.
     pub fn bytes(&self) -> u64 {
         let children = self.ring.shards().len() as u64 / u64::from(self.backup_shards().max(1));
         self.local_bytes.of_shards * children + self.local_bytes.of_others

@@ -107,7 +107,7 @@ impl Backend {
         let Some(directory) = &self.directory else { return };
         let paths = [directory.clone(), data_dir.to_owned()];
         let devices = spawn_blocking(|| paths.map(|path| path.metadata().map(|found| found.dev())));
-        // The next request reports a directory that is gone or hangs.
+        // Errors are ignored here, because the next request reports a directory that is gone or hangs.
         let devices = tokio::time::timeout(TIMEOUT, devices).await;
         self.is_paced = matches!(devices, Ok(Ok([Ok(store), Ok(node)])) if store == node);
     }
@@ -258,8 +258,8 @@ impl Backend {
             let mut paths = file.ancestors().take(2);
             paths.try_for_each(|path| std::os::unix::fs::chown(path, Some(owner.uid()), Some(owner.gid())))
         };
-        // Only root may change the owner. Files that other users write keep the access that their groups and the
-        // directory's mode give them.
+        // Errors are ignored, because only root may change the owner. Files that other users write keep the access that
+        // their groups and the directory's mode give them.
         let _ = tokio::time::timeout(TIMEOUT, spawn_blocking(change)).await;
     }
 

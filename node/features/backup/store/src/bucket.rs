@@ -129,7 +129,7 @@ fn gcs_client_of(file: &Path) -> Result<GoogleCloudStorageBuilder, StoreError> {
     let text = quorate_config::read_file(file).map_err(|error| wrong(format!("{error:#}")))?;
     let client = GoogleCloudStorageBuilder::new();
     let path = file.display().to_string();
-    // The parser's message may quote a secret.
+    // The parser's message is dropped, because it may quote a secret.
     let credentials: Credentials = serde_json::from_str(&text)
         .map_err(|_| wrong(format!("{path} is not JSON with the key of a service account")))?;
     match credentials.r#type.as_deref() {

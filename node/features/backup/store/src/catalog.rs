@@ -131,7 +131,7 @@ impl BackupStore {
         manifests.extend(reads.buffered(CONCURRENT_REQUESTS).collect::<Vec<_>>().await);
         manifests.retain(|_, manifest| !matches!(manifest, Err(StoreError::Missing(_))));
         let stored = version.value.ok();
-        // Any backup may have been held.
+        // If the catalog is damaged, all backups count as held, because any of them may have been.
         let held = Marks {
             hold: Hold::Held,
             label: DAMAGE_LABEL.into(),

@@ -31,7 +31,8 @@ impl Connector {
                 HttpConfig::from_yaml(&text).map_err(|error| wrong(error.to_string()))?
             }
         };
-        // A signature is valid for one host, and covers the `Host` header of HTTP/1.
+        // Redirects and HTTP/2 are off, because a request's signature is valid for one host, and covers the `Host`
+        // header of HTTP/1.
         let config = HttpConfig {
             follow_redirects: false,
             enable_http2: false,

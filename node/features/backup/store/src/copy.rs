@@ -93,7 +93,8 @@ impl BackupStore {
             KeyChange::Complete
         };
         target.mend_headers(change).await?;
-        // The cluster may remove a backup meanwhile. Its objects stay for a day.
+        // The manifests are read first, because the cluster may remove a backup during the copy. Its objects stay for a
+        // day.
         let mut manifests = BTreeMap::new();
         for id in backups {
             match self.get_intact(&id.path()).await {
@@ -108,7 +109,7 @@ impl BackupStore {
         // target's owner would then delete the new copy of its manifest at once.
         self.copy_marks(target, &copied.backups).await?;
         for (id, manifest) in manifests {
-            // The target may be immutable.
+            // An intact manifest isn't written again, because the target may be immutable.
             if !target.is_intact(&id.path()).await? {
                 target.backend.put(&id.path(), manifest).await?;
             }
@@ -193,7 +194,7 @@ impl BackupStore {
         followed.deleted.retain(|id| !followed.immutable.contains(id));
 
         let mut unnamed = copy.unnamed_objects().await?;
-        // Another copy may be under way, and no manifest names its objects yet. This store has all of them.
+        // Objects that this store still has are kept. Another run may be copying them, and no manifest names them yet.
         let present = self.backend.list(OBJECTS).await?;
         unnamed.retain(|((group, name), _)| !present.contains_key(&path_of(*group, *name)));
         (followed.collected, _) = copy.delete_objects(unnamed).await?;

@@ -13,9 +13,9 @@ pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
 pub enum HeaderState {
     /// The first key of the key file opens the header.
     Current,
-    /// A later line opens the header.
+    /// A later line of the key file opens the header.
     FormerKey,
-    /// The header is intact, and no line opens it.
+    /// The header is intact, and no line of the key file opens it.
     OtherKey,
     /// The header is missing or damaged.
     Broken,

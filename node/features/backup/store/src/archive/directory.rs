@@ -23,7 +23,7 @@ pub(super) struct FramePlace {
     pub(super) object: usize,
     /// The number of the frame within its object.
     pub(super) number: u64,
-    /// The byte range of the sealed frame in the object.
+    /// The byte range of the frame in the stored object, where it is sealed (compressed, and possibly encrypted).
     pub(super) sealed: Range<usize>,
     /// The byte range of the frame's content among the object's rows.
     pub(super) rows: Range<usize>,

@@ -24,14 +24,15 @@ use crate::store::BackupStore;
 
 /// The timeout of a request including its retries. A query waits for it, and may then try another replica.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
-/// The most concurrent requests of one reader. `MAX_REQUESTS` is the limit for the whole node.
+/// The most concurrent requests of one call, such as a query's prefetch. `MAX_REQUESTS` is the limit for the whole
+/// node.
 const REQUESTS_PER_READER: usize = 32;
 const MAX_REQUESTS: usize = 64;
 /// Neighbouring frames share a request up to this size.
 const RANGE_BYTES: usize = 1 << 20;
 /// The largest prefetch. It is limited because a query can't be cancelled during a prefetch.
 const MAX_PREFETCH_BYTES: u64 = 256 << 20;
-/// One reader may prefetch at most `1 / CACHE_PER_PREFETCH_BYTE` of the cache before it reads anything.
+/// One prefetch may fill at most `1 / CACHE_PER_PREFETCH_BYTE` of the cache.
 const CACHE_PER_PREFETCH_BYTE: u64 = 8;
 /// The memory of the directories that stay decoded.
 const DIRECTORIES_BYTES: usize = 16 << 20;
@@ -262,7 +263,8 @@ impl ArchiveReader {
     }
 }
 
-/// Runs the requests of one reader. It waits for one permit at a time, so readers take turns, however much each asks for.
+/// Runs the requests of one call. It waits for one permit at a time, so concurrent calls take turns, however much each
+/// asks for.
 async fn in_turns<T, F>(permits: Arc<Semaphore>, requests: Vec<F>) -> Result<Vec<T>, StoreError>
 where
     F: Future<Output = Result<T, StoreError>>,

@@ -24,7 +24,8 @@ impl<K: Copy + Eq + Hash, V: Clone> Recent<K, V> {
         self.values.get(key).cloned()
     }
 
-    /// The value of a key never changes, so one that is added again counts once.
+    /// Adds a value, and drops the oldest values if there is no room. The value of a key never changes, so the size of
+    /// a key that is added again is counted only once.
     pub(super) fn insert(&mut self, key: K, value: V, bytes: usize) {
         if self.values.insert(key, value).is_none() {
             self.oldest_first.push_back((key, bytes));

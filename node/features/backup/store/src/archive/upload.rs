@@ -78,7 +78,8 @@ impl ItemUpload {
             .clone()
             .write_checked(self.group, rows_of(&self.directory))
             .await?;
-        // Queries read by ranges, so a server or a proxy that ignores ranges must not hold the only copy of any data.
+        // This tests that the store serves ranges. Queries read by ranges, so a server or a proxy that ignores them
+        // must not hold the only copy of any data.
         self.store
             .backend
             .get_range(&directory.object.path(), 1..2)
