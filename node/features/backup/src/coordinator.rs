@@ -37,7 +37,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct Finished {
     pub(crate) manifest: Manifest,
-    /// The held backups of former histories, if a waiting client will report them.
+    /// The backups that are held because a restore, a recovery or another cluster ended their history. They are listed
+    /// only if a waiting client will report them.
     pub(crate) held: Option<Vec<BackupId>>,
     pub(crate) warnings: BTreeSet<String>,
 }

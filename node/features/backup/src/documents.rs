@@ -221,7 +221,8 @@ impl Document for Schedule {
     const NAME: &'static str = "schedule";
 }
 
-/// The last backups of former histories that are held in the cluster's own store, the oldest first.
+/// The last backups of former histories that are held in the cluster's own store, the oldest first. A history ends when
+/// the next backup doesn't continue it, as after a restore or a recovery.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Held {
     pub(crate) backups: Vec<BackupId>,

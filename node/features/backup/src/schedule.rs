@@ -226,7 +226,7 @@ struct Attempt {
     outcome: Outcome,
     /// Whether the store could be opened and claimed, or is only full.
     is_store_open: bool,
-    /// The held backups of former histories, if they were listed.
+    /// The held backups of former histories (see `Held`), if they were listed.
     held: Option<Vec<BackupId>>,
 }
 

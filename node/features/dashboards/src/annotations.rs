@@ -74,7 +74,7 @@ fn add(
         None => 0,
     };
     let is_first = rows::find(stored, &marker(tenant)).is_none();
-    // These rows are one marker for each tenant, and the id counter.
+    // The comparison is `>`, because the prefix covers the id counter besides the marker of each tenant.
     if is_first && rows::below(stored, ANNOTATION_IDS).len() > limits.tenants {
         return Err(limits.too_many_tenants("annotations"));
     }
@@ -96,7 +96,8 @@ fn marker(tenant: &str) -> Vec<u8> {
     [ANNOTATION_IDS, tenant.as_bytes()].concat()
 }
 
-/// Returns the rows that delete an annotation. A tenant that deletes its last annotation makes room for another tenant.
+/// Returns the rows that delete an annotation. The tenant's last annotation takes the tenant's marker with it, so that
+/// the tenant no longer counts against `Limits::tenants`.
 fn delete(tenant: &str, id: u64, stored: &Rows) -> Vec<Row> {
     let key = rows::annotation_key(tenant, id);
     let is_last = rows::below(stored, &rows::tenant_annotations(tenant))

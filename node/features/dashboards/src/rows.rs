@@ -18,7 +18,7 @@ const ANNOTATIONS: &[u8] = b"\x0c/annotations";
 /// The key of the last assigned annotation id. This key followed by a tenant's name marks that the tenant has
 /// annotations.
 pub(crate) const ANNOTATION_IDS: &[u8] = b"\x0c/annotations\0";
-/// The version of a value.
+/// The format version, which is the first byte of every value.
 const VERSION: u8 = 1;
 const ZSTD_LEVEL: i32 = 6;
 

@@ -163,7 +163,8 @@ impl Dashboards {
             Response::Saved(_) => self.check_disk()?,
             _ => {}
         }
-        // The commit is repeated after a failover, and must not undo what somebody else has saved by then.
+        // The commit always names the revision that it expects. It is repeated after a failover, and must not undo what
+        // somebody else has saved by then.
         let (uid, expected_revision) = match &mut change {
             Change::Save(draft) | Change::Supersede(draft) => {
                 (&draft.summary.uid, &mut draft.expected_revision)

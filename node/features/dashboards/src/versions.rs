@@ -33,9 +33,10 @@ pub(crate) fn keep(
         let key = rows::version_key(tenant, &uid, revision);
         own_prefix = Some(rows::dashboard_versions(tenant, &uid));
         bytes += counted_bytes(&key, value);
-        // The replaced dashboard only moves to a longer key.
+        // Only the new key is counted, because the replaced dashboard's value is in memory already.
         memory_bytes += key.len();
-        // A tenant at its limit can still change and shrink its dashboards.
+        // Without room, the version is dropped instead of refusing the save, so that a tenant at its limit can still
+        // change and shrink its dashboards.
         if memory_bytes <= max_memory_bytes {
             changed.push(Row::new(key, Some(value.clone())));
         }

@@ -64,7 +64,8 @@ impl Descriptors {
         let needed = fixed + http + grpc + TABLES;
         let growth = (limit.saturating_sub(needed) / 2 / OF_A_PEER).min(GROWTH);
         let left = limit.saturating_sub(fixed + growth * OF_A_PEER);
-        // Both ports are scaled down in proportion, to share half of what is left. Each needs at least one connection.
+        // If the limit is too low, both ports are scaled down in proportion, to share half of what is left. Each needs
+        // at least one connection.
         let room = (left / 2).min(http + grpc);
         let part = |wanted: u64| {
             if limit >= needed {

@@ -86,7 +86,8 @@ impl LoginThrottle {
         }
     }
 
-    /// Evicts unknown user names first, since anybody can send thousands of them.
+    /// Evicts expired sources, and those with unknown user names, since anybody can send thousands of them. If the
+    /// table is still more than half full, it is cleared.
     fn make_room(&mut self) {
         self.0.retain(|source, failures| {
             source.user_exists

@@ -31,8 +31,8 @@ pub(crate) struct Catalog {
 pub(crate) struct Marks {
     pub(crate) hold: Hold,
     pub(crate) label: String,
-    /// Whether the backup is the last of a former history. This is stored because the later backups that show it may be
-    /// removed.
+    /// Whether the next backup doesn't continue this one, as after a restore, so that this one is the last of a former
+    /// history. This is stored because the later backups that show it may be removed.
     pub(crate) ends_history: bool,
     /// The catalog's `elapsed_ms` at the time when the backup was thinned.
     pub(crate) thinned_at_ms: Option<u64>,

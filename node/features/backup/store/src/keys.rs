@@ -170,8 +170,8 @@ impl Secret {
                 file.display()
             )));
         }
-        // Quotes and comments would become part of the key, and the copy in a password manager then wouldn't open the
-        // store.
+        // Quotes and comments are refused. They would become part of the key, so a copy of the bare key, as in a
+        // password manager, wouldn't open the store.
         if lines
             .iter()
             .any(|line| line.contains(['"', '\'', '“', '‘']) || line.contains(" #"))

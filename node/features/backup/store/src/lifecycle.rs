@@ -1,4 +1,7 @@
 //! The states of a backup, and what changes them: thinning, holds and deletions.
+//!
+//! A *history* is a run of backups in which each continues the one before it. A restore, a recovery or another cluster
+//! begins a new one, and the earlier ones are then *former histories*.
 
 use std::time::Duration;
 

@@ -89,7 +89,7 @@ impl Rows {
         {
             self.frame_starts.push(self.bytes.len());
         }
-        // A field of 4 GiB makes the object too large to be sealed.
+        // The `u32` lengths need no check here, because `seal` refuses an object with a key or value of 4 GiB.
         push_row(&mut self.bytes, (key, value));
     }
 

@@ -178,7 +178,8 @@ fn by_schedule(backups: &[Ranked], config: &BackupConfig) -> Vec<(usize, Kept)> 
             }
         }
     }
-    // The current day has only begun, so it doesn't count.
+    // Unscheduled backups are kept for the last `keep_daily` days with a backup, plus the current day, which has only
+    // begun.
     let days: BTreeSet<i64> = backups
         .iter()
         .map(|(_, backup)| period_of(backup, DAY_MS))

@@ -168,7 +168,7 @@ impl StoreLocation {
         }
         let empty = || StoreError::Empty(self.backend.url().into());
         self.create(new_keys.ok_or_else(empty)?).await?;
-        // Another cluster may have been faster.
+        // The header is read back, because another cluster may have created the store first.
         let mut store = self.open().await?.ok_or_else(empty)?;
         if self.backend.create(HEADERS[1], store.header.clone()).await? {
             store.headers[1] = store.headers[0];

@@ -1,4 +1,5 @@
-//! Keeps in memory the versions that a full store has no space for.
+//! Keeps in memory the new versions of the catalog and of the list of unused objects that a full store has no space
+//! for. `versions.rs` explains versions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -123,7 +123,8 @@ impl BackupStore {
         self.read(&object.path()).await.map(drop)
     }
 
-    /// Checks the objects that belong to no backup. The cluster writes damaged ones again.
+    /// Checks the store's own records: its headers, owner, catalog and list of unused objects. The cluster writes
+    /// damaged ones again.
     pub async fn check_bookkeeping(&self) -> Result<Vec<Problem>, StoreError> {
         let mut inventory = Inventory::default();
         for path in HEADERS {

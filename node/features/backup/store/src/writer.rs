@@ -1,4 +1,4 @@
-//! Writes the objects of one group, as far as the store doesn't have them.
+//! Writes the objects of one group, skipping those that the store already has.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
@@ -214,7 +214,8 @@ impl Target {
             Err(_) if mutant!("manifest_before_objects") => true,
             created => created?,
         };
-        // S3 reports the same conflict while another write of the object is under way, and that one may fail.
+        // The object is written even though it seems to exist. S3 reports the same conflict while another write of the
+        // object is under way, and that write may fail.
         if !is_created {
             match backend.put(&path, sealed).await {
                 // Only an object that exists can be immutable.

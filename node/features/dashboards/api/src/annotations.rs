@@ -1,4 +1,5 @@
-//! Notes about a time or a time range, such as a deploy, which dashboards show. They are stored and sent serialised by position.
+//! Notes about a time or a time range, such as a deploy, which dashboards show. They are stored and sent without field
+//! names, so the order of the fields is part of the format.
 
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// A stored annotation. Times are Unix milliseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Annotation {
-    /// The id, which the leader assigns. It is greater than 0, and than every earlier id in the cluster.
+    /// The id, which the leader assigns. It is at least 1, and greater than every earlier id in the cluster.
     pub id: u64,
     /// The uid of the dashboard that the annotation belongs to. It is empty for an annotation that dashboards find by
     /// its tags.

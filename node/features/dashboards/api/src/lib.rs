@@ -42,7 +42,8 @@ pub trait DashboardApi: Send + Sync {
         filter: AnnotationFilter,
     ) -> BoxFuture<'a, Result<Vec<Annotation>, ApiError>>;
 
-    /// Changes an annotation, and returns its id. Fails with [`ErrorCode::NotFound`] if it needs one that doesn't exist.
+    /// Applies `change`, and returns the annotation's id. Fails with [`ErrorCode::NotFound`] if `change` names an
+    /// annotation that doesn't exist.
     fn annotate<'a>(
         &'a self,
         by: &'a Grant,
@@ -71,7 +72,8 @@ pub trait DashboardApi: Send + Sync {
     ) -> BoxFuture<'a, Result<(), ApiError>>;
 }
 
-/// What a list says about a dashboard. Nodes send it to each other, serialised by position.
+/// A dashboard without its text, as listings show it. Nodes exchange it without field names, so the order of the fields
+/// is part of the wire format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
     /// The name of the dashboard within the tenant.
@@ -80,7 +82,7 @@ pub struct Summary {
     pub title: String,
     /// The dashboard's tags.
     pub tags: Vec<String>,
-    /// The revision, which is greater than 0, and than every earlier revision of the uid.
+    /// The revision. It is at least 1, and greater than every earlier revision of this uid.
     pub revision: u64,
     /// When the dashboard was last changed, in Unix milliseconds.
     pub updated_at_ms: i64,

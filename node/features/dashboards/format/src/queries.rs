@@ -85,7 +85,7 @@ impl<'a> Queries<'a> {
         if LISTING_TYPES.contains(&text(&json["type"])) && object.contains_key("name") {
             return;
         }
-        // Grafana's own expressions read only the results of other queries.
+        // Grafana's own expressions are skipped, because they read only the results of other queries.
         let names = [name_of(&json["datasource"]), text(&json["datasource"]["type"])];
         if names.contains(&"__expr__") && !object.contains_key("targets") {
             return;
@@ -94,7 +94,8 @@ impl<'a> Queries<'a> {
         for (key, value) in object {
             match value.as_str() {
                 Some(text) if QUERY_KEYS.contains(&key.as_str()) && !text.is_empty() => {
-                    // The editor of the web UI can add PromQL to a panel of Tempo.
+                    // An `expr` in a panel of Tempo isn't foreign, because the editor of the web UI can add PromQL
+                    // there.
                     let is_foreign =
                         matches!(source, Source::Foreign(kind) if kind != TEMPO || key != "expr");
                     self.all.push(Query { text, is_foreign });

@@ -140,7 +140,8 @@ impl<'a> Sources<'a> {
     }
 }
 
-/// Whether the query of a variable is one of those that Loki's data source has: a text, or an object with a `type`.
+/// Whether a variable's query for Loki is empty, or calls `label_names` or `label_values`. The query may be a text, or
+/// an object that has the text under `query`.
 fn is_for_labels(query: &Value) -> bool {
     let written = query.as_str().unwrap_or(text(&query["query"])).trim();
     let function = written.split_once('(').map_or("", |(name, _)| name.trim());

@@ -22,8 +22,9 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// How many connections may be open beyond the limit of a port. Such a connection is either being closed, or only gets
-/// an error saying that all connections are busy. Further connections wait to be accepted.
+/// How many connections may be open beyond the limit of a port. Further connections wait to be accepted. On a spare
+/// connection, operators and peers are served, but a client gets an error while all other connections are busy.
+/// Connections that are being closed count as spare too.
 pub const SPARE: usize = 32;
 /// Pause after a failure to accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -233,7 +234,7 @@ impl Connection {
     pub fn begin(self: &Arc<Self>, kind: ClientKind) -> Result<Busy, ApiError> {
         let port = &self.port;
         let mut state = port.state.lock();
-        // Mark it as busy first, so that it isn't closed itself.
+        // Mark this connection as busy first, so that making room below doesn't close it.
         let mut is_within = true;
         let mut idle_for = None;
         if let Some(open) = state.open.get_mut(&self.id) {

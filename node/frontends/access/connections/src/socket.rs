@@ -260,8 +260,8 @@ impl AsyncRead for Socket {
             // The certificate is no longer valid, so report the end of the stream, as if the other side had closed it.
             return Poll::Ready(Ok(()));
         }
-        // HTTP/2 polls several times for each message. Usually there is nothing to read, and rustls is slow to find
-        // that out.
+        // Wait for bytes in the buffer below TLS before calling rustls. HTTP/2 polls several times for each message,
+        // usually with nothing to read, and rustls is slow to find that out.
         if let Stream::Encrypted(stream) = &mut self.stream
             && let (below, session) = stream.get_mut()
             && session.wants_read()

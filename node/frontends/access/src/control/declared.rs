@@ -57,7 +57,7 @@ impl Directory {
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            // The kubelet keeps the versions of a volume in hidden directories.
+            // Hidden entries are skipped, because the kubelet keeps the versions of a volume in hidden directories.
             if !name.starts_with('.') {
                 all.insert(name, entries(&entry.path()));
             }

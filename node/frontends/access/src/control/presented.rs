@@ -17,7 +17,7 @@ use crate::{Remote, SignIn, WebLogin, cookies};
 pub struct Presented<'a> {
     headers: &'a HeaderMap,
     pub(super) remote: Option<&'a Remote>,
-    /// What the web configuration file says, if it has users.
+    /// The result of checking the request against the users of the web configuration file, if that has any.
     pub(super) web: Option<&'a WebLogin>,
     /// Method and path.
     pub(super) asks: [&'a str; 2],
@@ -70,7 +70,7 @@ impl<'a> Presented<'a> {
             .flat_map(|sign_in| cookies::values(headers, sign_in.session_cookie_name()))
     }
 
-    /// The token, alone or as a password.
+    /// Returns the bearer token, or the password of basic authentication. `None` without an `Authorization` header.
     pub(super) fn token(&self) -> Option<Result<String, Refusal>> {
         let text = self.headers.get(AUTHORIZATION)?.to_str().unwrap_or_default();
         let (scheme, value) = text.split_once(' ').unwrap_or((text, ""));
