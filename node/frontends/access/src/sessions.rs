@@ -1,6 +1,7 @@
 //! Recognises the cookies of sessions (ACC-8).
 //!
-//! A cookie is the start of its session, a dot, and a secret in the form of a token. The cluster stores only its hash.
+//! A cookie consists of the time at which its session began, a dot, and a secret in the form of a token. The cluster
+//! stores only the hash of the secret.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -50,7 +50,8 @@ pub(super) fn has_too_many_groups(claims: &Map<String, Value>, config: &OidcConf
     find(claims, &config.groups_claim).is_none() && (is_elsewhere.is_some() || is_flagged)
 }
 
-/// Adds the claims of the userinfo endpoint that the ID token lacks. An address and its verification stay together.
+/// Adds the claims of the userinfo endpoint that the ID token lacks. `email_verified` is kept only if it came with the
+/// same `email`, so that it can't vouch for another address.
 pub(super) fn add_missing(claims: &mut Map<String, Value>, mut info: Map<String, Value>) {
     if !claims.contains_key(EMAIL) {
         claims.remove(EMAIL_VERIFIED);

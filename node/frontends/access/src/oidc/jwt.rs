@@ -42,7 +42,7 @@ pub(super) fn verify<'a>(
             .map_err(|error| error.into_kind())
         {
             Err(ErrorKind::InvalidAlgorithm | ErrorKind::InvalidSignature) => continue,
-            // The library also accepts a list that contains the issuer.
+            // `iss` must be a single string. The library would also accept a list that contains the issuer.
             Ok(claims) if claims.get("iss").is_some_and(Value::is_string) => Ok(claims),
             Ok(_)
             | Err(

@@ -331,7 +331,7 @@ impl Provider {
                 if checked.len() >= MAX_REMEMBERED {
                     checked.clear();
                 }
-                // If the keys have changed meanwhile, the token's key may have been revoked.
+                // The token isn't cached if the keys have changed meanwhile, because its key may have been revoked.
                 if Arc::ptr_eq(&known, &self.known.load()) {
                     checked.insert(hash, identity.clone());
                 }
@@ -384,7 +384,8 @@ impl Identity {
 }
 
 impl Known {
-    /// The keys that may have signed a token: the one that it names, or all if it names none.
+    /// The keys that may have signed a token: those with the id that it names and those without an id, or all keys if
+    /// it names none.
     fn candidates<'a>(&'a self, header: &'a Header) -> impl Iterator<Item = &'a Key> {
         let wanted = header.kid.as_deref();
         let keys = self.keys.iter();

@@ -273,7 +273,7 @@ impl<'a> SignIn<'a> {
         let (flow, return_to) =
             Flow::find(headers, &state, self.external_url, now_ms).ok_or(SignInError::UnknownState)?;
         let config = &self.provider.config;
-        // RFC 9207.
+        // A callback that names its issuer must name the configured one (RFC 9207).
         if parameter("iss").is_some_and(|issuer| issuer != config.issuer) {
             return Err(SignInError::Invalid(
                 "it comes from another issuer than oidc.issuer",

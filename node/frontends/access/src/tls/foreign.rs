@@ -62,7 +62,8 @@ pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(ClusterIds, 
     if let Some(id) = parts.key_id {
         issuer.key_identifier_method = KeyIdMethod::PreSpecified(id);
     }
-    // Release 0.6.0 hashed the subject even for a CA that names its cluster.
+    // The hashes are accepted as former ids even for a CA that names its cluster, because release 0.6.0 hashed the
+    // subject of every CA.
     let hashes: Vec<String> = encodings(&subject)
         .iter()
         .map(|tags| hash(&subject, tags))

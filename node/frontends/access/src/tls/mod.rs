@@ -285,8 +285,8 @@ impl Tls {
         }
     }
 
-    /// Whether the certificate that a caller has shown identifies it as `node`. Returns `None` if the caller has shown
-    /// none, and needs none.
+    /// Whether the certificate that a caller has shown identifies it as `node`. Returns `None` if certificates don't
+    /// decide that: this node has none, or it accepts plain connections and the caller has shown no node's certificate.
     pub fn is_node(&self, subject: Option<&Subject>, node: Option<u64>) -> Option<bool> {
         let Some(own) = &self.certificates else {
             return None;
@@ -308,7 +308,8 @@ async fn require_https(stream: &mut TcpStream) -> io::Result<()> {
     }
     stream.write_all(USE_HTTPS).await?;
     stream.shutdown().await?;
-    // Unread bytes would reset the connection before the client has the response.
+    // The request is read to its end, because unread bytes would reset the connection before the client has the
+    // response.
     tokio::io::copy(stream, &mut tokio::io::sink()).await?;
     Err(io::Error::other("the connection isn't encrypted"))
 }
