@@ -37,8 +37,8 @@ impl Admission {
     }
 
     /// Whether the read may continue into the archive. Never waits, because the read holds a thread, memory and its
-    /// permit. A read for which the archive is optional first finishes without it, so that there is a response even if
-    /// the object store hangs.
+    /// permit. If the archive is optional, a read without a permit for it is refused and finishes with local records,
+    /// so that there is a response even if the object store hangs.
     pub(crate) fn admit(&self, need: Need) -> bool {
         let mut state = self.0.lock();
         if let Some((queue, tenant)) = &state.gate {

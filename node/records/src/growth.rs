@@ -19,7 +19,8 @@ use crate::node::Node;
 use crate::placement::Placement;
 use crate::write::Writer;
 
-/// The lease is renewed this often, so that requests don't wait for it and an election of the meta group doesn't end it.
+/// How often the node renews its lease on the placement (see the module `lease`). Renewing early means that requests
+/// don't wait for it, and that it outlasts an election in the meta group.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
 /// The timeout of a lease renewal, and of each step of a switch.
 const TIMEOUT: Duration = Duration::from_secs(10);

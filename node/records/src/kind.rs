@@ -1,4 +1,4 @@
-//! The record groups of a signal as a kind of group. Each replica has a directory of its own.
+//! Implements `GroupKind` for the record groups of a signal. Each replica has a directory of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -1,7 +1,7 @@
 //! Keeps a node that doesn't know of added groups from writing and reading without them (TRC-7).
 //!
-//! A node relies on its copy of the placement for [`LEASE`] after the meta group has confirmed it. Added groups take no write
-//! until all leases from before their switch was stored have ended.
+//! A node relies on its copy of the placement for [`LEASE`] after the meta group has confirmed it. That period is its
+//! lease. Added groups take no write until every lease that began before their addition was stored has ended.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};

@@ -1,8 +1,9 @@
-//! The Raft groups that store records (`docs/internals/adr/0028-span-groups.md`). Each signal has groups of its own, and
-//! declares the rest as a [`GroupSignal`].
+//! The Raft groups that store records (`docs/internals/adr/0028-span-groups.md`). A record is a span or a log line, and
+//! each of these two types is a signal. Each signal has groups of its own, and implements [`GroupSignal`] for whatever
+//! is specific to it.
 //!
-//! The first write of a signal bootstraps its groups. A hash of the tenant and a key places a record among the groups of its
-//! time, and a read runs at one replica of each group that it concerns.
+//! The first write of a signal bootstraps its groups. A hash of the tenant and the record's key chooses one of the
+//! groups that are in use at the record's timestamp. A read runs at one replica of each group that it concerns.
 
 mod admission;
 mod disk_limit;

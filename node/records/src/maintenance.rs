@@ -23,7 +23,7 @@ use crate::node::Node;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
-/// While memory is short, heads of this size are flushed.
+/// While memory is short, a head (a replica's unflushed records) is flushed as soon as it has this size.
 const MIN_HEAD_BYTES: u64 = 1 << 20;
 /// The pause after a failed compaction, which would fail again if it were retried at once.
 const COMPACTION_BACKOFF: Duration = Duration::from_secs(60);
@@ -221,7 +221,8 @@ async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(),
     let Some(longest_ms) = retentions.iter().map(|(ms, _)| *ms).max() else {
         return Ok(());
     };
-    // One cut serves all tenants with the longest retention.
+    // The longest retention needs only one cut, which applies to all tenants. Each shorter one gets a cut for its
+    // tenant.
     retentions.retain(|(ms, _)| *ms < longest_ms);
     retentions.insert(0, (longest_ms, None));
     for (retention_ms, tenant) in retentions {

@@ -48,7 +48,7 @@ pub struct NodeServices {
     pub max_waiting_per_tenant: Bound,
     /// The documents of the meta group, one of which holds the number of groups.
     pub documents: DocumentStore,
-    /// Records deletions.
+    /// Writes deletions to the audit log.
     pub audit: Audit,
     /// Held during a flush. All signals share it, so that the node has the working memory of one flush at a time.
     pub flushing: Arc<Mutex<()>>,

@@ -33,7 +33,7 @@ struct Switch {
 }
 
 /// The groups that a signal has in the cluster. The signal's first write stores the placement as a document of the meta
-/// group. The document is named after the signal's records.
+/// group. The document's name is the signal's word for its records, such as `spans`.
 #[derive(Clone)]
 pub struct Placement {
     spec: &'static SignalSpec,

@@ -64,7 +64,7 @@ fn need(path: &str) -> Option<Need> {
             | "AcknowledgeAlerts"
             | "UnacknowledgeAlerts",
         ) => Need::Tenant(Role::Rules),
-        // This needs an administrator, because a comparison reveals whether a secret was guessed.
+        // `CompareConfig` needs an administrator, because its result reveals whether the caller has guessed a secret.
         ("quorate.v1.Alerts", "CompareConfig" | "RestoreSilences") => Need::Tenant(Role::Admin),
         ("quorate.v1.Membership", "ListEndpoints") => Need::Login,
         ("quorate.v1.Membership", "GetMembership" | "PlanMoves") => Need::Cluster(Role::Read),
@@ -80,7 +80,7 @@ fn need(path: &str) -> Option<Need> {
         | ("quorate.v1.Backups", "ResumeCluster" | "DiscardLostItems")
         | ("quorate.v1.Recovery", "Survey" | "PlanRecovery" | "ApplyRecovery") => Need::Cluster(Role::Admin),
         ("quorate.v1.Cleaning", "GetCleaning") => Need::Tenant(Role::Admin),
-        // Rules spend the time and memory of nodes, which all tenants share.
+        // Cleaning rules use the time and memory of nodes, which all tenants share.
         ("quorate.v1.Cleaning", "ApplyCleaning") => Need::Cluster(Role::Admin),
         ("quorate.v1.Dashboards", "ListDashboards" | "GetDashboard" | "CheckDashboard") => {
             Need::Tenant(Role::Read)

@@ -25,7 +25,7 @@ pub(super) fn grant<T>(request: &Request<T>) -> Result<&Grant, ApiError> {
     admitted(request)
 }
 
-/// What access control has added to a call.
+/// Returns the extension of type `A` that access control has added to the call.
 pub(super) fn admitted<A: Send + Sync + 'static, T>(request: &Request<T>) -> Result<&A, ApiError> {
     let unasked = || ApiError::new(ErrorCode::Internal, "the call passed no access control");
     request.extensions().get::<A>().ok_or_else(unasked)

@@ -3,7 +3,7 @@
 use quorate_api::{Cardinality, ChunkStats, Churn, Counts, Percentiles};
 use quorate_proto::v1;
 
-/// Most entries of a list.
+/// The maximum number of entries in a list.
 const LIMIT_MAX: u32 = 10_000;
 const DEFAULT_LIMIT: u32 = 10;
 

@@ -1,4 +1,5 @@
-//! `quorate.v1.Cluster`: status, checksums, leader transfer, deletion, limits, the end of upgrades.
+//! `quorate.v1.Cluster`: status, checksums, leader transfer, deletion, limits, finalizing upgrades, and tokens, users
+//! and sessions.
 
 use std::time::Duration;
 
@@ -74,7 +75,8 @@ impl Cluster for ClusterService {
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let api = &self.0.apis()?.cluster;
         let mut status = api.status()?;
-        // Only the replicas of a shard know who leads it.
+        // Only the replicas of a shard know who leads it. So if this node lacks the state of a group, the status comes
+        // from the overview of the whole cluster.
         if status
             .groups
             .iter()
@@ -278,7 +280,7 @@ impl Cluster for ClusterService {
     ) -> Result<Response<RevokeTokenResponse>, Status> {
         let api = &self.0.apis()?.access;
         let id = &request.get_ref().id;
-        // Other audit records refer to a token by its name.
+        // The record includes the token's name, because other audit records refer to the token by that name.
         let name = api
             .tokens()?
             .into_iter()

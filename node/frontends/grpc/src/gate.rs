@@ -65,7 +65,7 @@ impl PublicGate {
         }
     }
 
-    /// What runs, for the log.
+    /// Describes the running requests for the log. The list is empty if there are none.
     pub fn running(&self) -> Vec<String> {
         match self.0.running.load(Ordering::SeqCst) {
             0 => Vec::new(),

@@ -1,4 +1,4 @@
-//! The standard health service follows readiness.
+//! Reports the node's readiness through gRPC's standard health service.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const READY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Frontend {
-    /// Keeps the status of the whole server and of the public services up to date. Never ends.
+    /// Keeps the status of the whole server and of the services Write and Query up to date. Never ends.
     pub async fn report_health(self, reporter: HealthReporter) {
         let mut reported = None;
         loop {

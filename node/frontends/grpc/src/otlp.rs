@@ -1,5 +1,5 @@
-//! OpenTelemetry's `MetricsService`, `TraceService` and `LogsService`. Nothing is generated for them: `ingest` reads their
-//! requests' bytes.
+//! OpenTelemetry's `MetricsService`, `TraceService` and `LogsService`. They use no generated code, because the crate
+//! `ingest` decodes their requests from the raw bytes.
 
 use std::task::{Context, Poll};
 
@@ -79,7 +79,8 @@ impl<const SIGNAL: u8> Service<http::Request<Body>> for OtlpService<SIGNAL> {
     }
 }
 
-/// Charges a message with spans or lines.
+/// Charges a message of spans or lines to the memory budget that both share. Returns the request, which holds the
+/// charge, and the message.
 fn charged(
     frontend: &Frontend,
     max_decompressed_bytes: usize,

@@ -3,7 +3,7 @@
 use prost::Message;
 use quorate_proto::v1;
 
-/// A message is closed before it grows beyond this.
+/// The target size of a message. An item that is larger than this gets a message of its own.
 const MESSAGE_BYTES: usize = 1 << 20;
 /// A series is split only if its samples are larger than this. Its labels can add another 1 MiB.
 const SERIES_BYTES: usize = 2 << 20;

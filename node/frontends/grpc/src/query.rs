@@ -24,7 +24,7 @@ use super::labels::labels;
 use super::pieces::{cut, pack};
 use super::{Frontend, Inside, histogram};
 
-/// Longest query when the request sets no time; the node's own limit caps it further.
+/// The timeout of a query whose request sets none. The node's own limit may shorten it.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
 /// A message with at least this many series takes milliseconds to build, so that is done off the worker thread.
 const MANY_SERIES: usize = 1_000;
@@ -389,7 +389,7 @@ fn meta_params(
         matches,
         start_ms,
         end_ms: end_or_all(end_ms),
-        // One more than the limit shows whether the result is truncated.
+        // Asking for one result more than the limit shows whether the result is truncated.
         max_results: usize::try_from(limit)
             .ok()
             .filter(|n| *n > 0)

@@ -28,10 +28,10 @@ use super::gate::stopping;
 use super::raw::Raw;
 use super::stream_order::StreamOrder;
 
-/// Messages of one stream that are worked on at a time; more wait in the stream.
+/// How many messages of one stream are processed at a time. Further messages wait in the stream.
 const STREAM_IN_FLIGHT: usize = 16;
 
-/// The service. The generated server would allocate each label, so `ingest` reads the bytes of its requests.
+/// The service. The generated server would allocate each label, so `ingest` decodes the raw requests instead.
 /// [`Admission`](super::Admission) lets only its two methods through.
 #[derive(Clone)]
 pub struct WriteService {
@@ -107,7 +107,7 @@ fn write_stream(
             async move {
                 let (turn, message) = placed?;
                 let turn = turn.map_err(ApiError::from)?;
-                // The sender outlives all messages.
+                // Waiting can't fail, because the sender of `answered` outlives all messages.
                 let _ = answered.wait_for(|answered| *answered >= turn.after).await;
                 let outcome = store_streamed(frontend, credentials, message, backfill).await;
                 Ok(response(turn.sequence, outcome).encode_to_vec())
@@ -128,7 +128,7 @@ fn write_stream(
             }
         }
         if frontend.gate.closed() {
-            // Tell the sender that its later messages were not accepted. An error is ignored, because the sender may
+            // Tell the client that its later messages were not accepted. An error is ignored, because the client may
             // have disconnected.
             let _ = out.send(Err(stopping())).await;
         }

@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::reply::{Listed, Reply, Restored};
 
-/// The maximum number of spans that are returned for one trace, not counting spans that failed.
+/// The maximum number of spans that are returned for one trace, not counting spans with the status error.
 pub const MAX_SPANS_OF_TRACE: usize = 10_000;
-/// The most traces that a search returns.
+/// The maximum number of traces that a search returns.
 pub const MAX_TRACES: usize = 2_000;
 
 /// A trace as it is returned.

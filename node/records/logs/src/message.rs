@@ -22,7 +22,7 @@ pub(crate) enum ReadQuery {
     LabelValues(String, LineSelection),
     Streams(LineSelection),
     Patterns(String, PatternSteps),
-    /// The read of a rule, which doesn't wait for those of clients.
+    /// A read that evaluates a rule. It doesn't queue behind the reads of clients.
     ForRule(Box<ReadQuery>),
 }
 

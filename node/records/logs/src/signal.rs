@@ -126,7 +126,7 @@ impl GroupSignal for LineSignal {
             .enumerate()
         {
             parts.push((group, Vec::new()));
-            // Copies add little to the size of a part.
+            // A repeated line goes into the part of its first occurrence. Such copies add little to that part's size.
             for line in part {
                 parts[*part_of.entry(line).or_insert(number)].1.push(line);
             }

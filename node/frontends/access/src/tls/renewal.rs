@@ -1,4 +1,5 @@
-//! Renews the certificate that a node got by joining. The key stays, so only `tls.crt` is replaced, and atomically.
+//! Renews the certificate that a node got by joining. The key stays the same, so renewal only has to replace `tls.crt`,
+//! which it does atomically.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,8 +23,8 @@ pub struct Renewable {
 
 impl Renewable {
     /// Signs the successor of the certificate with `authority`, and returns it as PEM. The authority refuses a
-    /// certificate that it has revoked, even if no node has the list yet. The new certificate is also valid if the
-    /// clock turns out to be ahead by up to `clock_error`.
+    /// certificate that it has revoked, even if the revocation list has reached no node yet. The new certificate is
+    /// also valid if the clock turns out to be ahead by up to `clock_error`.
     pub fn renew(
         &self,
         authority: &mut Authority,
@@ -45,7 +46,7 @@ impl Renewable {
     }
 }
 
-/// Whether the certificate belongs to a node that has joined, and `sixths` sixths of its lifetime have passed.
+/// Whether the certificate is of the kind that a node gets by joining, and `sixths` sixths of its lifetime have passed.
 fn is_due(certificate: &CertificateDer<'_>, cluster: &str, sixths: i64, now_ms: i64) -> bool {
     let joined = joined_name(cluster);
     let has_joined = EndEntityCert::try_from(certificate)
@@ -98,7 +99,8 @@ impl Tls {
         })
     }
 
-    /// Stores a renewed certificate, given as PEM, and uses it from now on. One that peers would refuse changes nothing.
+    /// Stores a renewed certificate, given as PEM, and uses it from now on. Fails and changes nothing if peers would
+    /// refuse the certificate.
     pub fn install_renewed(&self, certificate: &[u8], now_ms: i64) -> anyhow::Result<()> {
         let own = self
             .certificates

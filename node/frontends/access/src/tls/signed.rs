@@ -58,7 +58,7 @@ impl Signed {
         text
     }
 
-    /// A serial number for a new certificate.
+    /// Records a new certificate for `subject`, and returns its serial number.
     pub(super) fn add(&mut self, subject: &Subject) -> SerialNumber {
         // The standard requires a positive serial number.
         let serial = rand::random::<u128>() >> 1;
@@ -70,7 +70,7 @@ impl Signed {
         number(serial)
     }
 
-    /// Revokes all certificates that a subject has so far, and returns how many there are.
+    /// Revokes all certificates that a subject has so far, and returns how many of them weren't revoked before.
     pub(super) fn revoke(&mut self, subject: &Subject, now: Duration) -> usize {
         let name = subject.name();
         let held = self

@@ -10,8 +10,9 @@ use tokio::net::TcpStream;
 use super::{Socket, Subject, Tls, login};
 
 impl Tls {
-    /// Performs the handshake with the TLS settings of the HTTP port. If `writes_to` names a tenant, the cluster's
-    /// certificates are used instead, and the client has to show a certificate that may write to that tenant.
+    /// Performs the handshake with the TLS settings of the web configuration file or, without any, with the cluster's
+    /// certificates. If `writes_to` names a tenant, the cluster's certificates are always used, and the client has to
+    /// show a certificate that may write to that tenant.
     pub async fn accept_syslog(&self, stream: TcpStream, writes_to: Option<&str>) -> io::Result<Socket> {
         if writes_to.is_none()
             && let Some(config) = self.web.as_ref().and_then(|web| web.tls())
@@ -46,7 +47,8 @@ impl Tls {
 fn for_syslog(of_http: &ServerConfig) -> Arc<ServerConfig> {
     let mut config = of_http.clone();
     config.alpn_protocols.clear();
-    // Many senders never read. With an unread ticket, closing would reset the connection and discard their last messages.
+    // Many senders never read. If a session ticket were left unread, closing would reset the connection and discard
+    // their last messages.
     config.send_tls13_tickets = 0;
     Arc::new(config)
 }

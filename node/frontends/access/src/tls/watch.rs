@@ -114,7 +114,8 @@ impl Tls {
 }
 
 impl Certificates {
-    /// Reloads the files if they have changed since `seen`.
+    /// Reloads the files if they differ from `seen`, their contents at the last attempt. Returns `None` if there is
+    /// nothing new to load or to report.
     pub(super) fn reload(&self, seen: &mut Option<Files>) -> Option<anyhow::Result<()>> {
         let files = match Files::read(&self.folder) {
             Ok(files) => files,

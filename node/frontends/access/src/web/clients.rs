@@ -18,7 +18,8 @@ use webpki::EndEntityCert;
 use super::file::{Material, TlsSection};
 use crate::pem::certificates;
 
-/// Suites that Go knows and this library doesn't offer: they are old.
+/// Names of suites that Go knows, and that are accepted without effect. The library doesn't offer the old ones, and the
+/// three of TLS 1.3 are always enabled.
 const OLD_SUITES: [&str; 11] = [
     "TLS_RSA_WITH_AES_128_CBC_SHA",
     "TLS_RSA_WITH_AES_256_CBC_SHA",
@@ -161,7 +162,7 @@ fn clients(
     }))
 }
 
-/// Which clients get a connection. Their certificates are never a login.
+/// Decides by their certificates which clients may connect. These certificates never log a client in.
 #[derive(Debug)]
 struct Clients {
     mandatory: bool,

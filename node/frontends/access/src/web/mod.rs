@@ -21,7 +21,7 @@ use crate::passwords::{Attempt, Passwords, Verdict};
 use crate::token;
 use file::{File, Material, Rate};
 
-/// The file in force.
+/// The web configuration that is in force.
 pub struct WebConfig {
     path: PathBuf,
     current: ArcSwap<Current>,
@@ -59,8 +59,7 @@ pub enum WebLogin {
 impl WebConfig {
     /// Reads a file and all that it names.
     ///
-    /// # Errors
-    /// Says what is wrong where.
+    /// # Errors Fails if a file is unreadable or invalid. The error names the file and the problem.
     pub fn open(path: &Path) -> anyhow::Result<WebConfig> {
         let current = Current::read(path, None)?.context("nothing was seen before")?;
         Ok(WebConfig {

@@ -44,7 +44,8 @@ use super::caller::{caller, grant};
 const STOPPAGE_HEADER: &str = "quorate-alerting-stoppage";
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The size limit of a request. The largest one has rule files, and the names of their namespaces.
+/// The size limit of a request. It leaves room for `MAX_RULE_BYTES` of rule files, and for the names of their
+/// namespaces.
 pub(super) const MAX_REQUEST_BYTES: usize = MAX_RULE_BYTES + (1 << 20);
 /// The maximum number of a file's diagnostics that an error names.
 const MAX_DIAGNOSTICS: usize = 20;

@@ -162,7 +162,7 @@ impl AlertsService {
 }
 
 /// Returns the languages whose stored groups are replaced by `groups`: those in `named`, or else those of the groups
-/// themselves.
+/// themselves. If both are empty, it is PromQL.
 pub(super) fn replaced_languages<'a>(
     named: &[String],
     groups: impl IntoIterator<Item = &'a RuleGroup>,

@@ -17,7 +17,7 @@ const BY_URGENCY: [DeliveryState; 4] = [
     DeliveryState::Muted,
 ];
 
-/// The first alerts that match, and how many match.
+/// Returns the matching alerts up to the request's limit, the most urgent first, and the counts of all matches.
 pub(super) fn search(
     alerts: Vec<DispatchedAlert>,
     wanted: &SearchAlertsRequest,

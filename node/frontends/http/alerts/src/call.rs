@@ -43,7 +43,8 @@ impl RulerCall {
         })
     }
 
-    /// Reads a request for a list that may be large, and waits until its tenant has few others running.
+    /// Reads a request for a list that may be large, and waits for a permit, because a tenant may run only a few such
+    /// requests at a time.
     pub(crate) async fn read_for_list(app: &App, request: Request) -> Result<RulerCall, ApiError> {
         let call = RulerCall::read(app, request).await?;
         let deadline = Instant::now() + MAX_LIST_WAIT;
@@ -120,7 +121,8 @@ impl RulerCall {
         self.send(app, request).await
     }
 
-    /// The newest record in the audit log whose description, without the tenant, is `wanted`.
+    /// The newest record in the audit log that is about this tenant, and whose description (without the tenant)
+    /// satisfies `wanted`.
     pub(crate) fn last_change(
         &self,
         app: &App,
@@ -138,7 +140,7 @@ impl RulerCall {
 
 /// The error for a response of the wrong kind, which is a bug.
 pub(crate) fn unexpected(response: &RulerResponse) -> ApiError {
-    // Some responses hold secrets.
+    // The error shows only the variant, because some responses hold secrets.
     let what = format!(
         "an unexpected response about alerts: {:?}",
         std::mem::discriminant(response)

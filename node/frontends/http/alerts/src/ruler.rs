@@ -110,7 +110,7 @@ pub(crate) async fn group<D: Dialect>(
         let found = groups
             .iter()
             .find(|group| group.namespace == namespace && group.group.name == name);
-        // Grafana knows by these words that rules can be changed here.
+        // Grafana recognises this exact error message, and concludes from it that rules can be changed here.
         let found = found.ok_or_else(|| not_found("group does not exist"))?;
         let revision = group_revision(&found.group);
         let response = yaml(&app, &call, write_rule_group_in_blocks(&found.group))?;

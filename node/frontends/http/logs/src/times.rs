@@ -5,7 +5,7 @@ use quorate_attribute::Window;
 use quorate_http_server::params::{Params, invalid};
 use quorate_records_api::NS_PER_MS;
 
-/// The most digits of a whole number that is read as seconds. A longer one is nanoseconds.
+/// A whole number with up to this many digits is read as seconds. A longer one is read as nanoseconds.
 pub(crate) const MAX_SECONDS_DIGITS: usize = 10;
 const DEFAULT_SINCE_MS: i64 = 3_600_000;
 /// A query without a step has about this many steps.

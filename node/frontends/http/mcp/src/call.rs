@@ -92,7 +92,8 @@ impl Range {
         }
     }
 
-    /// The steps of the argument `step`. Without it, the last step is at the end, since the newest value matters most.
+    /// Divides the range by the argument `step`. Without that argument, a step is chosen and the start is moved, so
+    /// that the last step falls on the end of the range, since the newest value matters most.
     pub(crate) fn steps(self, step: Option<&str>) -> Result<Steps, ApiError> {
         let length_ms = self.end_ms - self.start_ms;
         let Some(step_ms) = duration_ms("step", step)? else {
@@ -116,7 +117,7 @@ impl Range {
 pub(crate) struct Words(Vec<String>);
 
 impl Words {
-    /// The most words of a search. More would make the search of a long list slow.
+    /// The maximum number of words in a search. More would make the search of a long list slow.
     const MAX: usize = 10;
 
     pub(crate) fn of(search: Option<&str>) -> Result<Words, ApiError> {

@@ -32,7 +32,7 @@ use crate::tools::{self, Tool};
 
 /// The largest request. Parsed JSON takes many times the memory of its text.
 pub(crate) const MAX_REQUEST_BYTES: usize = 64 << 10;
-/// The most messages of a batch, which only the revision 2025-03-26 has.
+/// The maximum number of messages in a batch. Batches are accepted only with revisions before 2025-06-18.
 pub(crate) const MAX_BATCH: usize = 10;
 
 pub(crate) fn section() -> Section {
@@ -126,7 +126,7 @@ fn check_head(app: &App, head: &Parts) -> Result<(), ApiError> {
     Err(ApiError::new(ErrorCode::UnsupportedMedia, message))
 }
 
-/// What a message leads to.
+/// The HTTP response to a message or a batch, and how the request metrics count it.
 struct Reply {
     status: StatusCode,
     /// The body of the response, or `None` for a notification.
@@ -198,7 +198,7 @@ impl Exchange<'_> {
         let id = protocol::id_of(&message).cloned().unwrap_or_default();
         match Message::read(message) {
             Err(error) => Reply::failure(&id, error),
-            // Without sessions, no notification has anything to refer to.
+            // Notifications are ignored: there are no sessions, so they have nothing to refer to.
             Ok(notification) if notification.id.is_null() => Reply::of(None),
             Ok(request) => match self.run(&request).await {
                 Ok(reply) => reply,

@@ -192,8 +192,8 @@ impl Era {
         result
     }
 
-    /// Returns the error for a method or a tool that doesn't exist. Legacy clients treat a 404 as the end of their
-    /// session, and any other error status as a broken connection.
+    /// Returns the error for an unknown method, tool or cursor. Legacy clients get it with the status 200, because they
+    /// treat a 404 as the end of their session, and any other error status as a broken connection.
     pub(crate) fn refusal(self, code: Code, message: String) -> ProtocolError {
         let status = match (self, code) {
             (Era::Legacy, _) => StatusCode::OK,

@@ -18,7 +18,7 @@ pub(crate) const MAX_RESULT_BYTES: usize = 24 << 10;
 const NOTES_BYTES: usize = 2 << 10;
 /// The size limit of a list item. An item may still exceed it after the last of the [`CUTS`].
 const MAX_ITEM_BYTES: usize = 8 << 10;
-/// The most entries of an array within an item.
+/// The maximum number of entries of an array within an item.
 pub(crate) const MAX_ENTRIES: usize = 64;
 /// The truncation levels, the mildest first, as bytes per string and keys per object. The first [`USUAL_CUTS`] levels
 /// are tried until an item fits its share of the result. The others apply only while the item exceeds

@@ -29,7 +29,8 @@ pub(super) async fn parse(State(app): State<App>, request: Request) -> Response 
 
 async fn respond(app: &App, request: Request, make: impl FnOnce(&Expr) -> Option<Value>) -> Response {
     let made = async {
-        // These routes have no tenant, so each sender waits under a name that no tenant can have.
+        // These routes have no tenant, but the queue for parsing is per tenant. So each sender queues under a name that
+        // no tenant can have.
         let sender = format!("sender {}", grant(request.extensions())?.who);
         let params = query_call::params(app, request).await?;
         let text = params.get("query").unwrap_or_default().to_owned();

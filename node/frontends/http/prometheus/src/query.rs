@@ -69,8 +69,8 @@ impl Reply {
     }
 }
 
-/// What a query cost, in Prometheus's shape, if the request asks for it. Sorting and reading are not distinguished
-/// from evaluation, and samples are counted once however many steps look at them.
+/// Returns a query's cost in the format of Prometheus's `stats`, if the request asks for it. The time for sorting and
+/// reading counts as evaluation, and each sample is counted once however many steps look at it.
 fn stats(params: &Params, cost: &QueryCost) -> Option<String> {
     params.get("stats")?;
     let stats = serde_json::json!({

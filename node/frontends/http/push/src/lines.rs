@@ -22,7 +22,8 @@ pub(crate) async fn loki(State(app): State<App>, mut request: Request) -> Respon
         "application/json" => LineFormat::LokiJson,
         _ => LineFormat::Loki,
     };
-    // Snappy is a part of the format, which some senders also name in this header.
+    // Snappy compression is part of Loki's format. Some senders also name it in this header, which is removed so that
+    // the body isn't decompressed twice.
     if request
         .headers()
         .get(CONTENT_ENCODING)

@@ -153,7 +153,8 @@ impl Decoder for Push<'_> {
             naming: &self.app.limits.naming,
             parameters: self.parameters,
         };
-        // The intake has only seen the compressed size.
+        // The intake knows only the compressed size, so a body that is large once unpacked is moved off the worker
+        // here.
         let is_large = body.len() >= LARGE_BODY_BYTES;
         let decoded = off_worker(is_large, || self.format.decode(body, &context, batch))?;
         self.body_outcome.decoded = decoded;

@@ -51,7 +51,8 @@ impl WrongLine {
 
 pub(super) struct Reply {
     pub(super) dialect: Dialect,
-    /// For OpenTelemetry: the response has the encoding of the request, and counts its data points.
+    /// For OpenTelemetry: whether the response is JSON rather than protobuf, like the request. `points` is the number
+    /// of data points in the request.
     pub(super) is_json: bool,
     pub(super) points: u64,
     /// For OpenTSDB: whether the response counts successes and failures.
@@ -100,7 +101,7 @@ impl Reply {
             (Dialect::Influx1 | Dialect::Influx2 | Dialect::Influx3, None) => {
                 (StatusCode::NO_CONTENT, [INFLUX_VERSION]).into_response()
             }
-            // Telegraf knows by these words that it must not send the batch again.
+            // The words "partial write" tell Telegraf that it must not send the batch again.
             (Dialect::Influx1 | Dialect::Influx2, Some(why)) => {
                 self.error(StatusCode::BAD_REQUEST, format!("partial write: {why}"))
             }

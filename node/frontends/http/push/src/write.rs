@@ -43,8 +43,8 @@ pub(super) async fn receive(
     request: Request,
 ) -> Result<WriteReport, ApiError> {
     let (parts, body) = request.into_parts();
-    // The headers are judged before the body is looked at: a message of another protocol would
-    // otherwise be refused as a broken one, and dropped by the sender.
+    // The headers are checked before the body is read. Otherwise a message of another protocol would be refused as
+    // malformed, and the sender would drop it.
     let checked = decoder.and_then(|decoder| {
         let tenant = tenant(&parts.extensions)?;
         let backfill = switch(&parts, "backfill")?.unwrap_or(false);

@@ -26,7 +26,8 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
     if is_preflight {
         need = Need::Nothing;
     }
-    // Unlike in Prometheus, probes are exempt: they can neither log in nor wait. Calendar programs can't log in either.
+    // Unlike in Prometheus, probes are exempt from the passwords and the rate limit of the web configuration file,
+    // because they can neither log in nor wait. Calendar programs can't log in either.
     let is_exempt = ["/-/", "/alertmanager/-/", "/calendars/"]
         .iter()
         .any(|probes| request.uri().path().starts_with(probes));
@@ -188,8 +189,8 @@ pub(super) async fn refused(need: Need, error: &ApiError, request: Request) -> R
     response
 }
 
-/// Translates an API key of Elasticsearch, which is `ID:TOKEN` in base64, like a user and a password. Some clients send
-/// any key as it is given.
+/// Rewrites Elasticsearch's `Authorization: ApiKey` to `Basic`, because such a key is `ID:TOKEN` in base64, like a user
+/// and a password. Some clients send the key without encoding it, so any other key becomes a `Bearer` token.
 fn translate_api_key(request: &mut Request) -> Option<()> {
     let (scheme, key) = request
         .headers()

@@ -150,7 +150,7 @@ pub async fn refuse(headers: &HeaderMap, mut body: Body) {
             }
         }
     };
-    // Either way the response is sent next.
+    // A timeout is ignored, because the response is sent next in any case.
     let _elapsed = tokio::time::timeout(DRAIN_TIMEOUT, drain).await;
 }
 

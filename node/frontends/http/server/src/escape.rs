@@ -1,5 +1,5 @@
-//! Escapes names that aren't plain identifiers where only those are allowed: in URL paths, and for scrapers that can't
-//! read others.
+//! Escapes metric and label names that aren't plain identifiers. This is needed in URL paths, and for scrapers that can
+//! read only plain names.
 
 use std::borrow::Cow;
 use std::fmt::Write;
@@ -95,7 +95,7 @@ fn unescape(escaped: &str) -> Option<String> {
                 out.push('_');
                 rest = after;
             }
-            // Otherwise a code point in up to six hexadecimal digits, closed by an underscore.
+            // Otherwise a code point in up to five hexadecimal digits, closed by an underscore.
             None => {
                 let (digits, after) = after.split_once('_')?;
                 if digits.len() >= 6 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {

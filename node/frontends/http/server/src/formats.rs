@@ -1,4 +1,4 @@
-//! Which format a scraper wants, and how it wants names that older ones can't read.
+//! Negotiates the exposition format with a scraper, and the escaping of names that older scrapers can't read.
 
 use http::header::{ACCEPT, CONTENT_TYPE, VARY};
 use http::{HeaderMap, HeaderValue};

@@ -9,7 +9,7 @@ use quorate_series::Labels;
 use quorate_series::histogram::push_point as push_histogram;
 use quorate_series::number::{push_decimal, push_float_timestamp, push_timestamp, push_value};
 
-/// Size from which a piece is handed on, in bytes.
+/// A piece is yielded once it has this many bytes.
 const PIECE_BYTES: usize = 64 << 10;
 
 /// The content of the field `data`.

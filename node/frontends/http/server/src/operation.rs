@@ -31,8 +31,8 @@ async fn healthy() -> Response {
 /// for.
 async fn ready(State(app): State<App>, uri: http::Uri) -> Response {
     let mut pending = app.backend.pending();
-    // All nodes lose the quorum or run out of room together, and a load balancer without nodes would hide the web UI when it
-    // is needed most.
+    // A lost quorum or a lack of room makes all nodes unready at once. A load balancer would then drop them all, and
+    // hide the web UI when it is needed most. So a probe can exclude these reasons.
     if uri.query() == Some("exclude=quorum") {
         let of_all_nodes = [NO_QUORUM, SHARDS_WITHOUT_QUORUM, WRITES_ARE_REFUSED];
         pending.retain(|reason| !of_all_nodes.iter().any(|beginning| reason.starts_with(beginning)));

@@ -14,9 +14,9 @@ use quorate_proto::ErrorCode;
 pub const MIN_TIME_MS: i64 = (i64::MIN / 1_000 + 62_135_596_801) * 1_000;
 /// The latest time there is, in milliseconds: Prometheus's `MaxTime`.
 pub const MAX_TIME_MS: i64 = (i64::MAX / 1_000 - 62_135_596_801) * 1_000 + 999;
-/// Most points of a series in one response.
+/// The maximum number of points of a series in one response.
 pub const MAX_POINTS: i64 = 11_000;
-/// Most parameters of a request.
+/// The maximum number of parameters in a request.
 const MAX_PARAMETERS: usize = 10_000;
 
 /// All parameters of a request. Those of the body come first, so they win where only one value is read.
@@ -107,7 +107,7 @@ impl Params {
             .map_err(|message| invalid(name, &message))
     }
 
-    /// The most results wanted; `None` for all.
+    /// Returns the parameter `limit`, or `None` if it is missing or 0, which both mean no limit.
     pub fn limit(&self) -> Result<Option<usize>, ApiError> {
         let Some(text) = self.get("limit") else {
             return Ok(None);

@@ -14,7 +14,8 @@ use super::ui::{MOVED, VIEWS, dashboard_view, wants_html};
 /// The prefix of the admin API. Proxies restrict access to it by its path.
 const GUARDED: &str = "/api/v1/admin/";
 
-/// The path as the client sent it, without the prefix, on a request whose path was tidied.
+/// The path as the client sent it, without the route prefix. A request has this extension if `tidy` or `strip_prefix`
+/// has changed its path.
 #[derive(Clone)]
 struct SentPath(String);
 
@@ -41,7 +42,8 @@ pub(super) fn relative(extensions: &Extensions, uri: &Uri, path: &str) -> String
 pub(super) async fn tidy(State(proxy): State<Arc<Proxy>>, mut request: Request) -> Result<Request, Response> {
     if let Some(mut path) = tidied(request.uri().path()) {
         let sent = request.uri().path().to_owned();
-        // Serve the web UI below a prefix, even if the prefix is the path of a route.
+        // A browser's request for the prefix keeps its trailing slash, so that it gets the web UI even if the prefix is
+        // also the path of a route, such as /metrics.
         if path == proxy.prefix() && sent.ends_with('/') && wants_html(request.headers()) {
             path.push('/');
         }
@@ -72,7 +74,7 @@ pub(super) async fn strip_prefix(
             .unwrap_or_default();
     }
     if sent.is_empty() {
-        // The web UI finds its files only below the prefix.
+        // The request is for the prefix without a trailing slash. The web UI's relative URLs need that slash.
         let last = proxy.prefix().rsplit('/').next().unwrap_or_default();
         return Err(redirect(StatusCode::FOUND, &format!("./{last}/"), request.uri()));
     }

@@ -28,7 +28,8 @@ pub struct Rpc {
     pub refusal: fn(&HeaderMap, &ApiError) -> Response,
 }
 
-/// An extension of a response, which the request metrics count in place of the route's label and the response's status.
+/// A response extension with the label and the status under which the request metrics count the request. They replace
+/// the route's label and the response's status.
 #[derive(Debug, Clone, Copy)]
 pub struct CountedAs {
     /// The label `handler`.

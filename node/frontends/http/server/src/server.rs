@@ -1,4 +1,4 @@
-//! Connections: accepted within a bound, cut off when the other side stalls, closed in order.
+//! Accepts HTTP connections up to a limit, cuts off those whose client stalls, and closes them gracefully at shutdown.
 
 use std::io;
 use std::pin::Pin;

@@ -57,7 +57,7 @@ impl Success {
 
     /// A body of this media type.
     pub fn bytes(media: &'static str, message: Vec<u8>) -> Success {
-        // Each piece is compressed in one go, on the thread of the connection.
+        // The message is split, because each piece is compressed in one go, which blocks the connection's thread.
         let starts = (0..message.len()).step_by(PIECE_BYTES);
         let pieces = starts.map(move |start| message[start..message.len().min(start + PIECE_BYTES)].to_vec());
         Success {

@@ -1,4 +1,4 @@
-//! What follows from the route table, for both formats of the reference.
+//! Facts derived from the route table, which both formats of the reference use: Markdown and OpenAPI.
 
 use std::collections::BTreeSet;
 
@@ -126,7 +126,7 @@ pub(crate) fn body_schema(body: Body) -> Option<Schema> {
                 ("warnings?", TEXTS),
                 ("infos?", TEXTS),
             ];
-            // Schemas refer to constants, and this runs in tests only.
+            // A schema needs `'static` fields. Leaking them is harmless, because this runs only in tests.
             Some(Object(Vec::from(fields).leak()))
         }
         Body::Empty | Body::Media(..) | Body::Form => None,

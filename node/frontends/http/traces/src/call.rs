@@ -119,7 +119,7 @@ impl Call {
         };
         let wanted = ids.len();
         let mut total_bytes = 0;
-        // Only a read of one trace asks the archive for a missing parent.
+        // A single trace skips `small_traces`, because only `trace` asks the archive for a missing parent span.
         let small = if wanted == 1 {
             vec![None]
         } else {
@@ -161,7 +161,7 @@ impl Call {
         self.apis.traces.search(&self.caller, search, self.read).await
     }
 
-    /// The JSON of a large response, which is charged to the node until it is sent.
+    /// The JSON of a large response, which is charged to the tenant until it is sent.
     pub(super) fn charged_json(&self, body: &impl serde::Serialize) -> Result<Success, ApiError> {
         Success::charged_json(body, self.budget.charge(&self.caller.tenant, 0)?)
     }
@@ -198,7 +198,8 @@ impl Call {
         Ok((names, list_warning(&listed)))
     }
 
-    /// The operations of a service, of the kind that the parameter `kind` names if it is set.
+    /// Returns the operations of a service. `kind` is the name of the request parameter that may restrict them to one
+    /// span kind.
     pub(super) async fn operations(
         &self,
         service: &str,

@@ -230,7 +230,7 @@ pub(crate) async fn metrics() -> Response {
     Protocol::Jaeger.error(StatusCode::NOT_IMPLEMENTED, message)
 }
 
-/// Jaeger's UI sends a file of OTLP here when a user opens it.
+/// Refuses to convert an OTLP file. Jaeger's UI sends such a file here when a user opens one.
 pub(crate) async fn transform(request: Request) -> Response {
     let (head, upload) = request.into_parts();
     body::refuse(&head.headers, upload).await;

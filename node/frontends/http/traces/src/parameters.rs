@@ -11,7 +11,7 @@ use quorate_span::{IdError, TraceId};
 /// How an API writes times.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum TimeFormat {
-    /// A whole number of this unit since the Unix epoch, and the nanoseconds of the unit.
+    /// A whole number of units since the Unix epoch. The fields are the unit's name and its length in nanoseconds.
     Unix(&'static str, u64),
     Rfc3339,
 }

@@ -41,7 +41,7 @@ impl Protocol {
     }
 }
 
-/// The parts of `open`, then `items` with commas between them, then `close`.
+/// Yields `open`, then `items` with commas between them, then `close`.
 pub(super) fn enclosed(
     open: String,
     items: impl Iterator<Item = impl std::fmt::Display>,

@@ -59,7 +59,8 @@ fn condition(key: &str, value: &str) -> Result<String, String> {
             let is_typed = value.parse::<bool>().is_ok()
                 || spells(integer.map(|number| number.to_string()))
                 || value.contains('.') && spells(value.parse::<f64>().ok().map(|number| number.to_string()));
-            // Unlike `.key`, a tag matches the resource even if the span has another value.
+            // Both scopes are compared, because TraceQL's unscoped `.key` would ignore the resource's value if the span
+            // has one too.
             let equal = |value: &str| format!("span.{0} = {value} || resource.{0} = {value}", quoted(key));
             if is_typed {
                 format!("({} || {})", equal(&text), equal(value))

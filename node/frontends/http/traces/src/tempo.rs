@@ -119,7 +119,8 @@ pub(crate) async fn trace(State(app): State<App>, Path(id): Path<String>, reques
     .await
 }
 
-/// As in Tempo, an unknown trace is empty here. Grafana takes a 404 to mean that the route is missing.
+/// Returns a trace. As in Tempo, an unknown id gives an empty trace, because Grafana takes a 404 to mean that the route
+/// is missing.
 pub(crate) async fn trace_v2(State(app): State<App>, Path(id): Path<String>, request: Request) -> Response {
     let is_protobuf = wants_protobuf(&request);
     respond(&app, request, Protocol::Tempo, async move |call: Call| {
@@ -165,7 +166,8 @@ pub(crate) async fn search(State(app): State<App>, request: Request) -> Response
         let mut metrics = json!({"inspectedTraces": count(result.inspected_traces)});
         let mut warnings = search_warnings(&result);
         if let Some(warning) = warnings.first() {
-            // Grafana shows no warning, so an empty result would say that no trace matches.
+            // An incomplete search without results fails. Grafana shows no warnings, so an empty result would look as
+            // if no trace matched.
             if result.traces.is_empty() {
                 return Err(ApiError::new(ErrorCode::Timeout, warning.clone()));
             }

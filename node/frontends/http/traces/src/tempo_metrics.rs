@@ -18,7 +18,7 @@ use super::tempo_series;
 
 /// Tempo's default of `since`.
 const DEFAULT_RANGE_NS: u64 = 3_600_000_000_000;
-/// The most digits of an integer that is read as seconds. As in Tempo, a longer one is nanoseconds.
+/// An integer with up to this many digits is read as seconds. As in Tempo, a longer one is read as nanoseconds.
 const DIGITS_OF_SECONDS: usize = 10;
 /// Encoding more samples than this takes too long for a thread that serves connections.
 const MANY_SAMPLES: usize = 5_000;
@@ -94,7 +94,8 @@ fn time_ns(params: &Params, name: &str) -> Result<Option<u64>, ApiError> {
     }
 }
 
-/// A duration as Prometheus or as Go writes it, in whole milliseconds like the times of samples.
+/// Parses a duration in Prometheus's or Go's syntax, and returns it in nanoseconds. It is rounded down to whole
+/// milliseconds, like the times of samples.
 fn duration_ns(params: &Params, name: &str) -> Result<Option<u64>, ApiError> {
     let of_go = params
         .get(name)

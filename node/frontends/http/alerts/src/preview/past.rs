@@ -14,9 +14,9 @@ use quorate_ruler_api::EvaluationSettings;
 use quorate_runtime::off_worker;
 use quorate_series::{Labels, show_time_ms};
 
-/// The most results of all evaluations together: 1,388 alerts at each minute of a day.
+/// The maximum number of results in all evaluations together. It allows 1,388 alerts at each minute of a day.
 const MAX_RESULTS: usize = 2_000_000;
-/// The most alerts, and the most bytes of their labels.
+/// The maximum number of alerts in a preview, and the maximum size of all their labels in bytes.
 const MAX_ALERTS: (usize, usize) = (50_000, 32 << 20);
 /// The time range is evaluated in pieces. These are the targeted number of results and the maximum number of ticks per
 /// piece.

@@ -7,7 +7,7 @@ use quorate_http_server::escape::{Escaping, is_plain};
 
 use super::newest::{Newest, classic_buckets, name_of};
 
-/// The numbers of one metric, or its histograms with custom buckets.
+/// Writes one metric family: either the metric's float series, or its histograms with custom buckets.
 pub(super) fn family(all: &[Newest], escaping: Escaping) -> String {
     let mut out = String::new();
     let name = all.first().map_or("", |first| name_of(&first.labels));

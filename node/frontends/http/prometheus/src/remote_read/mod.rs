@@ -28,9 +28,9 @@ use quorate_proto::ErrorCode;
 use quorate_series::{MatchOp, Matcher, SampleColumns};
 use quorate_tsdb_chunks::encode::{histogram, xor};
 
-/// Most queries of a request.
+/// The maximum number of queries in a request.
 const MAX_QUERIES: usize = 100;
-/// Size from which a frame of the stream is closed, in bytes of chunks.
+/// A frame of the stream is closed once its chunks have this many bytes.
 const FRAME_BYTES: usize = 1 << 20;
 
 pub(super) async fn read(State(app): State<App>, request: Request) -> Response {
@@ -86,7 +86,7 @@ fn decode(bytes: &[u8], max_bytes: u64) -> Result<ReadRequest, ApiError> {
     Ok(request)
 }
 
-/// The matchers of each query, compiled where that may block.
+/// Compiles the matchers of each query. If there are regular expressions, this runs on a thread that may block.
 async fn matchers(tenant: &str, queries: &[Query]) -> Result<Vec<Vec<Matcher>>, ApiError> {
     let sets: Vec<Vec<LabelMatcher>> = queries.iter().map(|query| query.matchers.clone()).collect();
     let is_quick = sets.iter().flatten().all(|matcher| matcher.op < 2);

@@ -62,7 +62,8 @@ async fn store(app: &App, index: Option<String>, request: Request) -> Result<Res
     let described =
         check_media(&head).and_then(|()| Ok((Filter::of(&parameters)?, encoding(&head.headers)?)));
     let (filter, mut request, body) = records::read(app, described, Request::from_parts(head, body)).await?;
-    // Logstash divides a large batch, and closes the stream of the last part only.
+    // Logstash splits a large batch into several requests, and finishes the gzip stream only in the last. The others
+    // end with a flush.
     if matches!(request.encoding, Some(Encoding::Gzip)) && body.ends_with(&DEFLATE_FLUSH) {
         request.encoding = Some(Encoding::FlushedGzip);
     }

@@ -3,7 +3,7 @@
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 
-/// The most bytes of all patterns.
+/// The maximum size of all patterns together.
 const MAX_BYTES: usize = 1_024;
 
 /// Patterns such as `items.*.status`. `*` is any name, `**` is any path, and a leading `-` excludes.

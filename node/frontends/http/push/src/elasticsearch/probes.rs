@@ -1,4 +1,4 @@
-//! What senders ask Elasticsearch, and set up there, before they write. Nothing of it is stored.
+//! Answers the checks and setup requests that senders make to Elasticsearch before they write. Nothing is stored.
 
 use axum::Json;
 use axum::extract::{Path, Request, State};
@@ -45,7 +45,7 @@ pub(super) async fn version(State(app): State<App>) -> Response {
         "minimum_wire_compatibility_version": "7.17.0",
         "minimum_index_compatibility_version": "7.0.0",
     });
-    // Clients compare the tagline.
+    // Clients check that the tagline is exactly Elasticsearch's.
     let body = json!({
         "name": NAME,
         "cluster_name": NAME,

@@ -31,7 +31,7 @@ pub(super) use malformed::{HeadError, escaped};
 const FREE_BYTES: usize = 64 << 10;
 /// How much more room is made at a time for a head that comes in pieces.
 const GROWTH_BYTES: usize = 64 << 10;
-/// How much a head may grow: by the escapes in its address, or by a header's name.
+/// How many bytes this module may add to a head, by escaping its URI or by moving the query into `QUERY_HEADER`.
 const ADDED_BYTES: usize = MAX_TARGET_BYTES + 256;
 /// Holds the query of an address that is too long for hyper.
 const QUERY_HEADER: &str = "quorate-long-query";
@@ -272,7 +272,7 @@ impl<S> Heads<S> {
         outcome.map_ok(|()| read)
     }
 
-    /// Whether there is room for the held head.
+    /// Charges the part of the held head beyond `FREE_BYTES` to the budget. Returns whether the budget had room for it.
     fn charge_held(&mut self) -> bool {
         let charged = self.charge.as_ref().map_or(0, Charge::bytes);
         let more = (self.held.len().saturating_sub(FREE_BYTES) as u64).saturating_sub(charged);
