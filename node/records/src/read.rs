@@ -29,9 +29,9 @@ use crate::signal::GroupSignal;
 
 /// If a replica gets no read index within this time, another replica is tried.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a read waits for a replica whose node has no room for the entries that the replica lacks.
+/// How long a linearizable read waits for a lagging replica to catch up if its node has no room to store new entries.
 const EXHAUSTED_TIMEOUT: Duration = Duration::from_millis(50);
-/// A search gets this share of the time that is left, so that what it has found can still be sent.
+/// A read stops after this share of its timeout, so that a search can still send what it has found.
 const SEARCH_SHARE: f64 = 0.8;
 /// A read that still waits for the archive after this share of its time fails, so that the client gets the reason and
 /// not a timeout.
@@ -59,7 +59,8 @@ pub(crate) struct Reads {
     requests: FairQueue,
     /// The reads of this node's replicas. They have permits of their own, so that searches don't delay PromQL.
     replica_reads: FairQueue,
-    /// The reads that reach the archive. They keep their permits for as long as the object store hangs.
+    /// The reads that reach the archive. They have a separate queue, because they keep their permits for as long as the
+    /// object store hangs.
     archive_reads: FairQueue,
     lagging: LaggingReplicas,
 }
@@ -261,7 +262,8 @@ impl Reads {
         match admission.refused() {
             None => answered,
             Some(Need::Required) => self.execute_in_archive::<S>(&attempt).await,
-            // The first response says that it may lack records.
+            // The archive is optional. If reading it fails, the first response is returned, which says that it may lack
+            // records.
             Some(Need::Wanted) => {
                 let began = Instant::now();
                 let timeout = WANTED_ARCHIVE_TIMEOUT.min(stop_at.saturating_duration_since(began));

@@ -139,7 +139,7 @@ impl Restorer {
         }
         let _turn = self.lock_of(replica.id(), &restore.tenant).lock_owned().await;
         writer.submitted.ended(replica.id()).await;
-        // The previous leader may have stored the same records.
+        // Apply all committed entries before the search, because the previous leader may have stored the same records.
         replica
             .catch_up(node.services.config.write.request_timeout)
             .await?;

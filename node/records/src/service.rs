@@ -89,7 +89,8 @@ impl<S: GroupSignal> RecordGroups<S> {
     }
 
     /// Stores records, which take `memory_bytes`, and returns when all are committed. The first write creates the
-    /// groups. Unless the signal hides copies, requests count as duplicates only if they have the same `fingerprint`.
+    /// groups. A repeated request is stored once if it has the same `fingerprint`. The fingerprint doesn't matter for a
+    /// signal whose reads show equal records only once (`hides_copies`).
     pub async fn store(
         &self,
         caller: &Caller,

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 /// resend has to wait for that part before it looks for missing records.
 #[derive(Default)]
 pub(crate) struct Submitted {
-    /// The generations of each group, oldest first. Each part holds a receiver of the generation that was the newest
-    /// when the part was submitted.
+    /// The generations of each group, oldest first. Each call of `ended` begins a new generation. Each part holds a
+    /// receiver of the generation that was the newest when the part was submitted.
     generations: Mutex<HashMap<GroupId, Vec<watch::Sender<()>>>>,
 }
 

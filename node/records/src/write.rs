@@ -41,7 +41,8 @@ const MAX_EXTRA_BYTES: u64 = 16 << 20;
 const HEAD_PER_SMALL_TENANT: u64 = 8;
 /// How often a leader is tried after the local replica has lost its quorum.
 const LOST_TRIES: u32 = 3;
-/// Records get smaller and fewer entries than samples do, because they share the journal.
+/// The Raft entries of records are smaller than those of samples, and fewer are in flight, because records share the
+/// journal with samples.
 const ENTRY_BYTES: usize = 512 << 10;
 const ENTRIES_IN_FLIGHT: usize = 2;
 const QUEUED_PARTS: usize = 256;
@@ -141,7 +142,7 @@ impl Writer {
             None => {
                 let spec = self.node.spec;
                 let count = Placement::set_count(spec, &view).unwrap_or(self.node.config().groups);
-                // Another node may have been first, so the outcome doesn't matter.
+                // A conflict is ignored: it means that another node has stored a placement first, and that one is used.
                 services
                     .documents
                     .compare_and_set(Placement::new(spec, count).change(0), None)

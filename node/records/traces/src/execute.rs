@@ -23,8 +23,8 @@ const MAX_SEARCHED_SPANS: usize = 100_000;
 const MAX_TRACE_BYTES: usize = 64 << 20;
 /// A page of a trace takes at most this much memory, so that it fits into a response of gRPC.
 pub(crate) const MAX_PAGE_BYTES: usize = 16 << 20;
-/// The query memory that is needed per byte of a trace, since the reader also holds the trace's failed spans and row
-/// groups.
+/// How many bytes of query memory a read needs for each byte of the trace. It is more than one, because the reader also
+/// holds row groups, and the failed spans beyond the limit on spans.
 const QUERY_BYTES_PER_TRACE_BYTE: u64 = 4;
 
 pub(crate) fn plan(query: &Query) -> Result<Plan, ApiError> {

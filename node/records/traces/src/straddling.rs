@@ -170,14 +170,14 @@ fn apply(results: &mut [SearchResult], limit: usize, id: TraceId, verdict: Verdi
     }
 }
 
-/// Whether the trace is within `TRACE_REACH_NS` of a switch. If the trace were in one group, a search would follow it
-/// that far, and so across the switch.
+/// Whether the trace is within `TRACE_REACH_NS` of a switch, the time from which added groups take spans. If the trace
+/// were in one group, a search would follow it that far, and so across the switch.
 fn is_near_switch(placement: &Placement, found: &Found) -> bool {
     let summary = &found.summary;
     let end_ns = found
         .time_ns
         .max(summary.start_ns.saturating_add(summary.duration_ns));
-    // A search for ids alone has no start.
+    // A search for ids alone leaves the start of the trace at 0.
     let start_ns = if summary.start_ns == 0 {
         found.time_ns
     } else {

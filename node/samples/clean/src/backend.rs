@@ -52,7 +52,7 @@ pub trait Backend: Send + Sync {
     fn is_clock_trusted(&self) -> bool;
     /// Whether all nodes can read all the YAML that this version can.
     fn reads_all_yaml(&self) -> bool;
-    /// Whether all nodes know the section `lines`.
+    /// Whether all nodes know the section `lines` of a cleaning file.
     fn knows_lines(&self) -> bool;
     /// Returns the revision of the last change to any document. Every change gets a revision of its own.
     fn revision(&self) -> u64;

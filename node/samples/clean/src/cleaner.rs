@@ -1,4 +1,4 @@
-//! Keeps the files of tenants, and stands between frontends and the write path.
+//! Keeps the cleaning file of each tenant, and stands between frontends and the write path.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ use crate::lines::Cleaned;
 use crate::request::Request;
 
 const MAX_DIAGNOSTICS: usize = 20;
-/// The most tenants that a node aggregates for at once.
+/// The maximum number of tenants that a node aggregates for at once.
 const MAX_CONCURRENT_AGGREGATIONS: usize = 2;
 /// If a request's lines take at least this much memory, cleaning them takes long enough to delay samples.
 const LONG_REQUEST_BYTES: usize = 16 << 10;

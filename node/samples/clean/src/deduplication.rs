@@ -117,7 +117,8 @@ impl Deduplication {
                 overlap_ms: known.overlap_ms,
             }),
             true => {
-                // The request that took the old lease may have been ahead of the server's other queues.
+                // Prometheus sends through several queues, and others may lag behind the one whose request took the old
+                // lease. So samples count as complete only up to half a failover timeout before that request.
                 let complete_ms = known
                     .lease_ms
                     .saturating_sub(step_ms)
@@ -161,8 +162,8 @@ pub(crate) struct ElectionRequest<'a> {
 }
 
 impl Elections {
-    /// Returns the replicas whose samples are to be stored, each with the end of its overlap. While a request waits,
-    /// its memory is charged to `held`.
+    /// Returns the replicas whose samples are to be stored, each with the time up to which its samples may overlap with
+    /// those of a replica that was elected before. While a request waits, its memory is charged to `held`.
     pub(crate) async fn elected<'a>(
         &self,
         request: &ElectionRequest<'a>,

@@ -164,8 +164,9 @@ impl Request<'_> {
                 }
             }
         }
-        // Use this node's clock only if all of the replica's samples are too far in the future. The clock is later at
-        // each resend, so the elected replica would never get past that time.
+        // If all of a replica's samples are too far in the future, this node's clock stands in for their time. That is
+        // a last resort: the clock is later at each resend of a standby's request, so the elected replica would never
+        // get past it.
         for (server, newest_ms) in &mut request.servers {
             if *newest_ms == i64::MIN && ahead.contains(server) {
                 *newest_ms = now_ms;
@@ -334,7 +335,8 @@ impl Request<'_> {
             .write
             .store(self.protocol, &self.inputs_caller(), inputs)
             .await;
-        // Advice on limits has to name the tenant that they are set for.
+        // A message about a limit may end with the name of the inputs' tenant. Remove the suffix from that name,
+        // because limits are set for the real tenant.
         let refusals = outcome
             .report
             .rejections

@@ -1,4 +1,4 @@
-//! The steps between the bytes of a request with log lines and their store.
+//! Decodes a request with log lines, and stores them.
 
 use quorate_api::ApiError;
 use quorate_ingest::lines::{self, DecodedBulk, LineContext, LineFormat, LineLimits};

@@ -1,4 +1,4 @@
-//! The steps between the bytes of a request with spans and their store.
+//! Decodes a request with spans, and stores them.
 
 use quorate_api::ApiError;
 use quorate_ingest::spans::{DecodedSpans, SpanFormat, SpanLimits};

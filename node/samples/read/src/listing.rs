@@ -27,7 +27,7 @@ pub(super) struct Listing<'a> {
     pub matchers: &'a [Matcher],
     /// A series must have samples in this inclusive window of Unix milliseconds.
     pub window_ms: (i64, i64),
-    /// The most items to return.
+    /// The maximum number of items to return.
     pub limit: usize,
 }
 
@@ -56,8 +56,8 @@ impl Listing<'_> {
         shard: &Shard,
         limits: &SelectLimits,
     ) -> Result<Listed, StorageError> {
-        // Every stored series has a name, so that matcher is dropped. To evaluate it, the index would join the postings
-        // of all names.
+        // Every stored series has a name, so the matcher `__name__!=""` is dropped. To evaluate it, the index would
+        // join the postings of all names.
         let mut matchers = self.matchers.to_vec();
         matchers.retain(|matcher| !selects_any_name(matcher));
         let (start_ms, end_ms) = self.window_ms;

@@ -287,7 +287,7 @@ impl Lease {
     }
 
     /// Moves the lease to the tier of the archive, for a read that discovers only while it runs that it needs the
-    /// store. This never waits.
+    /// object store. This never waits.
     pub fn move_to_archive(&self) {
         if self.tier() == Tier::Archive {
             return;

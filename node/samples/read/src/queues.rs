@@ -1,6 +1,6 @@
 //! The queues of the read path. Work that another kind of work waits for has its own queue. With shared permits, nodes
 //! that wait for each other's parts would deadlock, and a tenant's dashboards would delay its rules and scrapes. Reads
-//! of the archive have their own queues too, because they keep their permits for as long as the store hangs.
+//! of the archive have their own queues too, because they keep their permits for as long as the object store hangs.
 
 use quorate_runtime::{Bound, FairQueue, QueueOptions, Reserve};
 

@@ -45,7 +45,7 @@ pub struct ReaderOptions {
     pub select: SelectLimits,
     /// The memory of all queries.
     pub memory: Arc<QueryMemory>,
-    /// Most samples taken from a replica on another node.
+    /// A read of a replica on another node fails if it returns more samples than this.
     pub max_samples: u64,
     /// The permits of each queue: that of queries, that of their parts, and so on.
     pub max_concurrent: u32,
@@ -189,9 +189,9 @@ impl Reader {
         )
     }
 
-    /// Reads series of one shard from a replica that satisfies the session's read level. Each replica is tried
-    /// once. It is tried again if it only has to catch up, if no replica knows its age before the leader is asked,
-    /// or if the shard is moving.
+    /// Reads series of one shard from a replica that satisfies the session's read level. Each replica is normally tried
+    /// once. There are further tries if a replica only has to catch up, if the shard is moving, or if no replica knew
+    /// its age and the leader has now given a read index.
     pub async fn read(
         &self,
         session: &Session,

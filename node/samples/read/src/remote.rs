@@ -38,7 +38,7 @@ impl SeriesCursor for RemoteCursor {
     }
 }
 
-/// Asks `target` for series of its replica. At most `max_samples` are taken.
+/// Asks `target` for series of its replica. Fails if they have more than `max_samples` samples.
 pub(super) async fn read(
     peers: &Peers,
     session: &Session,

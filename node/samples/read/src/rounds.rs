@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use crate::memory::QueryMemory;
 use crate::session::Session;
 
-/// The most shards that one query reads concurrently.
+/// The maximum number of shards that one query reads concurrently.
 pub(crate) const SHARDS_AT_A_TIME: usize = 16;
 /// The maximum factor by which the number of shards grows from one round to the next. It is limited because a few small
 /// shards say little about the size of the others.
@@ -49,7 +49,8 @@ pub(crate) fn read_shards<T: Default + Send, F: Future<Output = Result<T, ApiErr
         } else {
             runtime.block_on(rounds.next(&bytes_of, &read))
         }?;
-        // A list of labels is far smaller than the series that another node has sent for it.
+        // Count the received bytes too, because a result such as a list of labels may be far smaller than the series
+        // that another node has sent for it.
         rounds.note_bytes(received.bytes() as usize / results.len());
         Some(results)
     };
@@ -147,8 +148,8 @@ impl<I: Iterator<Item = u32>> Rounds<I> {
     }
 }
 
-/// Awaits `work`, and also returns for how long it was pending. A local read runs on this thread, so it can't overlap
-/// with another.
+/// Awaits `work`, and also returns for how long it was pending. Only that time can be saved by reading shards together:
+/// a local read computes on this thread, so it can't overlap with another.
 async fn with_wait<T>(work: impl Future<Output = T>) -> (T, Duration) {
     let mut work = pin!(work);
     let mut waited = Duration::ZERO;

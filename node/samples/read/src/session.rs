@@ -252,7 +252,7 @@ impl Session {
         self.received_bytes.inc_by(bytes as u64);
     }
 
-    /// Time left.
+    /// Returns the time until the deadline, or a timeout error if it has passed.
     pub fn remaining(&self) -> Result<Duration, ApiError> {
         let left = self.deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {

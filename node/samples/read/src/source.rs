@@ -46,7 +46,7 @@ pub(super) struct ClusterSource {
     pub memory: Arc<Lease>,
     /// Runs what has to be awaited.
     pub runtime: Handle,
-    /// The most threads that select series at once.
+    /// The maximum number of threads that select series at once.
     pub threads: usize,
     /// The query, if parts of it may be evaluated where the shards are.
     pub query: Option<Arc<ParsedQuery>>,

@@ -1,5 +1,5 @@
-//! Whether a read may wait for the store of the archive. It is decided from the read's times, before it takes a permit or
-//! memory, because such a read keeps both for as long as the store hangs.
+//! Decides whether a read may have to wait for the archive's object store. That is decided from the read's time range,
+//! before it takes a permit or memory, because such a read keeps both for as long as the store hangs.
 
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;

@@ -158,8 +158,9 @@ impl Usage {
         self.note(tenant, reads.collect(), SystemClock.now_ms());
     }
 
-    /// Notes a stream of samples. An export of everything reads a few metrics at a time, by adding their names to
-    /// `{__name__!=""}`.
+    /// Notes a stream of samples. An export of everything reads a few metrics at a time, by adding a matcher for their
+    /// names to `{__name__!=""}`. Such a selector is recorded as `Read::Everything`, and not as a read of those
+    /// metrics.
     pub(crate) fn note_stream(&self, tenant: &Arc<str>, sets: &[Vec<Matcher>]) {
         match sets {
             [set] if set.iter().all(|matcher| matcher.name() == NAME) && set.iter().any(passes_all) => {

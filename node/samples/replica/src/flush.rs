@@ -112,7 +112,8 @@ pub(crate) async fn purge_flushed(replica: &ShardReplica) {
     purge_through(replica.group(), flushed.saturating_sub(1)).await;
 }
 
-/// Purges the flushed entries through an index, and waits a moment for that. A leader keeps those that a follower lacks.
+/// Purges the flushed log entries up to and including `index`, and waits briefly for the purge to finish. A leader
+/// keeps the entries that a follower lacks.
 pub async fn purge_through(group: &Group, index: u64) {
     let matched = group
         .status()

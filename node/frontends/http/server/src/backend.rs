@@ -1,6 +1,6 @@
 //! The backend of the frontends: nothing while the node starts, then the core, then nothing again while it stops. The
-//! core is the part of the node that implements `Apis`. Frontends listen the whole time, so that readiness can be
-//! probed and senders get a `Retry-After` instead of a closed port.
+//! core is the part of the node that provides `Apis`. Frontends listen the whole time, so that readiness can be probed
+//! and senders get a `Retry-After` instead of a closed port.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,5 @@
-//! The subjects of a tenant that have had spans recently. They count toward `max_span_operations`.
+//! The subjects of a tenant that have had spans recently. A subject is an operation or an edge of the service graph,
+//! and has its own set of series. Active subjects count toward `max_span_operations`.
 
 use std::collections::BTreeMap;
 

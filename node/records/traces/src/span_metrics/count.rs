@@ -178,8 +178,8 @@ pub(super) struct Counter<'a> {
     settings: &'a Settings,
     counts: HashMap<Subject, Counts>,
     old_spans: u64,
-    /// The calls that were first sent unfinished. `count_trace` decides whether they were answered, because the trace
-    /// has their finished copies.
+    /// The calls (client or producer spans) that were first sent unfinished. `count_trace` decides whether they were
+    /// answered, because it sees their finished copies, so `count_unanswered` skips them afterwards.
     judged_calls: HashSet<(TraceId, SpanId)>,
 }
 

@@ -17,12 +17,13 @@ const VERSION: u8 = 1;
 
 const MAX_LABELS: usize = 10;
 const MAX_KEY_BYTES: usize = 128;
-/// The maximum number of buckets. Each bucket takes two series for an operation, and four for an edge.
+/// The maximum number of buckets. A bucket is a series of deltas, which costs two series. An operation has one
+/// histogram, and an edge has two.
 const MAX_BUCKETS: usize = 32;
 /// How many earlier versions of the settings are kept. A repeated step finds its settings unless they have changed more
 /// often than this since it began.
 const MAX_EARLIER: usize = 8;
-/// The labels that the series have already.
+/// The built-in labels of the series, whose names a tenant's custom labels must not take.
 const OWN_LABELS: [&str; 8] = [
     "service",
     "span_name",

@@ -32,7 +32,8 @@ pub(super) struct Step {
     pub(super) through_index: u64,
     /// The timestamp of the step's counts.
     pub(super) time_ms: i64,
-    /// The step's extension, or `None` if the step began before format level 7.
+    /// The additional state that a step has from format level 7 on, such as the range of calls that it checks for
+    /// answers. `None` if the step began before that level.
     pub(super) extension: Option<Extension>,
 }
 
@@ -58,7 +59,8 @@ impl Step {
         revision: u64,
     ) -> Option<Step> {
         let through_index = store.arrivals(checkpoint.index, RANGE_SPANS);
-        // This node may learn of a new format level later than the previous leader did.
+        // Once a checkpoint has an extension, all later steps get one, because this node may learn of a new format
+        // level later than the previous leader did.
         let is_extended = format_level >= level::SPAN_METRIC_SETTINGS || checkpoint.extension.is_some();
         let known_index = checkpoint
             .extension

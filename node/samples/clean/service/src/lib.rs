@@ -19,7 +19,8 @@ pub fn start(context: &Context) -> Arc<Cleaner> {
     let options = CleaningOptions {
         cache_bytes: config.cleaning_cache_bytes.bytes(),
         max_window_bytes: config.max_aggregation_bytes.bytes(),
-        // Held requests wait for other requests, so they must leave memory for those.
+        // The requests of an HA standby are held until the elected replica has sent its samples, so they must leave
+        // memory for that replica's requests.
         max_held_bytes: config.max_bytes_in_flight.0 / 4,
     };
     let backend = Arc::new(ClusterBackend(context.clone()));

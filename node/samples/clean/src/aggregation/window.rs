@@ -8,7 +8,7 @@ use super::group::{Group, Output, Rise};
 use super::rule::Rule;
 use crate::stored::Sample;
 
-/// The memory of a result or of an unmatched counter, without its labels.
+/// The memory of a result or of an item of `Window::unmatched`, without its labels.
 const SERIES_BYTES: usize = 128;
 
 pub(super) struct Window<'a> {

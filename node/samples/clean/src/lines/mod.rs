@@ -14,10 +14,11 @@ use quorate_yaml::{Fields, Node};
 use self::redaction::Redaction;
 use self::selection::{Selection, Selector};
 
-/// The most rules of each kind. Every line is tested against all of them, and the redactions that apply to a line are
-/// kept as the bits of a `u64`.
+/// The maximum number of rules of each kind. Every line is tested against all of them, and the redactions that apply to
+/// a line are kept as the bits of a `u64`.
 const MAX_RULES: usize = u64::BITS as usize;
-/// The most bytes that replacements may add to a line, and to its stream, so that it still fits into a Raft log entry.
+/// How many bytes replacements may add to a line, and again to its stream, so that the line still fits into a Raft log
+/// entry.
 const MAX_GROWTH_BYTES: usize = 4 << 10;
 
 /// The section `lines` of a cleaning file.

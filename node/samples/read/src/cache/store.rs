@@ -133,8 +133,8 @@ impl CachedResult {
         }
     }
 
-    /// Returns the cached result at `steps`. Series that reach the last of these steps get capacity for `room` more
-    /// points.
+    /// Returns the cached result at `steps`. Series that reach the last of these steps get spare capacity for `room`
+    /// more points, but for no more than they already have.
     pub(super) fn at(&self, steps: Steps, room: usize) -> Vec<MatrixSeries> {
         let first = self.steps.number_at(steps.first_ms);
         let last = self.steps.number_at(steps.last_ms);

@@ -1,6 +1,7 @@
 //! Reads the values of some series at the points of their history, a day at a time.
 //!
-//! A series has a gap at a point if the expression fails there when it is restricted to the series' group.
+//! Points are the times that are multiples of `POINT_MS`. A series has a gap at a point if the expression fails there
+//! even when it is restricted to the series' group: the series that can only be evaluated together with it.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -247,8 +247,8 @@ impl<'a> Job<'a> {
         Ok(changed_hours)
     }
 
-    /// Reads a block's doubted hours again until the time is up. Returns whether the values of one of them have
-    /// changed.
+    /// Reads the hours of a block that may have changed (`doubted`) again, until the time is up, and clears the flag of
+    /// each unchanged one. Returns whether the values of one of them have changed.
     fn differs(
         &self,
         block: &Block,

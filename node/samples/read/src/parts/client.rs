@@ -14,7 +14,8 @@ use crate::columns::Unpacker;
 use crate::replica_request::{Head, request_replica, unless_unimplemented};
 use crate::session::Session;
 
-/// Asks `target` to evaluate a part over its replica of `shard`. Returns `None` if the series have to be read instead.
+/// Asks `target` to evaluate a part over its replica of `shard`. Returns `None` if that node can't evaluate the part,
+/// so that the caller has to read the series and evaluate them itself.
 pub(crate) async fn at_node(
     peers: &Peers,
     session: &Session,

@@ -49,11 +49,11 @@ pub struct QueryLimits {
     pub max_staleness: Duration,
     /// The longest time that a query may take.
     pub timeout: Duration,
-    /// Most samples one query may hold.
+    /// The maximum number of samples that one query may hold.
     pub max_samples: u64,
-    /// Most bytes one query may hold.
+    /// The maximum number of bytes that one query may hold.
     pub max_memory_bytes: u64,
-    /// Most threads that evaluate one query.
+    /// The maximum number of threads that evaluate one query.
     pub max_threads: u32,
     /// How far back an instant selector looks, in ms.
     pub lookback_ms: i64,

@@ -19,8 +19,8 @@ pub(super) struct PartSender {
 }
 
 impl PartSender {
-    /// Creates a sender. A client that receives nothing until `deadline` is cut off, so that a query can't hold its
-    /// permit for ever. `runtime` runs what has to be awaited.
+    /// Creates a sender. A client that still keeps a part waiting at `deadline` is cut off, so that a query can't hold
+    /// its permit for ever. `runtime` runs what has to be awaited.
     pub(super) fn new(
         out: mpsc::Sender<Result<RawPart, ApiError>>,
         runtime: Handle,
