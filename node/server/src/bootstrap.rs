@@ -49,8 +49,8 @@ pub(crate) async fn bootstrap(
     }
 }
 
-/// Returns the command that creates the cluster. A new cluster begins with the newest formats, unless an initial node
-/// is older or hasn't said which it supports.
+/// Returns the command that creates the cluster. A new cluster begins at the newest format level, unless one of its
+/// initial nodes is older or hasn't reported which level it supports.
 fn instance(cluster: Cluster, peers: &Peers) -> Command {
     let cluster = Box::new(cluster);
     match peers.first_level() {

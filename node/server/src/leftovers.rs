@@ -69,7 +69,7 @@ impl LogSpace for Leftovers {
             let flush_claim = self.claim(name, CUR_SIZE_ALL_MEM_TABLES)?;
             self.db.flush_cf(&family).map_err(io::Error::other)?;
             drop(flush_claim);
-            // These two are large, and shards compact their own ranges of them.
+            // Skip these two column families. They are large, and each shard compacts its own ranges of them.
             if ![CF_CHUNKS, CF_SERIES].contains(&name) {
                 let _compaction_claim = self.claim(name, TOTAL_SST_FILES_SIZE)?;
                 self.db.compact_range_cf(&family, None::<&[u8]>, None::<&[u8]>);

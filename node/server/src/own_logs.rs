@@ -1,4 +1,4 @@
-//! Stores what this node logs as lines, in logfmt.
+//! Stores this node's own log output in the cluster, as log lines in logfmt.
 
 use std::fmt::{Debug, Write as _};
 use std::sync::{Arc, LazyLock};
@@ -93,7 +93,7 @@ pub(crate) fn start(context: &Context, lines: Arc<dyn LineApi>) {
 }
 
 async fn store(context: Context, lines: Arc<dyn LineApi>) {
-    // `job` and `instance` are also the labels of the node's metrics, and so of its alerts.
+    // `job` and `instance` have the same values as on the node's own metrics, and therefore on alerts about the node.
     let instance = context.config.advertised_http().to_string();
     let labels = [
         (SERVICE_NAME, "quorate"),
@@ -107,8 +107,7 @@ async fn store(context: Context, lines: Arc<dyn LineApi>) {
         tokio::time::sleep(PAUSE).await;
         let mut request = LOGGED.take(&stream);
         let mut retries = BACKOFF.retries();
-        // The lines from an outage are those that people look for afterwards, so the write is retried until the outage
-        // ends.
+        // People later look for exactly the lines from an outage, so the write is retried until the outage ends.
         loop {
             let caller = Caller {
                 tenant: DEFAULT_TENANT.into(),

@@ -1,4 +1,4 @@
-//! Stores this node's own metrics as series, so that its past can be looked at without another program.
+//! Stores this node's own metrics as series, so that their history can be queried without a separate scraper.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -137,7 +137,8 @@ struct Described<'a> {
     help: Cow<'a, str>,
 }
 
-/// Adds every sample of `text` to the batch, labelled as if it had been scraped.
+/// Adds every sample of `text` to the batch, labelled as if it had been scraped. If `described` is set, the type and
+/// help of each family are added too.
 fn fill(
     batch: &mut Batch,
     text: &str,

@@ -20,13 +20,13 @@ use quorate_runtime::{Bound, tick_time};
 use quorate_storage::SelectLimits;
 use quorate_write::{BatchLimits, IdleLinger, WriteOptions};
 
-/// Entries in flight for each shard: one being synced, one being gathered by the followers, and room
-/// for the next to be proposed without waiting.
+/// The maximum number of Raft entries in flight for each shard. While one is being synced and another replicated to the
+/// followers, there is still room to propose the next without waiting.
 const ENTRIES_IN_FLIGHT: usize = 4;
 /// The bytes of memory budget for each series in the cache of ids. A series takes about 34 bytes there, so the cache
 /// gets a fifteenth of the budget.
 const BUDGET_BYTES_PER_CACHED_SERIES: u64 = 512;
-/// By default, the waiting queries of a tenant may hold a quarter of the HTTP connections.
+/// By default, a tenant may have one waiting read for this many HTTP connections of the node.
 const CONNECTIONS_PER_WAITING_READ: u32 = 4;
 /// The maximum number of parts that wait for a shard's batcher.
 const QUEUED_PARTS: usize = 4_096;

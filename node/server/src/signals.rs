@@ -1,4 +1,4 @@
-//! The signals whose records a node stores.
+//! The telemetry signals that a node stores as records: spans and log lines.
 
 use std::path::Path;
 use std::sync::Arc;

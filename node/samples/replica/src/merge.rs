@@ -67,7 +67,8 @@ pub trait LogSpace: Send + Sync {
     fn release(&self) -> io::Result<()>;
 }
 
-/// The merged block of a job, which has yet to replace its inputs, or why the job failed.
+/// The result of a job: a merged block that has yet to replace its inputs, `None` if there is nothing to apply, or why
+/// the job failed.
 type Outcome = Result<Option<(Arc<ShardReplica>, CompactedBlock)>, String>;
 
 /// Work on a thread that may block.
@@ -89,7 +90,7 @@ pub(crate) struct Merges {
     throttle: Throttle,
     passes: Passes,
     running: Option<Job>,
-    /// The last job has failed, so the next one waits for the caller's timer.
+    /// Whether the last job failed or did not take effect. If so, the next one waits for the caller's timer.
     has_failed: bool,
     /// When an ordinary merge has last failed.
     ordinary_failed_at: Option<Instant>,
@@ -342,7 +343,7 @@ impl Merges {
         });
     }
 
-    /// Applies the result of a finished job. Returns whether the job succeeded.
+    /// Applies the result of a finished job. Returns `false` if the job failed, or if its merge did not take effect.
     async fn take_up(&mut self, job: Job) -> bool {
         match job.outcome {
             Some(Ok(Some((replica, merged)))) => {

@@ -67,7 +67,8 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Notes what was read, and waits if that was too much. Runs on a thread that may block.
+    /// Counts `bytes` as read, and sleeps while the merge is ahead of its rate. Returns `Break` if the disk is too full
+    /// or the node is stopping. Runs on a thread that may block.
     pub(crate) fn read(&mut self, bytes: u64) -> ControlFlow<()> {
         self.read += bytes;
         if self.throttle.resources.has_less_disk_than(self.floor_bytes) {

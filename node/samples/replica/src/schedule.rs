@@ -1,5 +1,5 @@
-//! When shards are flushed: one at a time, staggered, bounded by time and by log bytes. Between flushes, what
-//! merges wrote takes effect.
+//! Decides when shards are flushed: one at a time, staggered, and after an interval or an amount of log bytes. The
+//! results of merges are applied between flushes.
 
 use std::collections::HashMap;
 use std::sync::Arc;

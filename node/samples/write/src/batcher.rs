@@ -13,14 +13,14 @@ use quorate_raft_log::{GroupStatus, Role};
 use quorate_replica::decode_outcome;
 use quorate_storage::{PartOutcome, check_part, encode_write_entry};
 
-/// The largest part that gets the exemption for a node's own metrics, which take some ten KiB. A larger part is
-/// admitted like any other.
+/// The largest part of a node's own metrics that is stored even if its shard has no room. Such parts usually take some
+/// ten KiB. A larger one is admitted like any other part.
 const MAX_OWN_PART_BYTES: usize = 1 << 20;
 
 /// Where the samples of a write come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// Any client. Such writes are refused while their shard has no room.
+    /// Any client. Such writes are refused while their shard has no room, that is, while `Room` reports a shortage.
     Outside,
     /// A node's own metrics. They are stored even if the shard has no room, because they report that shortage. Each
     /// node sends one batch of them at a time.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{RwLock, RwLockReadGuard};
 
-/// A family's metadata is looked at again after one to two of these periods.
+/// A family is forgotten after one to two of these periods, so that its metadata is then stored again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The maximum number of families in each half of the set, `young` and `old`.
 const MAX_FAMILIES: usize = 100_000;

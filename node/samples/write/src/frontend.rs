@@ -34,17 +34,17 @@ impl WriteFrontend {
         }
     }
 
-    /// Exemplars and metadata that came here and can't be stored.
+    /// Returns the numbers of exemplars and metadata entries that this node received and could not store.
     pub fn invalid_extras(&self) -> InvalidExtras {
         self.path.invalid_extras()
     }
 
-    /// Start timestamps that came here and were refused by their shards.
+    /// Returns the number of start timestamps that this node received and that their shards refused.
     pub fn dropped_starts(&self) -> u64 {
         self.path.dropped_starts()
     }
 
-    /// Series whose ids are remembered.
+    /// Returns the number of series whose ids are cached.
     pub fn cached_series(&self) -> usize {
         self.path.cached_series()
     }

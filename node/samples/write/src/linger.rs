@@ -34,7 +34,8 @@ impl IdleLinger {
         }
     }
 
-    /// Waits for the next moment at which writes of this pace are released, unless that would endanger the deadline.
+    /// Waits for the next moment at which writes with this `pace` are released, unless that would endanger the
+    /// deadline.
     pub(crate) async fn wait(&self, pace: Pace, deadline: Instant) {
         if pace == Pace::Prompt {
             return;

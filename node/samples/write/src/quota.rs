@@ -34,7 +34,7 @@ type QuotaCall<'a> = dyn Fn(u32, QuotaRequest, Instant) -> BoxFuture<'a, Result<
 #[derive(Default)]
 struct Demand {
     /// Serializes requests, so that concurrent ones don't each take a share. Holds the start time of the last search
-    /// that found the limit used up.
+    /// for unused quota that found the tenant's limit used up.
     turn: tokio::sync::Mutex<Option<Instant>>,
     /// The number of series that the shard will have once the waiting write is applied, and until when they are
     /// reserved.
@@ -66,7 +66,7 @@ impl Quotas {
         &self.view
     }
 
-    /// Asks the meta group through `meta` or through peers.
+    /// Creates the service. It reaches the meta group through the local replica `meta`, or through `peers`.
     pub fn new(view: Arc<CurrentView>, meta: MetaReplica, peers: Arc<Peers>, gate: Arc<Gate>) -> Quotas {
         Quotas {
             view,
@@ -77,7 +77,8 @@ impl Quotas {
         }
     }
 
-    /// Builds a request that only asks a shard how much quota it holds, in the epoch that this node knows.
+    /// Builds a request, in the quota epoch that this node knows, that asks for no more quota. It only makes a shard
+    /// report its current quota to the meta group.
     pub(super) fn request(&self, tenant: &str) -> Result<QuotaRequest, ApiError> {
         Ok(QuotaRequest {
             tenant: tenant.to_owned(),
@@ -96,7 +97,8 @@ impl Quotas {
         self.meta.command(&self.peers, command).await
     }
 
-    /// Carries out a request for a shard that this node leads.
+    /// Carries out a request for a shard that this node leads. Returns `false` if the request wants quota or reclaims
+    /// it, and the tenant's limit is used up.
     pub(super) async fn execute(
         &self,
         replica: &ShardReplica,
@@ -179,7 +181,8 @@ impl Quotas {
                 demand.reserve(active.saturating_add(wanted));
                 let awaited = self.lease(replica, tenant, held, missing).await?;
                 if !awaited.is_empty() {
-                    // These calls don't take the lock, so shards can wait for each other without deadlock.
+                    // These requests ask for no quota, so they don't lock `turn`. Shards can therefore wait for each
+                    // other without deadlock.
                     let request = self.request(tenant)?;
                     let reports = awaited.iter().map(|other| ask(*other, request.clone(), deadline));
                     join_all(reports)
@@ -251,7 +254,7 @@ impl Quotas {
         let shard = replica.id();
         let storage = replica.storage();
         let held = self.held(replica, tenant, view).await?;
-        // The response to a lease may have been lost.
+        // Record the meta group's latest grant first, because the response that carried it may have been lost.
         self.put(replica, tenant, held, view.tenants.granted(tenant, shard))
             .await?;
         let demand = self.demand(shard, tenant);

@@ -1,4 +1,5 @@
-//! The path of a request through the node that received it: place, forward, resolve, reply.
+//! The path of a write request through the node that received it. The node divides the series into parts for their
+//! shards, commits each part at the shard's leader, and combines the outcomes.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -31,8 +32,8 @@ use super::{Batchers, Committed, Origin, ShardCommands};
 /// The number of attempts for a part whose shard seems to have lost its quorum. It may be only this node that is cut
 /// off from the shard.
 const LOST_TRIES: u32 = 2;
-/// How many times a part may be sent again with labels: once for stale ids, once more for ids that were retired
-/// meanwhile, and a few times for quotas of series that others use up meanwhile.
+/// The maximum number of attempts for a part whose series have to be sent again with labels. One repeat is for stale
+/// ids, one for ids that were retired meanwhile, and a few for series quota that other writes use up meanwhile.
 const LABEL_ATTEMPTS: u32 = 8;
 
 /// Batches of at least this size are placed on a thread that may block, because that takes some milliseconds.
@@ -73,7 +74,8 @@ pub struct WriteOptions {
 }
 
 impl WritePath {
-    /// `commands` knows the shards and their leaders. `seed` is random and fresh for each process.
+    /// Creates the write path, with the shards and leaders of `commands`. `seed` seeds the hashes of the series cache,
+    /// and is random and fresh for each process.
     pub fn new(
         view: Arc<CurrentView>,
         commands: Arc<ShardCommands>,
@@ -106,7 +108,7 @@ impl WritePath {
         view.map_or(0, |view| view.limit(&MAX_SAMPLES_PER_SECOND, tenant))
     }
 
-    /// The limits that a tenant's requests are decoded under: those of one series come from the meta group.
+    /// Returns the limits for decoding a tenant's requests. The limits on a single series come from the meta group.
     pub fn decode_limits(&self, tenant: &str) -> DecodeLimits {
         let mut limits = self.request_limits.clone();
         let size = |limit: u64| usize::try_from(limit).unwrap_or(usize::MAX);
@@ -119,7 +121,7 @@ impl WritePath {
         limits
     }
 
-    /// Exemplars and metadata that came here and can't be stored.
+    /// Returns the numbers of exemplars and metadata entries that this node received and could not store.
     pub fn invalid_extras(&self) -> InvalidExtras {
         InvalidExtras {
             exemplars: self.invalid.0.load(Ordering::Relaxed),
@@ -127,7 +129,7 @@ impl WritePath {
         }
     }
 
-    /// Start timestamps that came here and were refused by their shards.
+    /// Returns the number of start timestamps that this node received and that their shards refused.
     pub fn dropped_starts(&self) -> u64 {
         self.dropped_starts.load(Ordering::Relaxed)
     }
@@ -226,8 +228,8 @@ impl WritePath {
         outcome
     }
 
-    /// Commits the parts of one shard in their order, up to the first that fails. Series whose ids the shard does not
-    /// know are sent again with labels, before the next part.
+    /// Commits the parts of one shard in their order, up to the first that fails. Series whose ids the shard doesn't
+    /// know, or that first needed more quota, are sent again with labels before the next part.
     async fn resolve(
         &self,
         view: &View,
@@ -428,7 +430,8 @@ fn name_label_limit(refused: &mut Refused, tenant: &str) {
     refused.first += &format!("; to raise the limit: quorate cluster limits set {name}=N --tenant {tenant}");
 }
 
-/// Adds advice on backfilling to out-of-order refusals. Below its format level, a backfill is an ordinary write.
+/// Adds advice on backfilling to out-of-order refusals. Below the format level `BACKFILL`, a backfill is treated as an
+/// ordinary write, so the advice is to upgrade.
 fn advise_backfill(refusals: &mut [Refused], format_level: u32) {
     let is_late = |refused: &&mut Refused| refused.reason == RejectReason::OutOfOrder.as_str();
     if let Some(late) = refusals.iter_mut().find(is_late) {

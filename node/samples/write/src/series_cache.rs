@@ -37,7 +37,8 @@ struct State {
     young: Generation,
     old: Generation,
     epoch: u64,
-    /// How many entries `young` may have before [`SeriesCache::forget_stale`] asks for the number of open series again.
+    /// How many entries `young` may have before [`SeriesCache::forget_stale`] asks again for the number of series that
+    /// take samples.
     expected: usize,
 }
 
@@ -106,7 +107,7 @@ impl SeriesCache {
         }
         let mut state = self.state.write();
         for (key, known) in series {
-            // Forgotten series keep their entries.
+            // Count `entries` rather than `index`, because a forgotten series still occupies its entry.
             if state.young.entries.len() >= self.per_generation {
                 state.begin_generation();
             }
@@ -114,9 +115,10 @@ impl SeriesCache {
         }
     }
 
-    /// Drops the older generation if the younger one is old, or twice as large as the number of series that take
-    /// samples. `open_series` returns that number, if this node can tell. Series that are in use move to the younger
-    /// generation when they are looked up.
+    /// Drops the older generation if the younger one has reached `GENERATION_AGE_MAX`, or has twice as many entries as
+    /// there are series that take samples. `open_series` returns the number of such series, if this node can tell.
+    ///
+    /// Series that are in use survive, because a look-up moves them to the younger generation.
     pub(super) fn forget_stale(&self, now: Instant, open_series: impl FnOnce() -> Option<u64>) {
         let is_old = |state: &State| {
             state

@@ -28,7 +28,7 @@ pub struct ForPeers {
     pub planner: Arc<Planner>,
     /// Finds the leader of each group.
     pub leaders: Arc<Leaders>,
-    /// Collect forwarded samples into entries.
+    /// The batchers, which collect forwarded samples into Raft entries.
     pub batchers: Arc<Batchers>,
     /// Deletions and other commands for shards.
     pub commands: Arc<ShardCommands>,
@@ -42,7 +42,7 @@ pub struct ForPeers {
     pub reports: Arc<Reports>,
 }
 
-/// What the services share; the cells fill while the node starts.
+/// The state that the gRPC services share. Its `OnceLock` cells are filled while the node starts.
 #[derive(Clone)]
 pub struct Cells {
     /// The peer table, which also identifies callers.

@@ -301,8 +301,8 @@ async fn check_join(node: &ForPeers, peers: &Peers, request: (u64, u64)) -> Resu
         return Err(refused(ErrorCode::NotLeader, what, meta_leader(node)));
     }
     let checked = check_replacement(&node.meta, peers, node.reader.indexes(), request).await;
-    // The refusal is sent as a reply. After an error, the caller would ask the other nodes, and report what the last
-    // one says.
+    // The refusal is sent as a regular reply, not as an error. After an error, the caller would ask the other nodes,
+    // and report only what the last one says.
     checked.map_err(|error| match encode_reply(&Reply::Refused(error.message)) {
         Ok(reply) => MetaResponse {
             reply,

@@ -1,4 +1,4 @@
-//! The services with which an administrator invites a node, that node joins and renews its certificate, and members find it.
+//! The gRPC services for inviting a node, joining the cluster, renewing a node's certificate, and finding members.
 
 use std::sync::Arc;
 
@@ -96,7 +96,7 @@ impl Locator for JoinService {
         let subject = remote.and_then(|remote| remote.subject.as_ref());
         let caller = match (&request.get_ref().caller, subject) {
             (Some(caller), _) => Some(caller.node_id),
-            // A request that only asks who listens here names no caller.
+            // A request that only asks which node listens here names no caller, so the certificate's node is used.
             (None, Some(Subject::Node { node, .. })) => Some(*node),
             (None, _) => None,
         };

@@ -1,4 +1,4 @@
-//! The features of a node. A new one is a line in [`Features::start`], and a field if frontends call it.
+//! The features of a node. To add one, start it in [`Features::start`], and give it a field if frontends call it.
 
 use std::sync::Arc;
 
@@ -124,8 +124,8 @@ impl Features {
     }
 }
 
-/// Starts the features for spans and lines. They don't take the context, because they have Raft groups of their own,
-/// and other features store spans through the context.
+/// Starts the features for traces and logs. Unlike other features they don't take the `Context`: they have Raft groups
+/// of their own, and the `Context` contains them, so that other features can store spans and log lines.
 fn start_records(
     config: &Arc<Config>,
     groups: &Groups,
@@ -191,7 +191,8 @@ fn start_ruler(
     ruler
 }
 
-/// Starts the operator, if it is on. It turns Kubernetes objects into jobs, rules, routes, dashboards and lines.
+/// Starts the operator, if it is on. It turns Kubernetes objects into scrape jobs, rules, alert routes, dashboards and
+/// log lines.
 fn start_operator(context: &Context, scraping: &Scraping, ruler: &Arc<Ruler>, dashboards: &Arc<Dashboards>) {
     if !context.config.operator.is_on() {
         return;

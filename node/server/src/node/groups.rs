@@ -78,7 +78,7 @@ impl Groups {
         let log = open_log(config, journal.clone(), network, cells, tasks)?;
         recovery::force_groups(binding.dir(), &log).await?;
         let logs_at_start = log.stored_replicas().await?;
-        // The cell is empty: this function runs once.
+        // Setting the cell can't fail, because this function runs only once.
         let _ = cells.log.set(log.clone());
         let gate = cells.gate.clone();
         gate.follow_log(log.stalled());
@@ -166,7 +166,7 @@ impl Groups {
         }
     }
 
-    /// Returns the audit log, which stores who changed what in the meta group.
+    /// Returns the audit log. It is stored in the meta group, and records who changed what.
     pub(super) fn audit(&self) -> Audit {
         Audit {
             peers: self.peers.clone(),

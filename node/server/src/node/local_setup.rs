@@ -30,7 +30,7 @@ pub(super) async fn follow_setup(config: Arc<Config>, peers: Arc<Peers>) {
 }
 
 fn setup(config: &Config) -> LocalSetup {
-    // Nodes may reach the same Kafka cluster through different brokers.
+    // The brokers aren't compared, because nodes may reach the same Kafka cluster through different ones.
     let kafka = &config.kafka;
     let topics = kafka.topics.0.iter();
     let mut consumed: BTreeSet<String> = topics

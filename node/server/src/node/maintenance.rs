@@ -1,4 +1,5 @@
-//! The background tasks that keep a node's Raft groups as the meta group describes them, flush them, and monitor memory and disk.
+//! The background tasks that keep a node's Raft groups as the meta group describes them, flush them, and monitor memory
+//! and disk.
 
 use std::sync::Arc;
 

@@ -236,7 +236,8 @@ pub(super) fn invitations(
     }
 }
 
-/// Begins to compare this node with its peers. Until a peer agrees, nothing else is exchanged with it.
+/// Starts the tasks that compare the state of this node's data directory with what its peers know. Until a peer agrees,
+/// nothing else is exchanged with that peer.
 fn probe_peers(cells: &grpc::Cells, identity: &Identity, tasks: &Tasks) {
     let peers = cells.peers.clone();
     let incarnations = cells.binding.incarnations().clone();

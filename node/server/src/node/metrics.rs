@@ -21,13 +21,13 @@ use quorate_write::InvalidExtras;
 
 use super::running::Node;
 
-/// The maximum number of tenants that get metrics of their limit. Those that are closest to it are chosen.
+/// The maximum number of tenants with a series limit that get metrics. Those closest to their limit are chosen.
 const MAX_TENANTS: usize = 100;
 /// The maximum number of tenants without a limit that get metrics. The largest are chosen, because they show who has
 /// filled a node.
 const MAX_UNLIMITED_TENANTS: usize = 20;
 
-/// Reads metrics of a node while it lives.
+/// Reads the metrics of a node. Once the node has been dropped, they are empty.
 pub(super) struct NodeMetrics(Weak<Node>);
 
 impl NodeMetrics {

@@ -54,7 +54,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     ));
 
     metrics.collect_from(Arc::new(NodeMetrics::new(&node)));
-    // The cells are empty: this function runs once.
+    // Setting the cells can't fail, because this function runs only once.
     let _ = cells.node.set(Arc::new(node.for_peers(invitations)));
     let _ = cells.public.apis.set(node.apis());
     node.opened().await;

@@ -25,7 +25,7 @@ pub(super) struct Prepared {
 }
 
 /// Finds and checks the backup, if this node is empty and has to restore one. That way, a wrong key, a missing object
-/// or a wrong number of shards stops the node before it is bound to a cluster.
+/// or a wrong number of shards stops the node before its data directory belongs to a cluster.
 pub(super) async fn prepare(
     config: &Config,
     origins: &BTreeMap<String, Origin>,
@@ -181,8 +181,8 @@ fn check_restored_backup(
     }
 }
 
-/// Waits for the state of the cluster, and fails if its restore has made another number of shards than this node asks for.
-/// Once the cluster is resumed, `shards` has no effect, as in any running cluster.
+/// Waits for the state of the cluster, and fails if it was restored with a different number of shards than this node
+/// asks for. Once the operator has resumed the restored cluster, `shards` has no effect, as in any running cluster.
 async fn check_shards(asked: AskedShards, mut states: watch::Receiver<Arc<MetaState>>) -> anyhow::Result<()> {
     let state = states.wait_for(|state| state.cluster.is_some()).await?;
     let restored = state.cluster.as_ref().and_then(unresumed_shards);

@@ -95,7 +95,7 @@ impl Node {
         }
     }
 
-    /// Waits until the cluster is described and this node's replicas are open.
+    /// Waits until the meta group's state describes the cluster, and this node's replicas of shards are open.
     pub(super) async fn opened(&self) {
         let mut every = tokio::time::interval(Duration::from_millis(20));
         loop {

@@ -1,4 +1,5 @@
-//! Looks for missing members at the addresses in `join`. They are all that a node has after every address has changed.
+//! Looks for missing members at the addresses in the setting `join`. If the addresses of all members have changed,
+//! these are a node's only way to find them.
 
 use std::sync::Arc;
 use std::time::Duration;

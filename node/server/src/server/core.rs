@@ -1,4 +1,4 @@
-//! The interface between the server process and the node that runs in it.
+//! The interface between the server process and the node that runs in it. The node is called the *core* here.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

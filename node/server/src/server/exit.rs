@@ -45,7 +45,7 @@ pub fn exit_status(error: &anyhow::Error) -> u8 {
 /// Replaces this process by a new one with the same arguments. For the data on disk, that is the same as a crash. The
 /// process id stays the same, so the restart needs no service manager, and a service manager doesn't notice it.
 pub fn restart() {
-    // The program's file may have been replaced by an upgrade.
+    // After an upgrade has replaced the program's file, `current_exe` may name a path that doesn't exist.
     let program = std::env::current_exe().ok().filter(|program| program.exists());
     let mut command = Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()));
     let mut arguments = std::env::args_os();

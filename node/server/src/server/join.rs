@@ -17,9 +17,9 @@ use quorate_transport::connect_to_join;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-/// The limit of one attempt, which includes two reads and a command of the meta group.
+/// The timeout of one attempt, which includes two reads and a command of the meta group.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
-/// The pause after no address has admitted the node.
+/// The pause before all addresses are asked again, if none of them has admitted the node.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// The credential with which the node asks to be admitted.

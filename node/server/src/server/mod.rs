@@ -91,8 +91,8 @@ fn follow_credentials(
     Ok(())
 }
 
-/// Runs a node until a signal or a failure, then stops it in order. `start` makes the core; it may take
-/// its time, HTTP responds meanwhile that the node is starting.
+/// Runs a node until a signal or a failure, then stops it in order. `start` creates the core. While it does, the HTTP
+/// port responds that the node is starting.
 ///
 /// # Errors
 /// What kept the node from starting, made it stop, or did not finish in time when it stopped.

@@ -1,5 +1,5 @@
-//! A panic anywhere ends the process. What a panicking task leaves behind, a lock held or a step half
-//! done, can't be trusted; what is on disk can.
+//! Makes a panic anywhere end the process. A panicking task may leave a step half done, so the state in memory can't be
+//! trusted afterwards. The state on disk can.
 
 use std::backtrace::Backtrace;
 use std::io::Write as _;
@@ -11,8 +11,8 @@ use super::logging::Log;
 /// Whether the shutdown has closed everything.
 static CLOSED: AtomicBool = AtomicBool::new(false);
 
-/// Makes a panic end only its own thread from now on. Everything is closed, so a query that is still running finds no
-/// runtime any more, and nobody waits for it.
+/// Records that the shutdown has closed everything. From now on, a panic ends only its own thread. A query that is
+/// still running may panic because the runtime is gone, and that is harmless, because nobody waits for it.
 pub(super) fn closed() {
     CLOSED.store(true, Ordering::Relaxed);
 }

@@ -1,4 +1,4 @@
-//! openraft logs some errors that it also returns, and that are no failure of the node.
+//! Keeps errors out of the log that openraft both logs and returns, and that don't mean that the node has failed.
 
 use std::fmt::Debug;
 

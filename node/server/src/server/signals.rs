@@ -27,7 +27,7 @@ impl Signals {
         }
     }
 
-    /// From now on a signal ends the process at once. That is safe, like every kill.
+    /// Makes the next signal end the process at once. That is safe, because acknowledged data survives a kill.
     pub(super) fn exit_on_next(mut self) {
         tokio::spawn(async move {
             let name = self.next().await;

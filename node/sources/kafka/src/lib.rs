@@ -1,8 +1,8 @@
 //! Reads samples, spans and log lines from topics of Kafka.
 //!
-//! Each partition is a key of `Ownership`, and the node that owns the key reads it. Its offset is a replicated
-//! document, and moves only past samples that are stored. A message that is read again gives the same samples, which
-//! changes nothing. So no consumer group is needed, and the client needs only seven kinds of request.
+//! `Ownership` assigns each partition to one node, which reads it. The partition's offset is a replicated document, and
+//! moves only past samples that are stored. A message that is read again gives the same samples, which changes nothing.
+//! So no consumer group is needed, and the client needs only seven kinds of request.
 
 mod client;
 mod consumer;

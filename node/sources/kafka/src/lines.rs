@@ -42,8 +42,8 @@ impl Signal for Lines<'_> {
     const MAX_MESSAGES: usize = 8_192;
 
     fn decode(&self, offset: i64, time_ms: i64, value: &[u8]) -> Result<(DecodedLines, usize), ApiError> {
-        // The node's clock is no substitute for the message's time, because a message that is read again would then
-        // give new lines. The last valid time is in 2262.
+        // Use the node's clock only if the message has no valid time, because with that clock a message that is read
+        // again gives new lines. The upper bound keeps the time in nanoseconds within an `i64`.
         let is_valid = (1..9_000_000_000_000).contains(&time_ms);
         let now_ms = if is_valid { time_ms } else { self.now_ms };
         let offset = offset.to_string();

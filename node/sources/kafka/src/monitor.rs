@@ -26,7 +26,8 @@ use crate::topology::{Report, Topic};
 /// How often each broker is asked. All nodes ask at the same times, so they notice a dead broker together.
 const REFRESH: Duration = Duration::from_secs(2);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(4));
-/// A broker that hasn't responded for this long is unreachable. The handover that follows takes four seconds more.
+/// A broker that hasn't responded for this long is unreachable. Handing this node's partitions over to another node
+/// then takes four seconds more.
 const UNREACHABLE_AFTER: Duration = Duration::from_millis(3_500);
 /// The memory budget for metadata. It is separate, so that a node which is busy with writes doesn't mistake the brokers
 /// for unreachable.
@@ -245,7 +246,8 @@ impl Poller {
         let mut retries = BACKOFF.retries();
         loop {
             let Err(error) = self.poll(&mut retries).await;
-            // A broker ends an expired session this way (KIP-368), so the first such error is no failure.
+            // A broker hangs up when a login session expires (KIP-368), so the first hang-up doesn't count as a
+            // failure.
             if retries.failures() > 0 || error.kind() != io::ErrorKind::ConnectionAborted {
                 self.send(Event::Disconnected(error)).await;
             }

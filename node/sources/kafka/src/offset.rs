@@ -17,8 +17,8 @@ pub(crate) struct Offset {
     pub generation: u32,
     /// All messages before this offset are stored, or were refused permanently.
     pub next: i64,
-    /// The leader epoch of the message before `next`. If the message at that offset has a higher epoch, it has replaced
-    /// the one that was read.
+    /// The leader epoch of the last message that was read, at `next - 1`. If Kafka has a message with a higher epoch at
+    /// that offset, it has replaced the one that was read.
     pub epoch: Option<i32>,
     pub topic_id: Option<TopicId>,
     /// In a topic with lines, a random number that identifies the reader that last took the partition. It makes each

@@ -115,7 +115,8 @@ impl Partition {
                 Err(error) = self.read(route.as_ref(), &mut has_fetched) => error,
                 _ = topics.wait_for(has_moved), if !mutant!("former_kafka_leader_kept") => continue,
             };
-            // This is how a broker ends an expired session (KIP-368). If something else is wrong, the next connection fails.
+            // A broker hangs up when a login session expires (KIP-368), so reconnect without counting a failure. If
+            // something else is wrong, the next connection fails.
             if has_fetched && error.kind() == io::ErrorKind::ConnectionAborted {
                 continue;
             }
@@ -142,7 +143,8 @@ impl Partition {
             connection: connect(leader, &self.shared.config.kafka, budget).await?,
             topic: self.topic.name.clone(),
             partition: self.number,
-            // Before Kafka 2.4, metadata has an old epoch for as long as a partition is being reassigned.
+            // Send no epoch if the leader has refused this one. Before Kafka 2.4, metadata has an old epoch for as long
+            // as a partition is being reassigned.
             leader_epoch: route
                 .leader
                 .epoch
@@ -179,7 +181,7 @@ impl Partition {
             }
             self.retries.reset();
             *has_fetched = true;
-            // The messages wait in Kafka, not in our memory.
+            // Messages that weren't stored are fetched again after the pause, so they take no memory here meanwhile.
             if let Err(error) = stored {
                 self.shared
                     .metrics
@@ -189,7 +191,8 @@ impl Partition {
         }
     }
 
-    /// Fetches and stores once. After the inner error, the connection can still be used.
+    /// Fetches and stores once. After an error in the inner `Result`, the connection can still be used. After one in
+    /// the outer `Result`, it can't.
     async fn read_once(&mut self, log: &mut Log) -> io::Result<io::Result<()>> {
         let pause = self.repeats.pause(Instant::now());
         if !pause.is_zero() {
@@ -433,7 +436,7 @@ impl Partition {
         let cause = |error: &io::Error| Some(error.get_ref()?.downcast_ref::<ApiError>()?.code);
         match outcome.as_ref().map_err(cause) {
             Ok(_) => self.repeats.written(),
-            // The rate is checked before any line is sent.
+            // The tenant's rate limit is checked before any line is sent, so this write has stored nothing.
             Err(Some(ErrorCode::RateLimited)) => self.repeats = before,
             Err(_) => {}
         }

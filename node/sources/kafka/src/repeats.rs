@@ -1,9 +1,10 @@
-//! Knows which messages of a partition with lines may be stored already (KFK-4).
+//! Tracks which messages of a partition with log lines may be stored already (KFK-4). A write of such messages looks
+//! for their lines, and adds only the missing ones. Any other write is *unchecked*.
 
 use std::time::{Duration, Instant};
 
-/// The timeout of a write that doesn't look for stored lines, counted from the check that its reader still owns the
-/// partition. It isn't configurable, because the next reader relies on it.
+/// The timeout of an unchecked write. It runs from before the reader verifies that it still owns the partition. It
+/// isn't configurable, because the next reader relies on it to know how long to wait after a takeover.
 pub(crate) const UNCHECKED_WRITE: Duration = Duration::from_secs(4);
 /// How long after its deadline an unchecked write may still be committed or lost.
 const SETTLING: Duration = Duration::from_secs(1);

@@ -1,7 +1,8 @@
 //! Decodes and stores messages with spans.
 //!
-//! Each message is a request of its own. The store recognizes a repeated request, but not the same spans in another one,
-//! and which messages are fetched together differs after a retry or a takeover.
+//! Each message is stored by a request of its own. The store recognizes a repeated request, but not the same spans in a
+//! different request. A request with several messages might differ after a retry or a takeover, and so store spans
+//! twice.
 
 use futures_util::future::join_all;
 use quorate_api::{ApiError, Caller};

@@ -80,9 +80,10 @@ impl Placer<'_> {
         Ok(())
     }
 
-    /// Returns the length of the interval that a delta covers. Without a usable start time this is 1 ms, so that the
-    /// zero of a new sum comes right before the delta. A series of a request has at most one start, because
-    /// OpenTelemetry gives each point its own series.
+    /// Returns the length of the interval that a delta covers, or 0 if `delta_starts` is off.
+    ///
+    /// Without a usable start time the length is 1 ms, so that the zero of a new sum comes right before the delta. A
+    /// series of a request has at most one start, because OpenTelemetry gives each point its own series.
     fn interval_ms(&self, source: &Source<'_>, timestamp_ms: i64) -> u32 {
         if !self.delta_starts {
             return 0;

@@ -1,6 +1,6 @@
 //! Exemplars and metadata of a request, as they are stored.
 //!
-//! An exemplar goes to the shard of its series. Metadata goes to the shard that the name of its metric family gives.
+//! An exemplar goes to the shard of its series. The shard for metadata is chosen by the name of its metric family.
 
 use std::ops::Range;
 
@@ -16,9 +16,10 @@ const MAX_EXEMPLAR_CHARS: usize = 128;
 /// Exemplars and metadata that can't be stored.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct InvalidExtras {
-    /// Exemplars with labels that are too long or not in order, or of a series with such labels.
+    /// Exemplars whose labels are too long or invalid, and exemplars of a series whose labels were refused.
     pub exemplars: u64,
-    /// Descriptions of metric families that have no family name, or are not valid text.
+    /// Descriptions of metric families that have no family name, are not valid UTF-8, or whose name and unit are too
+    /// long.
     pub metadata: u64,
 }
 

@@ -63,7 +63,7 @@ pub(super) fn histograms_of(
     valid
 }
 
-/// A series' labels, formatted for messages.
+/// Returns the metric name of a series for messages, or "a series" if its labels are invalid.
 fn name_of(series: &SeriesRef<'_>) -> String {
     let mut canonical = Vec::new();
     let limits = quorate_ingest::DecodeLimits::DEFAULT;

@@ -1,4 +1,5 @@
-//! Sorts a request's series into parts for their shards: known series as ids, others with labels.
+//! Divides the series of a request into parts for their shards. A part refers to a known series by its id, and to any
+//! other by its labels.
 
 mod content;
 pub(crate) mod deltas;
@@ -94,10 +95,10 @@ pub struct PlacedRequest {
     pub refused: Vec<Refused>,
     /// Exemplars that are in the parts.
     pub exemplars: u64,
-    /// Metric families whose metadata is in the parts or already in the shards. This is tracked only if metadata comes
-    /// with every request.
+    /// Metric families whose metadata is in the parts or already in the shards. This is tracked only for protocols that
+    /// repeat the metadata in every request.
     pub described: HashSet<u128>,
-    /// Exemplars and metadata that were dropped. The sender gets no error, because it would take one to mean that
+    /// Exemplars and metadata that were dropped. The sender gets no error, because it would conclude from an error that
     /// samples were refused.
     pub invalid: InvalidExtras,
 }
@@ -247,8 +248,8 @@ impl Placer<'_> {
         Ok(())
     }
 
-    /// Sends metadata to the shards of the families' names, unless this node's replica has it. Metadata that comes with
-    /// every request is only checked periodically.
+    /// Adds the metadata of each family to a part for the family's shard, unless this node's replica of that shard
+    /// already has it. If the protocol repeats metadata in every request, a family is checked only periodically.
     fn place_metadata(
         &self,
         batch: &Batch,
@@ -280,14 +281,15 @@ impl Placer<'_> {
         }
     }
 
-    /// Parts that carry the labels of `series`, because the shard does not know their ids.
+    /// Builds the parts in which `series` are sent again with their labels, because the shard doesn't know their ids or
+    /// had no quota to register them.
     pub(super) fn with_labels(&self, batch: &Batch, shard: u32, series: &[Placed]) -> Vec<ShardPart> {
         let mut parts = PartSplitter::new(self.tenant, self.ring.epoch(), false);
         // Refusals are ignored here, because they were counted when the request was first placed.
         let mut canonical = Vec::new();
         let mut uncounted = PlacedRequest::default();
         let salt = self.salt();
-        // Both a series of deltas and its companion may have been asked for.
+        // `series` may list both a series of deltas and its companion. They are added together, so only once.
         for asked in series.chunk_by(|one, next| (one.position, one.piece) == (next.position, next.piece)) {
             let Placed { position, piece, .. } = asked[0];
             let Some(series) = batch.get(position as usize) else {
@@ -325,7 +327,7 @@ impl Placer<'_> {
         Ok((shard, self.find(shard, labels.as_bytes())))
     }
 
-    /// The id of a series of these labels, if the local replica has applied its registration.
+    /// Returns the id of the series with these labels, if the local replica has applied its registration.
     pub(super) fn find(&self, shard: u32, canonical: &[u8]) -> Option<u64> {
         let local = self.shards.get(shard)?;
         local.storage().find_series(self.tenant, canonical)

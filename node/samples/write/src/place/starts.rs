@@ -1,4 +1,5 @@
-//! Start timestamps of a request, which are stored as the samples of a companion of each series that has them.
+//! Places the start timestamps of a request. They are stored as the samples of a hidden companion series, which has the
+//! labels of the original series and one more.
 //!
 //! They are sent in parts of their own. So they don't count as samples that were sent, and the sender gets no error if
 //! one is refused.

@@ -47,7 +47,7 @@ struct RecordBatch<'a> {
     newest_ms: i64,
     producer: i64,
     count: i32,
-    /// The batch's messages, which may be compressed. `None` in the formats before Kafka 0.11.
+    /// The batch's messages, which may be compressed. `None` in the formats before Kafka 0.11, which aren't read.
     packed: Option<&'a [u8]>,
 }
 
@@ -69,7 +69,7 @@ impl Records {
             && first_offset <= offset
             && let Ok(mut body) = rest.bytes(Reader::i32).map(Reader)
         {
-            // The formats before version 2 have a checksum at this position.
+            // Only format version 2 has the epoch at this position. Older formats have a checksum there.
             epoch = match (body.i32(), body.array()) {
                 (Ok(epoch), Ok([2])) => known_epoch(epoch),
                 _ => None,
@@ -139,7 +139,8 @@ impl<'a> RecordBatch<'a> {
                 ..RecordBatch::default()
             });
         }
-        // The batch may have been damaged in transit, or be intact on another broker. So it isn't skipped.
+        // A damaged batch is an error and isn't skipped: the damage may have happened in transit, or another broker may
+        // have an intact copy.
         if body.i32()?.cast_unsigned() != crc32c::crc32c(body.0) || version > 2 {
             return Err(io::Error::other(format!(
                 "the batch at offset {first_offset} is damaged"

@@ -28,8 +28,8 @@ pub(super) const PIECE_SAMPLES: usize = PIECE_BYTES / SAMPLE_BYTES;
 /// A part's size is checked once per this many single samples.
 const UNCHECKED_SAMPLES: usize = 1_024;
 
-/// Which items of a series are in a part. Float samples are counted first, then histograms, then exemplars, because a
-/// shard applies them in this order.
+/// A range of the items of a series. The items are numbered with the float samples first, then the histograms, then the
+/// exemplars, because a shard applies them in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Piece {
     from: u32,
