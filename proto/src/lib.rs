@@ -2,7 +2,7 @@
 //!
 //! `v1` is public and stable; `internal` is spoken between nodes of one cluster only.
 
-/// The public services: Write, Query, Cluster.
+/// The public services.
 #[allow(missing_docs, unreachable_pub, clippy::all)]
 pub mod v1 {
     tonic::include_proto!("quorate.v1");
@@ -58,6 +58,6 @@ pub const ERROR_CODE_HEADER: &str = "quorate-error";
 /// Metadata key with the milliseconds to wait before a retry on a failed call.
 pub const RETRY_AFTER_MS_HEADER: &str = "quorate-retry-after-ms";
 
-/// The weight of a source, such as Kafka or a discovery provider, in a node's report if the node has read nothing from
-/// it. A stale provider weighs only 1, because a node with old targets scrapes more than a node without any.
+/// What a source (Kafka or a discovery provider) adds to a node's count of failing sources if the node has read nothing
+/// from it. A stale provider adds only 1, because old targets are better than none.
 pub const UNREAD_SOURCE_WEIGHT: u32 = 1_000;

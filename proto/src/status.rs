@@ -26,7 +26,8 @@ pub fn status_with_wait(code: ErrorCode, message: impl Into<String>, retry_after
     status
 }
 
-/// Returns the code of a status made by [`status`]. Transport failures map to the closest code.
+/// Returns the code of a status made by [`status`]. Any other status, such as a transport failure, maps to `Timeout` if
+/// a deadline has passed or the call was cancelled, and otherwise to `NoLeader`.
 pub fn code_of(status: &Status) -> ErrorCode {
     let named = status
         .metadata()

@@ -1,7 +1,8 @@
 //! LogQL: its syntax, the stages that lines pass, and metrics from lines. This crate doesn't depend on a store.
 //!
-//! A query tells the store what to check, and runs the rest on the batches that the store returns. Each group computes
-//! a [`Partial`] of each range aggregation, and one node merges them. `docs/reference/logql.md` describes the language.
+//! A query gives the store a filter, and runs its remaining stages on the batches that the store returns. Each Raft
+//! group that stores lines computes a [`Partial`] of each range aggregation, and one node merges them.
+//! `docs/reference/logql.md` describes the language.
 
 mod error;
 mod lines;

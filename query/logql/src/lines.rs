@@ -60,7 +60,7 @@ impl fmt::Display for LineQuery {
     }
 }
 
-/// Runs stages on lines that match [`LineQuery::filter`] and have all columns.
+/// Runs stages on lines that match [`LineQuery::filter`]. The lines must have been read with all their columns.
 pub struct Pipeline {
     stages: Arc<[Stage]>,
     runner: Runner,

@@ -182,7 +182,7 @@ fn check_restored_backup(
 }
 
 /// Waits for the state of the cluster, and fails if it was restored with a different number of shards than this node
-/// asks for. Once the operator has resumed the restored cluster, `shards` has no effect, as in any running cluster.
+/// asks for. Once the restored cluster has been resumed, `shards` has no effect, as in any running cluster.
 async fn check_shards(asked: AskedShards, mut states: watch::Receiver<Arc<MetaState>>) -> anyhow::Result<()> {
     let state = states.wait_for(|state| state.cluster.is_some()).await?;
     let restored = state.cluster.as_ref().and_then(unresumed_shards);

@@ -44,7 +44,8 @@ impl Topic {
     /// Returns the topic as updated by these reports. Where reports are equally good, the first one wins.
     pub(crate) fn merged(&self, mut reports: Vec<Report<'_>>) -> Topic {
         let known = &self.layout;
-        // Only the configuration says which cluster is meant. The brokers of a former one may still be running.
+        // Only the configured brokers decide which Kafka cluster is meant. Brokers that were discovered earlier may
+        // belong to a former cluster that is still running.
         let bootstrap = reports.iter().filter(|report| report.is_bootstrap);
         let cluster_id = most_common(
             bootstrap.map(|report| &report.layout.cluster_id),
@@ -72,8 +73,8 @@ impl Topic {
         let reported = reports.iter().filter(|report| brokers.contains(report.broker));
         let is_confirmed = reported.count() >= brokers.len().min(KafkaConfig::MAX_DISCOVERED_BROKERS);
         let mut leaders = newest_leaders(&reports);
-        // Leader epochs restart if a topic is recreated. Without topic ids, a recreation can be detected only once all
-        // brokers have reported.
+        // Keep a known leader whose epoch is higher than the reported one, unless the topic was recreated, which
+        // restarts its epochs. Without topic ids, a recreation can be detected only once all brokers have reported.
         let is_same_topic = known_id.map_or(is_same_cluster && !is_confirmed, |id| Some(id) == topic_id);
         if is_same_topic {
             for (partition, leader) in &known.leaders {

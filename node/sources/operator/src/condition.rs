@@ -1,4 +1,4 @@
-//! Reads from a Node, a pod or a claim what the standard alerts need to know about it.
+//! Extracts from a Node, a pod or a PersistentVolumeClaim the state that the standard alerts need.
 
 use quorate_scrape_discovery::kubernetes::{Resource, items, text};
 use serde_json::Value;

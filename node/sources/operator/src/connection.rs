@@ -70,7 +70,8 @@ impl Connection {
         AbortOnDropHandle::new(tokio::spawn(reflector.run(connect, convert)))
     }
 
-    /// Returns the server and login as the kubeconfig has them now. The same `Arc` is returned until they change.
+    /// Returns a client with the server and the login that are configured now. The same `Arc` is returned until they
+    /// change.
     pub(crate) async fn api(&self) -> Result<Arc<Api>, RequestError> {
         let mut api = self.api.lock().await;
         match self.server.renew(&mut api).await {

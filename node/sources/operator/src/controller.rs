@@ -1,4 +1,5 @@
-//! The loop that collects changes, and brings jobs, targets, copies and problems up to date.
+//! The loop that collects changes of Kubernetes objects, and updates what is derived from them: scrape jobs, targets,
+//! the copies of rules, routes and dashboards, and the reported problems.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -175,7 +176,7 @@ impl Controller {
             });
             self.receive().await;
             let deadline = Instant::now() + COLLECT_FOR;
-            // A timeout alone would never pass while updates are waiting.
+            // Check the deadline here too, because `timeout_at` never times out while updates are waiting.
             while Instant::now() < deadline && timeout_at(deadline, self.receive()).await.is_ok() {}
         }
     }

@@ -1,4 +1,5 @@
-//! The results of reading the objects of tenants.
+//! The results of parsing the Kubernetes objects of tenants. An object's *sources* are the Secrets and ConfigMaps that
+//! it names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,8 @@ use crate::report::Findings;
 use crate::secrets::{Secrets, Source};
 use crate::store::{Changes, Store};
 
-/// The most Secrets and ConfigMaps of one tenant. Every node reads each of them again and again, also for refused objects.
+/// The maximum number of Secrets and ConfigMaps of one tenant. Every node reads each of them periodically, even if the
+/// object that names it has errors.
 const MAX_SOURCES_PER_TENANT: usize = 1024;
 
 /// The result of reading one object.

@@ -1,7 +1,7 @@
 //! Stores the events of Kubernetes as log lines while this node leads the rules group.
 //!
-//! A line is made of its event alone, and only missing lines are stored. So a new leader lists the events that Kubernetes
-//! still has, and stores what the old one didn't.
+//! A line depends only on its event, and only missing lines are stored. So a new leader can list all events that
+//! Kubernetes still has, and will store just those that the old leader didn't.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ impl Problems {
             report.failure_of_tenant(DEFAULT_TENANT, &format!("can't watch {path}: {why}"));
         }
         match &self.write {
-            // This error ends when the upgrade does, so it doesn't count as a failure.
+            // This error lasts only while the cluster is being upgraded, so it doesn't count as a failure.
             Some((ErrorCode::Disabled, why)) => report.problem_of_tenant(
                 DEFAULT_TENANT,
                 format!("the events of Kubernetes are not stored: {why}"),
@@ -76,7 +76,8 @@ pub(crate) struct Events {
 }
 
 impl Events {
-    /// Returns at once unless `operator.store_events` is set.
+    /// Stores events whenever this node leads, and never returns. If `operator.store_events` is off, it returns at
+    /// once.
     pub(crate) async fn run(self, mut leadership: Leadership) {
         if !self.config.operator.store_events {
             return;

@@ -1,5 +1,5 @@
-//! The Service of the kubelets. They aren't pods, so the operator writes a Service with the addresses of all nodes.
-//! Here it exists only in memory.
+//! The Service of the kubelets. They aren't pods, so the Prometheus operator creates a Service with the addresses of
+//! all Nodes. Quorate builds the same Service, but only in memory.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,8 @@ pub(crate) fn labels() -> ObjectLabels {
 
 /// The Service, its Endpoints and its EndpointSlice, which all have the name `service`.
 pub(crate) fn objects<'a>(service: &Name, nodes: impl Iterator<Item = &'a Object>) -> [(Kind, Object); 3] {
-    // A node that was replaced may still be listed with the address of its successor.
+    // A Node that was replaced may still be listed with the address of its successor. Of two Nodes with one address,
+    // prefer the one whose kubelet still reports.
     let mut by_address = BTreeMap::new();
     for node in nodes.map(Object::value) {
         if let Some(address) = address(&node)

@@ -1,4 +1,4 @@
-//! Whether this node does what only one node should do.
+//! Tracks whether this node leads the rules group, and so does the work that only one node should do.
 
 use std::sync::Arc;
 

@@ -30,7 +30,7 @@ pub(crate) enum Kind {
 
 /// The API group of the operator's kinds.
 pub(crate) const GROUP: &str = "monitoring.coreos.com";
-/// The name under which an object's `status.bindings` has what Quorate says about it.
+/// The name of Quorate's entry in an object's `status.bindings`.
 pub(crate) const BINDING: &str = "quorate";
 
 impl Kind {

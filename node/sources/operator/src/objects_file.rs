@@ -18,7 +18,7 @@ pub struct ObjectsFileError {
     what: String,
 }
 
-/// Fails unless every object of the file would be used. Their Secrets are not read.
+/// Fails unless every object of the file is valid. The Secrets that the objects name are not read.
 pub fn check_objects_file(config: &Config) -> Result<(), ObjectsFileError> {
     read(config).map(drop)
 }
@@ -58,7 +58,7 @@ fn parse(text: &str, config: &Config) -> Result<BTreeMap<Key, Object>, String> {
         let key = (kind, name);
         let findings =
             monitor::read(&key, Owner::OF_FILE, object.value()["spec"].take(), config, None).findings;
-        // No definition has checked the fields, so an unknown one is a mistake.
+        // No CRD has validated this file, so an unknown field is a mistake, and counts as an error.
         let unknown = findings
             .warnings
             .into_iter()

@@ -17,8 +17,9 @@ use crate::copies::config_map_of;
 
 /// A ruler that refuses changes to the namespaces of PrometheusRules.
 ///
-/// A tenant that no Kubernetes namespace is mapped to may change them, so that it can delete copies that were left behind.
-/// Deleting its notification configuration deletes the fragments too.
+/// If no Kubernetes namespace is mapped to a tenant, the tenant may change them, so that it can delete copies that were
+/// left behind. When such a tenant deletes its notification configuration, the fragments that were copied from its
+/// AlertmanagerConfigs are deleted too.
 pub struct ReadOnlyCopies {
     ruler: Arc<dyn RulerApi>,
     tenants: BTreeSet<String>,
@@ -75,7 +76,8 @@ impl RulerApi for ReadOnlyCopies {
 
 type Reply<'a, T> = BoxFuture<'a, Result<T, ApiError>>;
 
-/// Dashboards that refuse changes to the copies of ConfigMaps, for as long as those are followed.
+/// A dashboard service that refuses changes to the copies of ConfigMaps. It does so only for tenants to which a
+/// namespace is mapped, and only while `operator.dashboard_selector` is set.
 pub struct ReadOnlyDashboards {
     dashboards: Arc<dyn DashboardApi>,
     tenants: BTreeSet<String>,

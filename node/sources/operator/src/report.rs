@@ -42,7 +42,8 @@ pub(crate) struct Report<'a> {
     problems: BTreeMap<&'a str, Vec<String>>,
     /// The refusals of objects, as tenant, namespace and message.
     refused: Vec<(String, String, String)>,
-    /// The warnings of objects, by tenant. They come last, so that many of them hide no refusal.
+    /// The warnings of objects, as tenant and message. They are listed last, so that they can't push a refusal beyond
+    /// `MAX_PROBLEMS`.
     warnings: Vec<(String, String)>,
     objects: BTreeMap<(Kind, &'static str), i64>,
     missing_kinds: BTreeSet<Kind>,
@@ -95,9 +96,9 @@ impl<'a> Report<'a> {
         self.unmapped_namespaces.insert(name.namespace.clone());
     }
 
-    /// Reports a kind that Kubernetes doesn't know. A cluster need not have all of the operator's kinds, so this
-    /// doesn't count as a failure. Kubernetes itself refuses objects of a missing kind, so the kind is reported only if
-    /// the definitions were expected, that is, if the jobs don't come from a file.
+    /// Reports a kind whose CRD is missing. A cluster need not have all of the operator's kinds, so this doesn't count
+    /// as a failure. Nothing is reported for an optional kind, or if `operator.objects_file` is set, in which case no
+    /// CRDs are expected.
     pub(crate) fn missing_kind(&mut self, kind: Kind) {
         let is_expected = !kind.is_optional() && self.config.operator.objects_file.is_none();
         if is_expected && self.missing_kinds.insert(kind) {

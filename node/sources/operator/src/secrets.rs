@@ -20,7 +20,7 @@ use crate::report::Report;
 
 /// The most reads of one tenant at a time.
 const MAX_READS: usize = 8;
-/// Kubernetes's own bound.
+/// The longest name that Kubernetes allows.
 const MAX_NAME_BYTES: usize = 253;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,8 +84,8 @@ pub(crate) struct Data(BTreeMap<String, String>);
 /// The outcome of one read.
 pub(crate) type Fetched = (Source, Result<Data, RequestError>);
 
-/// Whether the API server has returned the source or definitely refused to. Other nodes, and a retry, then get the same
-/// response.
+/// Whether the API server has returned the source, or responded that it is missing or forbidden. Other nodes, and a
+/// retry, would get the same response.
 fn is_definite(read: &Result<Data, RequestError>) -> bool {
     matches!(
         read,
@@ -99,7 +99,8 @@ struct Entry {
     error: Option<String>,
     /// Whether the last read had a [definite](is_definite) outcome.
     is_definite: bool,
-    /// Makes the source count as unread until the first definite outcome, because the monitors have no jobs until then.
+    /// An entry in the node's discovery health, which counts as a provider that hasn't been read. It is dropped at the
+    /// first definite outcome, because the monitors that name the source have no jobs until then.
     unread: Option<ProviderHealth>,
     _task: AbortOnDropHandle<()>,
 }

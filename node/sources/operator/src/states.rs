@@ -28,7 +28,8 @@ pub(crate) const KINDS: [Kind; 3] = [NODE, POD, Kind::PersistentVolumeClaim];
 const CLAIM_LABEL: &str = "persistentvolumeclaim";
 /// The most series of each metric.
 const MAX_SERIES: usize = 5_000;
-/// The longest interval between samples. The standard alerts look back for a minute, which has to span two samples.
+/// The longest `own_metrics_interval` with which the standard alerts work. They look back for a minute, which has to
+/// span two samples.
 const MAX_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The labels of one series. Their values are names of objects, which need no escapes.

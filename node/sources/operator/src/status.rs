@@ -1,4 +1,5 @@
-//! Tells Kubernetes why objects are refused while this node leads the rules group: by an Event, and in the object's status.
+//! Reports to Kubernetes why an object is refused, both by an Event and in the object's status. Only the leader of the
+//! rules group does this.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,12 +17,12 @@ use crate::leadership::Leadership;
 use crate::object::{BINDING, GROUP, Identity, Key, Kind, collection_path, in_turns, items};
 use crate::store::Store;
 
-/// The reason that the Prometheus operator gives too.
+/// The `reason` of a refusal. The Prometheus operator uses the same one.
 const REASON: &str = "InvalidConfiguration";
 /// How often an Event is created again, because Kubernetes deletes it after an hour. While it still exists, creating it
 /// is a conflict and changes nothing.
 const REPEAT: Duration = Duration::from_secs(600);
-/// The pause after each object, which keeps a storm of refusals from loading the API server.
+/// The pause after each object, so that many refusals at once don't overload the API server.
 const PAUSE: Duration = Duration::from_millis(200);
 /// The size limit for an Event's message.
 const MAX_MESSAGE_BYTES: usize = 1_024;

@@ -14,7 +14,8 @@ use crate::kubelet;
 use crate::object::{Key, Kind, Name, Object};
 use crate::report::Report;
 
-/// The kinds that the targets of monitors can be made of: pods, services, endpoints, endpoint slices, ingresses and nodes.
+/// The number of kinds that the targets of monitors can be made of: pods, services, endpoints, endpoint slices,
+/// ingresses and nodes.
 const CORE_KINDS: usize = 6;
 
 /// What one watch covers.
@@ -46,7 +47,7 @@ pub(crate) struct Store {
     pub kubelets: Option<Name>,
 }
 
-/// The state of a reflector.
+/// The state of one watch.
 pub(crate) struct Watch {
     /// Whether the objects were listed, or listing them is forbidden. A forbidden list is forbidden for every node, so
     /// it counts as empty.
@@ -247,7 +248,8 @@ impl Store {
         }
     }
 
-    /// Stores or deletes an object of the API server, unless the kubelets' Service takes its place.
+    /// Stores or deletes an object of the API server, unless the in-memory Service of the kubelets replaces that
+    /// object.
     fn take_in(&mut self, kind: Kind, name: Name, mut object: Option<Object>) {
         if let Some(service) = &self.kubelets {
             let is_replaced = |object: &Object| kubelet::is_replaced(service, kind, &name, object);

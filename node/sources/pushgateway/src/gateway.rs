@@ -1,4 +1,4 @@
-//! Changes groups, and stores what follows from a change (PGW-1).
+//! Changes pushed groups, and stores the resulting samples and stale markers (PGW-1).
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
@@ -64,7 +64,7 @@ impl Pushgateway {
         group.has_expired(self.ttl_ms, clock.now_for(group.since_ms()))
     }
 
-    /// Whether a group was pushed while the clock was wrong, so that its time to live has not begun.
+    /// Whether a group was pushed while the clock was too far ahead, so that its time to live has not begun yet.
     pub(crate) fn is_from_future(&self, group: &Group) -> bool {
         let clock = self.documents.removal_clock(self.clock.now_ms());
         group.since_ms() > clock.arrival_ms() + MAX_CLOCK_LAG_MS
@@ -166,8 +166,8 @@ impl Pushgateway {
                 ..Group::default()
             },
         };
-        // Rewrites skip a group that has just changed, so frequent refused pushes would otherwise keep it from
-        // expiring.
+        // Expire the group here. The periodic rewrite normally does that, but it skips a group that has just changed,
+        // so frequent refused pushes would keep the group alive.
         if matches!(change, Change::Failure) && self.has_expired(&old) {
             old = Group {
                 ttl_ms: old.ttl_ms,

@@ -49,7 +49,8 @@ pub(crate) type Families = BTreeMap<String, Family>;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Group {
     pub key: GroupingKey,
-    /// The time of the last change. It grows with each change, whatever the clocks of nodes say.
+    /// The time of the last change. It grows with each change, even if a node's clock lags. It only goes back if it is
+    /// more than `MAX_CLOCK_LAG_MS` ahead of the clock.
     pub time_ms: i64,
     pub ttl_ms: Option<i64>,
     /// The group's metrics. A deleted group has none.
@@ -151,7 +152,7 @@ impl Group {
         self.time_ms > now_ms + MAX_CLOCK_LAG_MS && !quorate_fault::mutant!("pushed_group_stays_ahead")
     }
 
-    /// Replaces the times that are later than `now_ms`.
+    /// Sets the group's time to `now_ms`, and lowers all later push times to `now_ms`.
     pub(crate) fn set_back(&mut self, now_ms: i64) {
         self.time_ms = now_ms;
         self.set_push_times(self.push_times_ms().map(|time_ms| time_ms.min(now_ms)));

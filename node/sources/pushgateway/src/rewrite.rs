@@ -80,8 +80,8 @@ impl Rewriter {
             .of_kind(KIND)
             .map(|(tenant, all)| (tenant.clone(), all.clone()))
             .collect();
-        // Writes may be delayed only if all tenants run concurrently. Otherwise the delays of some would hold up
-        // others.
+        // With `Pace::Background`, a write waits to share a batch with others. Allow that only if all tenants run
+        // concurrently, because otherwise the waits of some would hold up the others.
         let pace = if tenants.len() <= MAX_CONCURRENT_TENANTS {
             Pace::Background
         } else {
@@ -152,7 +152,8 @@ impl Rewriter {
         Ok(())
     }
 
-    /// Removes, expires or tidies a group whose stale markers are stored. A push that came meanwhile wins.
+    /// Does what is left once a group's stale markers are stored. It removes a deleted group, corrects times in the
+    /// future, expires the group, or forgets its ended series. A push that came meanwhile wins.
     async fn finish(&self, caller: &Caller, document: &Document, batch: &mut Batch) -> Result<(), ApiError> {
         let mut group = Group::decode(&document.body)?;
         if group.families.is_empty() {

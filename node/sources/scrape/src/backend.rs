@@ -14,7 +14,8 @@ use crate::values::Samples;
 pub struct TargetKey {
     /// The tenant that gets the target's samples.
     pub tenant: Arc<str>,
-    /// The labels of the target's series `scrape_duration_seconds`, whose samples claim cycles.
+    /// The labels of the target's series `scrape_duration_seconds`. A scraper claims a scrape cycle by being the first
+    /// to store a sample of this series at the cycle's time.
     pub claim: Labels,
 }
 
@@ -79,7 +80,7 @@ pub trait Backend: Send + Sync + 'static {
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>>;
 
-    /// Whether writes of [`Backend::store_in_term`] may wait for each other.
+    /// Whether writes of [`Backend::store_in_term`] may be delayed, so that several share a round of replication.
     fn aligns_writes(&self) -> bool {
         false
     }

@@ -25,7 +25,8 @@ pub(crate) struct Classic {
     pub labels: Pairs,
     pub timestamp_ms: Option<i64>,
     pub reset_hint: i32,
-    /// All exemplars end up on one series, so only those with their own timestamp are kept.
+    /// The exemplars that have their own timestamp. The others are dropped, because they would all get the same
+    /// timestamp on the one converted series.
     pub exemplars: Vec<TextExemplar<'static>>,
     /// The upper bounds, each with the cumulative count of observations.
     buckets: Vec<(f64, f64)>,

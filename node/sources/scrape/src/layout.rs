@@ -21,7 +21,7 @@ pub(crate) struct Layout {
     samples: Vec<(usize, bool)>,
     /// The labels of the samples that are stored. They are shared once the layout is finished.
     stored: Arc<SeriesList>,
-    /// The live series that the scrape found, and that each scrape with this layout would find again.
+    /// The series that need a stale marker when they disappear. They are the same for every scrape with this layout.
     pub live: Arc<HashSet<Labels>>,
     pub kept: usize,
     pub has_foreign_series: bool,

@@ -148,7 +148,8 @@ impl Pool {
 }
 
 async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members>>>, starter: LoopStarter) {
-    // After a change, the old targets stay until all sources have responded: most will be found again.
+    // After the job has changed, the old targets stay until all sources have responded, because most of them will be
+    // found again.
     let mut awaits_all = false;
     loop {
         let plan = plans.borrow_and_update().clone();

@@ -95,7 +95,7 @@ fn checked(sent: &HistogramRef<'_>) -> Option<Histogram> {
     };
     let span = |&BucketSpan { offset, length }: &BucketSpan| Span { offset, length };
     let mut histogram = Histogram {
-        // The checks know only the schemas that are stored.
+        // Validation accepts only schemas that can be stored, so a finer one is capped here and restored below.
         schema: sent.schema.min(MAX_SCHEMA),
         count: number(sent.count),
         zero_count: number(sent.zero_count),

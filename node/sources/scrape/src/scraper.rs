@@ -77,7 +77,7 @@ impl Scraper {
         jobs: impl Iterator<Item = (&'a Arc<Job>, Option<&'a TargetFeed>)>,
     ) {
         let old = std::mem::take(pools);
-        // Jobs often ask the same Kubernetes for the same things.
+        // Equal sources share one running discovery, because jobs often ask the same Kubernetes for the same objects.
         let running = old
             .values()
             .flat_map(|pool| pool.plan.borrow().discoveries.clone());
@@ -166,8 +166,8 @@ impl Scraper {
         &self.shared.metrics
     }
 
-    /// Stores the scrapes that are waiting for an aligned write, and turns that waiting off. This takes at most a
-    /// second.
+    /// Stores the scrapes that are waiting to share a round of replication, and turns that waiting off. This takes at
+    /// most a second.
     pub async fn end_waits(&self) {
         self.shared.aligner.end().await;
     }
@@ -225,7 +225,7 @@ fn shared_cycles<'a>(pools: impl Iterator<Item = (&'a String, &'a Arc<Pool>)>) -
 
 /// Merges the response of another node into `all`: its newer scrapes and its problems.
 pub fn add_scrapes(all: &mut ListTargetsResponse, node: u64, theirs: ListTargetsResponse) {
-    // A problem that names no node is the same on all of them.
+    // Skip the problems that are already listed. A problem that names no node has the same text on all nodes.
     let known: BTreeSet<String> = all.problems.iter().cloned().collect();
     all.problems.extend(
         theirs

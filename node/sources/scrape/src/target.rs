@@ -161,8 +161,8 @@ impl Target {
         time_ms - (time_ms - offset_ms).rem_euclid(self.interval_ms)
     }
 
-    /// Returns the target with `is_moved` set. The cycle times of a moved target also depend on its job, so they differ
-    /// from those of an equal target in another job.
+    /// Returns the target with the given value of `is_moved`. The cycle times of a moved target also depend on its job,
+    /// so they differ from those of an equal target in another job.
     pub(crate) fn moved(self: &Arc<Self>, is_moved: bool) -> Arc<Target> {
         if is_moved == self.is_moved {
             return self.clone();

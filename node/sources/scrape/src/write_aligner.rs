@@ -54,11 +54,12 @@ impl WriteAligner {
             .into_iter()
             .find(|period_ms| period_ms * PERIODS_PER_INTERVAL <= interval_ms)?;
         let wait_ms = (-now_ms - LEAD_MS).rem_euclid(period_ms);
-        // The request has just missed a round, and the next one is after the rules' evaluation.
+        // Don't wait if the request has just missed a round, because the next round comes after the rules are
+        // evaluated.
         if wait_ms > period_ms - LEAD_MS {
             return None;
         }
-        // If this node dies while it waits, the next owner needs the rest of the cycle.
+        // Wait only within the first third of the cycle. If this node dies meanwhile, the next owner needs the rest.
         if now_ms + wait_ms - cycle_ms > interval_ms / 3 {
             return None;
         }

@@ -84,7 +84,8 @@ pub(crate) async fn zabbix(intake: &Intake, mut stream: TcpStream) -> io::Result
         Err(error) if !error.code.retryable() => {
             json!({"response": "failed", "info": error.message}).to_string()
         }
-        // After any response, even `failed`, old agents forget their values. After a reset they send again (ACK-5).
+        // Reset the connection instead of responding. After any response, even `failed`, old agents forget their
+        // values, whereas after a reset they send them again (ACK-5).
         Err(_) => return stream.set_zero_linger(),
     };
     let framed = [

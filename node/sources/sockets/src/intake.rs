@@ -193,7 +193,8 @@ impl Intake {
                 protocol: name(protocol),
                 caller: &caller,
                 charge: self.metrics.bytes_in_flight().charge(0)?,
-                // A retry would aggregate lines of StatsD twice.
+                // An empty batch must succeed: decoding StatsD has aggregated its lines already, and a retry would
+                // count them twice.
                 options: Options {
                     encoded_bytes,
                     empty_batch_succeeds: true,

@@ -1,7 +1,8 @@
 //! The frontend for protocols with ports of their own: Graphite, Influx, OpenTSDB, StatsD, Zabbix and syslog.
 //!
-//! They have no credentials, so addresses decide who may send. All but Zabbix have no acknowledgement either. So while
-//! the cluster can't store, the data that was received is held, and the connections aren't read.
+//! These protocols have no credentials, so the sender's address decides whether it may send. Except for Zabbix, they
+//! have no acknowledgement either. So while the cluster can't store data, the node holds what it has received, and
+//! stops reading the connections.
 
 mod batch;
 mod datagrams;

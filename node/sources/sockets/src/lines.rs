@@ -86,7 +86,7 @@ fn respond_opentsdb(stream: &TcpStream, lines: &[u8], outcome: Outcome) {
         response.push_str(&format!("quorate {VERSION}\n"));
     }
     if !response.is_empty() {
-        // Many clients never read, so nothing waits for them.
+        // Many clients never read, so don't wait if the socket's buffer is full.
         let _unheard = stream.try_write(response.as_bytes());
     }
 }

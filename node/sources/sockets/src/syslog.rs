@@ -131,7 +131,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             };
             match read {
                 Ok(0) => return Ok(false),
-                // Few senders end TLS before they close.
+                // Treat this as a normal end, because most senders close the connection without ending TLS first.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(false),
                 Err(error) => return Err(error),
                 Ok(_) => self.split()?,

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use super::database;
 
 pub(super) const REPLICA: u64 = 1;
-/// Limits that never apply, because there is no other query to protect.
+/// No limits, because this process runs no other queries that would need protection.
 const UNLIMITED: SelectLimits = SelectLimits {
     max_series: u64::MAX,
     max_head_bytes: u64::MAX,

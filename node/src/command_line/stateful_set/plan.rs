@@ -35,7 +35,7 @@ enum Greeting {
     /// The other pod belongs to no cluster, or doesn't respond.
     Nothing,
     Member,
-    /// The other pod is bootstrapping a cluster, and has yet to bind this node to it.
+    /// The other pod is bootstrapping a cluster, and has yet to make this node a member of it.
     AwaitsUs,
     RemovedUs,
 }
@@ -47,7 +47,7 @@ impl Plan {
         let may_restore = first
             .iter()
             .all(|(_, replica)| *replica >= FIRST_RESTORED_REPLICA);
-        // If the roster can't be read, the server reports why when it starts.
+        // An error in reading the member list is ignored here, because the server reports it when it starts.
         let lacks_roster = matches!(MemberList::read(&DataDir::open(data_dir)?, identity), Ok(None));
         Ok(if lacks_roster || may_restore || identity.founding.is_some() {
             Plan::Form(first.iter().map(|(node, _)| *node).collect())
@@ -111,7 +111,7 @@ async fn introduction(address: &str) -> anyhow::Result<GetAuthoritiesResponse> {
 }
 
 /// Returns the cluster ids of the nodes that respond. The ids are unverified, so they may only be used to choose among
-/// the ids of a CA.
+/// cluster ids that the CA already vouches for.
 pub(super) async fn reported_clusters(addresses: &[String]) -> Vec<String> {
     let responses = addresses.iter().map(async |address| {
         let response = tokio::time::timeout(CALL_TIMEOUT, introduction(address)).await;

@@ -1,4 +1,4 @@
-//! Reads a pod's zone from its Node, because Kubernetes doesn't tell a pod.
+//! Reads a pod's zone from the labels of its Node, because Kubernetes doesn't pass the zone to the pod.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Aggregates the lines of one group by series and slice of time.
+//! Aggregates the lines of one Raft group by series and slice of time.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ struct Known {
     outcome: Outcome,
 }
 
-/// Aggregates the lines of one group.
+/// Aggregates the lines of one Raft group.
 pub struct Aggregator {
     sampling: Arc<Sampling>,
     op: RangeOp,

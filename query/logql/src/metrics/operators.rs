@@ -162,7 +162,7 @@ impl Evaluation<'_> {
                 .chain(&mut numbers[1])
                 .for_each(|value| *value = divisor(*value));
         }
-        // LogQL ignores the modifiers that PromQL would refuse.
+        // Leave out the modifiers that PromQL would refuse here, because LogQL ignores them.
         let mut operator = it.op.as_str().to_owned();
         if it.returns_bool && it.op.is_comparison() {
             operator += " bool";

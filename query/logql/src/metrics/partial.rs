@@ -1,4 +1,4 @@
-//! One group's partial result of a range aggregation, in a form that can be merged in any order.
+//! One Raft group's partial result of a range aggregation, in a form that can be merged in any order.
 
 use serde::{Deserialize, Serialize};
 

@@ -60,8 +60,8 @@ pub struct MetricPlan {
     sorts: bool,
 }
 
-/// Returns the range aggregation directly under a `sum`, if it can compute that sum too. Groups then hold only the
-/// series of the sum.
+/// Returns the range aggregation directly under a `sum`, if the two can be computed together. Each Raft group then
+/// holds only the series of the sum.
 fn summed_range(aggregation: &Aggregation) -> Option<&Arc<Range>> {
     match &aggregation.inner {
         Expr::Range(range) if aggregation.name == "sum" && range.op.is_additive() => Some(range),
@@ -89,7 +89,7 @@ impl MetricPlan {
         Ok(())
     }
 
-    /// Returns the range aggregations. Each group computes a [`Partial`] for each of them.
+    /// Returns the range aggregations. Each Raft group computes a [`Partial`] for each of them.
     pub fn ranges(&self) -> &[RangePlan] {
         &self.ranges
     }

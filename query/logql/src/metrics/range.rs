@@ -1,4 +1,4 @@
-//! A range aggregation: what it asks of each group, and how their responses become series.
+//! A range aggregation: what it asks of each Raft group, and how their responses become series.
 
 use std::sync::Arc;
 

@@ -38,7 +38,8 @@ impl Sampling {
                 .names
                 .extend(range.unwrap.iter().map(|unwrap| unwrap.name.clone()));
         }
-        // Loki keeps the written order only when it groups by some labels.
+        // Loki runs filters in their written order only if the query groups `by` at least one label. Otherwise it runs
+        // comparisons first.
         if grouping.is_without || grouping.names.is_empty() {
             compare_first(&mut stages);
         }

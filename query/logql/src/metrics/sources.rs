@@ -79,8 +79,8 @@ fn find<'a>(expr: &'a Expr, mut above: Above<'a>, found: &mut Vec<(&'a Range, Ab
             }
             let before = found.len();
             find(first, above.clone(), found);
-            // The second side of a ratio or a comparison is only a reference for the first. So its lines count as a
-            // source only if the first side has no source.
+            // Both sides of `or` and `+` are sources. With any other operator, such as a ratio or a comparison, the
+            // second side is only a reference for the first, and counts only if the first side has no source.
             if matches!(it.op, BinaryOp::Or | BinaryOp::Add) || found.len() == before {
                 find(second, above, found);
             }

@@ -1,4 +1,5 @@
-//! Tracks which bytes a hole has contained. That is used to prove that the filter `|>` finds the end of the hole.
+//! Tracks which bytes a hole (the `<_>` of a pattern) has contained. That is used to prove that the filter `|>` finds
+//! the end of the hole.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Counts the lines of one group by their shapes.
+//! Counts the lines of one Raft group by their shapes.
 
 use std::borrow::Cow;
 use std::sync::Arc;

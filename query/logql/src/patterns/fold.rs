@@ -1,7 +1,8 @@
 //! Bounds the number of shapes without losing a line, by folding shapes with a common prefix.
 //!
-//! Only the services and levels with the most shapes are folded, and in these the largest families first. So a rare
-//! line keeps its pattern even among many lines that all differ.
+//! A *class* is all shapes of one service and level, and a *family* is the shapes of a class that share a prefix. Only
+//! the classes with the most shapes are folded, and in these the largest families first. So a rare line keeps its
+//! pattern even among many lines that all differ.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

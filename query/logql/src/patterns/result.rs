@@ -1,4 +1,4 @@
-//! The patterns of all groups.
+//! Merges the shapes that all Raft groups have counted into the final patterns.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -12,7 +12,7 @@ use super::byte_set::ByteSet;
 use super::shape::{FIXED, HOLE, MERGED, Shape, Token, VALUE, WORD};
 use super::variant::{Variant, join_equal};
 
-/// A column with this many values is a parameter.
+/// A column with at least this many values counts as a parameter of the message, and may become a hole.
 const MANY: usize = 6;
 /// Words that vary side by side are different messages, unless each has this many values.
 const VERY_MANY: usize = 24;

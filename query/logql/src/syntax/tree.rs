@@ -15,7 +15,7 @@ use crate::text::json::Step;
 use crate::text::pattern::Pattern;
 use crate::text::units::Unit;
 
-/// The label that names the stage which has failed for a line.
+/// The label that a line gets when a stage fails for it. Its value is the kind of error, such as `JSONParserErr`.
 pub(crate) const ERROR: &str = "__error__";
 /// The label that says why the stage has failed.
 pub(crate) const ERROR_DETAILS: &str = "__error_details__";

@@ -27,7 +27,8 @@ struct Reader<'a> {
     confinement: Option<String>,
 }
 
-/// Returns the text of the fragment. The ruler checks it, because it may need `global` of the tenant's configuration.
+/// Returns the text of the fragment. It is validated later by the ruler, because it may depend on the section `global`
+/// of the tenant's configuration.
 pub(crate) fn read(name: &Name, spec: Value, config: &OperatorConfig, secrets: &Secrets) -> Parsed<String> {
     let findings = RefCell::new(Findings::default());
     let mut spec = Fields::new("spec".into(), spec, &findings);
@@ -124,7 +125,7 @@ impl Reader<'_> {
             // configuration.
             route.insert("continue".into(), true.into());
         }
-        // A child route also inherits the receiver if its own is empty.
+        // A child route whose receiver is missing or empty inherits its parent's.
         let receiver = if is_top {
             Some(self.required_name(&mut fields, "receiver"))
         } else {
@@ -135,7 +136,7 @@ impl Reader<'_> {
             "matchers".into(),
             self.matchers(&mut fields, "matchers", is_top).into(),
         );
-        // The operator leaves an empty list out, so the route inherits its parent's.
+        // Leave an empty list out, as the Prometheus operator does, so that the route inherits its parent's `group_by`.
         let group_by = Some(fields.texts("groupBy")).filter(|names| !names.is_empty());
         put(&mut route, "group_by", group_by);
         for (field, key) in [

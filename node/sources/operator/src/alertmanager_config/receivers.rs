@@ -96,7 +96,7 @@ fn integration(kind: &str, mut fields: Fields<'_>, references: &mut References<'
 
 fn email(fields: &mut Fields<'_>, keys: &mut Keys, references: &mut References<'_>) {
     references.connection(fields, keys);
-    // An empty text turns the default template off.
+    // An empty `html` is kept, because it turns the default template off.
     put(keys, "html", fields.take_exactly("html"));
     if let Some(mut threading) = fields.section("threading") {
         let mut own = Keys::from_iter([("enabled".to_owned(), true.into())]);

@@ -15,7 +15,8 @@ use crate::entries::{Inputs, Parsed};
 use crate::object::{Kind, Name, items, text};
 use crate::report::Findings;
 
-/// The Helm chart applies the dashboards whose uids begin with this, and would fail at a read-only one.
+/// The prefix of the standard dashboards' uids, which ConfigMaps must not use. The Helm chart stores those dashboards,
+/// and would fail if one of them were a read-only copy.
 const STANDARD: &str = "quorate-";
 
 /// Returns the ConfigMap from which a stored dashboard was copied, if any.
@@ -27,7 +28,8 @@ pub(crate) fn config_map_of(summary: &Summary) -> Option<Name> {
 pub(crate) struct Files {
     /// The texts of the valid dashboards with their hashes, by uid.
     valid: BTreeMap<String, (String, u64)>,
-    /// Whether an entry is invalid. Such an entry has no uid, so any other copy may be its last good version.
+    /// Whether an entry is invalid. If so, no copy from this ConfigMap is deleted: the uid of that entry is unknown, so
+    /// any copy may be its last good version.
     has_invalid: bool,
 }
 

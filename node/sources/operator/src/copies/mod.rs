@@ -1,5 +1,5 @@
-//! Copies objects into the rules group while this node leads it. Every node reads them, so that a new leader can copy
-//! them at once.
+//! Copies Kubernetes objects into the rules group while this node leads that group. Every node reads the objects, so
+//! that a new leader can copy them at once.
 
 mod copier;
 mod dashboards;
@@ -74,7 +74,7 @@ struct DesiredCopies<C> {
     uncertain: BTreeSet<String>,
 }
 
-/// What the last pass couldn't do.
+/// The result of the copier's last pass.
 #[derive(Default, PartialEq)]
 pub(crate) struct Outcome {
     problems: Problems,

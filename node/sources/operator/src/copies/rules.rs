@@ -47,7 +47,7 @@ impl Destination for Rules {
             };
             read_rule_file(&manifest, reading)
         };
-        // Unknown keys are only warnings: a newer definition may give every object a new field.
+        // Unknown keys are only warnings, because a newer version of the CRD may give every object a new field.
         let file = read(false).or_else(|unknown| {
             read(true).map(|mut file| {
                 file.warnings.extend(unknown);
@@ -159,7 +159,7 @@ fn needed_series(expr: &str) -> Option<&str> {
     }
 }
 
-/// Removes an empty `interval` or `for`. The definition allows them, and the operator leaves them out.
+/// Removes an empty `interval` or `for`. The CRD allows them, and the Prometheus operator leaves them out.
 fn drop_empty_durations(spec: &mut Value) {
     let drop_empty = |parent: &mut Value, key: &str| {
         if let Some(value) = parent.get_mut(key).filter(|value| **value == "") {

@@ -226,7 +226,8 @@ fn read_job(job: &Keys, config: &Config, may_name_files: bool) -> Result<(FedJob
     if may_name_files {
         folders = config.scrape.folders();
     }
-    // The fields that may use the service account have been checked already.
+    // Allow the service account's folder. For an untrusted object with `kubernetes_sd_configs`, it was checked earlier
+    // that no field of its own names a file.
     if may_name_files || job.contains_key("kubernetes_sd_configs") {
         folders.push(ACCOUNT.into());
     }

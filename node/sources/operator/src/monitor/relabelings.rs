@@ -58,7 +58,8 @@ impl TargetLabels {
                 "endpointslice"
             };
             let sources = ["kind", "name"].map(|part| meta(&format!("{prefix}_address_target_{part}")));
-            // The operator sets `pod` this way too, but its next rule for that label always overwrites it.
+            // The operator has a similar rule for the label `pod`. It is left out, because the operator's next rule for
+            // that label always overwrites it.
             rules.push(json!({"source_labels": sources, "regex": "Node;(.*)", "target_label": "node"}));
             rules.push(copy("service_name", "service"));
         }

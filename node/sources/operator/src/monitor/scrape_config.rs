@@ -8,8 +8,8 @@ use super::{Context, Draft};
 use crate::object::{items, text, to_yaml};
 use crate::spec::{Fields, Keys, put, snake_case};
 
-/// The most entries of service discovery in one object. Each runs on every node, and one for Kubernetes counts for
-/// each namespace that it names.
+/// The maximum number of service discovery entries in one object, since each runs on every node. An entry for
+/// Kubernetes counts once for each namespace that it names.
 const MAX_DISCOVERIES: usize = 32;
 
 const OF_JOB: [(&str, &str); 10] = [
@@ -113,7 +113,7 @@ fn discovery(mut fields: Fields<'_>, context: &mut Context<'_>) -> Value {
     put(&mut keys, "node_meta", fields.take("nodeMeta"));
     fields.finish_into(&mut keys);
     let mut entry = Value::Object(keys);
-    // The checks read the keys of the job, because several spellings of a field lead to one key.
+    // Check the converted keys rather than the original fields, because several spellings of a field lead to one key.
     let interval = quorate_config::duration::parse(text(&entry["refresh_interval"]));
     // Zero stands for the default.
     if interval.is_some_and(|interval| (1..1_000).contains(&interval.as_millis())) {

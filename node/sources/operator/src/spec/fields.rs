@@ -130,7 +130,8 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Warns of the fields that weren't read. They are no error: a newer definition may give every object a new field.
+    /// Warns of the fields that weren't read. They aren't errors, because a newer version of the CRD may give every
+    /// object a new field.
     pub(crate) fn finish(self) {
         for key in self.entries.keys() {
             self.warn(key, UNKNOWN);
@@ -159,7 +160,7 @@ fn with_snake_case_keys(entries: Keys) -> Keys {
         .collect()
 }
 
-/// The key for a field, as `api_url` for `apiURL`, and `http_sd_configs` for `httpSDConfigs`.
+/// Converts a field's name to snake case: `apiURL` becomes `api_url`, and `httpSDConfigs` becomes `http_sd_configs`.
 pub(crate) fn snake_case(field: &str) -> String {
     let letters = Vec::from_iter(field.chars());
     let mut key = String::new();

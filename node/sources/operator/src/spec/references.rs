@@ -7,7 +7,7 @@ use crate::entries::Parsed;
 use crate::report::Findings;
 use crate::secrets::{Secrets, Source, SourceKind};
 
-/// The most Secrets and ConfigMaps of one object. Every node reads each of them again and again.
+/// The maximum number of Secrets and ConfigMaps of one object. Every node reads each of them periodically.
 const MAX_SOURCES: usize = 64;
 
 /// Reads what one object refers to. All Secrets and ConfigMaps are those of its own namespace.

@@ -1,4 +1,5 @@
-//! The keys of `http_config`, which jobs and kinds of discovery have among their own, and the client made of them.
+//! The keys of Prometheus's `http_config`, and the HTTP client that is built from them. Jobs and discovery sources have
+//! these keys inline, beside their own.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -73,7 +74,7 @@ impl HttpClient {
             );
         });
         let is_checked = reading.checks_logins && may_read && has_keys;
-        // A file may be missing here but exist on the nodes.
+        // Report only errors in the configuration itself, because a file may be missing here but exist on the nodes.
         if is_checked && let Err(Error::Config(what)) = Client::new(&config, &reading.folder) {
             fields.error(what);
         }
@@ -215,7 +216,7 @@ pub fn escape_path(path: &str) -> String {
     utf8_percent_encode(path, ESCAPED).to_string()
 }
 
-/// Runs slow or blocking work on another thread, because heartbeats run on the runtime's workers.
+/// Runs slow or blocking work on another thread, so that it doesn't delay Raft's heartbeats on the runtime's workers.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work)
         .await

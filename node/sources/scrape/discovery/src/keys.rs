@@ -88,8 +88,8 @@ pub(crate) fn read_file(path: &Path) -> Result<String, FileError> {
     read_file_within(path, MAX_FILE_BYTES, "")
 }
 
-/// Reads the text of a file, in any form that people's programs save it in. In the error, `limit` is printed before
-/// `max_bytes`.
+/// Reads the text of a file, which may be in UTF-8 or UTF-16. The error for a file that is too large shows `limit`
+/// directly before `max_bytes`, so `limit` can name the setting.
 pub(crate) fn read_file_within(
     path: &Path,
     max_bytes: usize,

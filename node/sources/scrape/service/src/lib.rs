@@ -1,5 +1,5 @@
-//! Runs scraping on a node of the cluster. It stores each tenant's `prometheus.yml`, applies it to this node's scraper and to the
-//! senders for Alertmanagers, and collects their state from all nodes.
+//! Runs scraping on a node of the cluster. It stores each tenant's `prometheus.yml`, applies it to this node's scraper
+//! and to the senders for Alertmanagers, and collects their state from all nodes.
 //!
 //! This is a crate of its own because the agent and the command line import `quorate-scrape`, and must not link the cluster.
 
@@ -35,7 +35,8 @@ use crate::backend::ClusterBackend;
 /// How long another node may take to respond.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_DIAGNOSTICS: usize = 20;
-/// The prefix of the problems that are for `/api/v1/alertmanagers`. Nodes send each other a single list of problems.
+/// The prefix of the problems that `/api/v1/alertmanagers` shows. It is needed because nodes send each other these
+/// problems in the same list as those of scraping.
 const ALERTING: &str = "alerting: ";
 
 /// Starts to scrape the targets that this node owns.
@@ -102,8 +103,8 @@ impl Scraping {
         self.scraper.clone()
     }
 
-    /// Stores the scrapes that are waiting for an aligned write, and turns that waiting off. A shutdown calls this
-    /// while the node still leads its groups.
+    /// Stores the scrapes that are waiting to share a round of replication, and turns that waiting off. A shutdown
+    /// calls this while the node still leads its groups.
     pub async fn end_waits(&self) {
         self.scraper.end_waits().await;
     }

@@ -34,7 +34,7 @@ const REPORT: [&str; 8] = [
 const SCRAPES_PER_METADATA: u64 = 100;
 /// A body of this size takes about a millisecond to read, if all of its series are cached.
 const SMALL_BODY_BYTES: usize = 256 << 10;
-/// The most that the samples of a small body may take with their labels.
+/// A scrape counts as small only if its encoded samples, with their labels, take at most this many bytes.
 const SMALL_SAMPLES_BYTES: usize = 1 << 20;
 
 /// What one scrape has to store.
@@ -42,7 +42,8 @@ const SMALL_SAMPLES_BYTES: usize = 1 << 20;
 pub(crate) struct Scrape {
     /// The encoded samples. This is empty while there are `values`.
     pub samples: Requests,
-    /// The samples of a scrape that was read by its layout, until they are [encoded](Scrape::encode).
+    /// The samples of a scrape that had the same `Layout` as the previous one, so that only its values were read. They
+    /// stay here until they are [encoded](Scrape::encode).
     pub values: Vec<Values>,
     pub metadata: Requests,
     /// The series that need a stale marker when they disappear.
@@ -201,8 +202,9 @@ impl Sampler {
         scrape
     }
 
-    /// Drops the scrape's metadata unless it has changed. Metadata goes to every shard, so it is read only after a
-    /// scrape with new series, and stored only after a change.
+    /// Drops the scrape's metadata unless it has changed, because storing it means writing to many shards. Metadata is
+    /// read only after a scrape with new series or an error. Every `SCRAPES_PER_METADATA` scrapes, it is read and
+    /// stored regardless.
     fn drop_unchanged_metadata(&mut self, scrape: &mut Scrape) {
         if self.reads_metadata {
             let hash = xxhash_rust::xxh3::xxh3_64(&scrape.metadata.all().concat());

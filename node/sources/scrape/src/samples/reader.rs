@@ -139,7 +139,8 @@ impl Reader<'_> {
     /// Reads a body that differs from the last one only in its values. Returns `None` if the body has to be read in
     /// full.
     fn read_values(&self, last: &Layout, body: &[u8], format: ExpositionFormat) -> Option<Scrape> {
-        // If the last scrape wasn't stored, series that it didn't have may need stale markers.
+        // Read in full if metadata is due, or if the layout's scrape isn't the last one that was stored. In that case,
+        // series of the stored scrape may need stale markers.
         if self.sampler.reads_metadata || !std::ptr::eq(self.before, Arc::as_ptr(&last.live)) {
             return None;
         }

@@ -24,8 +24,9 @@ impl ScrapeLoop {
         let Some(mut last) = found.into_iter().find(|stored| stored.labels == up) else {
             return Ok(());
         };
-        // Another target with these labels wrote the last sample. That counts only if this target has no recent cycle
-        // of its own, in which case it may be replacing the other.
+        // If the last sample isn't at the start of one of this target's cycles, another target with the same labels
+        // wrote it. Prefer a recent cycle of this target. If there is none, this target may be replacing the other, so
+        // the other's sample counts.
         if !self.target.is_cycle_start(last.time_ms) {
             let newest_ms = self.target.cycle_ms(last.time_ms);
             for cycle_ms in [0, 1, 2].map(|cycles| newest_ms - cycles * self.target.interval_ms) {
@@ -66,7 +67,8 @@ impl ScrapeLoop {
             .map(|stored| stored.labels.clone())
             .filter(|series| !sampler.report.contains(series))
             .collect();
-        // If there are more series than the scrape had, a rule or another target writes in the same millisecond.
+        // More series than the scrape kept mean that a rule or another target has written at the same timestamp. It is
+        // then unknown which series are this target's.
         if live.len() as f64 <= kept.value {
             Arc::new(live)
         } else {

@@ -109,7 +109,8 @@ impl ScrapeLoop {
                 term = self.term_other_than(None) => term,
             };
             self.shared.metrics.owned.inc();
-            // Boxed, as most targets only wait here.
+            // The future is boxed to keep this task small, because most targets belong to other nodes and never get
+            // here.
             Box::pin(self.scrape_during(term)).await;
             self.shared.metrics.owned.dec();
             self.connection = None;
@@ -172,7 +173,7 @@ impl ScrapeLoop {
                 () = sleep(duration((cycle_ms - self.shared.backend.now_ms()).min(interval_ms))) => {}
             }
             let now_ms = self.shared.backend.now_ms();
-            // An equal target of another job may have appeared meanwhile, and have this cycle.
+            // Skip the cycle if an equal target of another job has appeared meanwhile and keeps these cycle times.
             if now_ms >= cycle_ms && (self.target.is_moved || !self.is_outranked()) {
                 // A cycle that is over stays empty, because what the target shows now wasn't true then.
                 let missed = (now_ms - cycle_ms) / interval_ms;
@@ -270,7 +271,8 @@ impl ScrapeLoop {
             )
             .await
         };
-        // The previous owner may have stored its last cycle only after this node looked.
+        // Look for live series up to the previous cycle, because the previous owner may have stored that cycle after
+        // `last_ms` was read.
         let before_ms = cycle_ms - self.target.interval_ms;
         let (exposition, before) =
             tokio::join!(exposition, self.live_series(&sampler, before_ms, self.grace()));
@@ -306,7 +308,8 @@ impl ScrapeLoop {
         duration((self.target.interval_ms / 2).clamp(500, 4_000))
     }
 
-    /// Whether an equal target of another job keeps the usual cycle times, so that this one needs different ones.
+    /// Whether another job has an equal target with a lower `rank`. That target keeps the usual cycle times, so this
+    /// one needs different ones.
     fn is_outranked(&self) -> bool {
         let name = (self.key.tenant.clone(), self.key.claim.clone());
         let outranks = |other: &Arc<Target>| other.rank < self.target.rank && other.id() == self.target.id();

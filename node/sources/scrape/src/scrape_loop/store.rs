@@ -71,7 +71,8 @@ impl ScrapeLoop {
             if matches!(at_once, Written::All) {
                 return Ok(at_once);
             }
-            // After a refusal, the claim alone decides who owns the cycle. Storing an equal claim again is no conflict.
+            // The combined write was skipped, has failed, or was partly refused. So store the claim alone, to learn who
+            // owns the cycle. If the combined write has stored this claim already, repeating it is no conflict.
             let is_second = self
                 .store(&Requests::from(&claim))
                 .await?
@@ -185,8 +186,8 @@ impl ScrapeLoop {
     ) -> Result<(), StoreError> {
         let up = self.target.series(UP);
         let before_ms = cycle_ms - self.target.interval_ms;
-        // The owner of the previous cycle began before this cycle, scrapes about as long as this node, and may wait for
-        // an abandoned claim.
+        // The time to wait, counted from the start of this cycle. The previous owner began its scrape before that,
+        // takes about as long as this node did, and may itself have had to wait for an abandoned claim.
         let wait_ms = (scrape_took + self.grace() + 2 * POLL_INTERVAL).as_millis() as i64;
         while !self.has(&up, before_ms, self.grace()).await? {
             if self.shared.backend.now_ms() >= cycle_ms + wait_ms.min(self.target.interval_ms) {

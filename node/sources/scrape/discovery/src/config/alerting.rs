@@ -26,7 +26,7 @@ pub struct AlertingConfig {
     pub relabelling: Arc<Relabelling>,
     /// `alertmanagers`, without repeated entries.
     pub sets: Vec<Arc<AlertmanagerSet>>,
-    /// The section with its secrets. Empty if it says nothing.
+    /// The text of the section, with its secrets. It is empty if the section has no Alertmanagers and no relabelling.
     pub(super) text: SecretText,
 }
 

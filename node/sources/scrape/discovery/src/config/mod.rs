@@ -73,7 +73,8 @@ pub struct ScrapeConfig {
     pub warnings: Vec<Diagnostic>,
     /// The patterns in `scrape_config_files`. The caller reads the files and passes them to [`ScrapeConfig::include`].
     pub includes: Vec<String>,
-    /// Whether external labels name variables. Nodes then need [`ScrapeConfig::text`], which has their values.
+    /// Whether external labels name variables. If so, nodes must be sent [`ScrapeConfig::text`], in which the variables
+    /// are expanded, instead of the original file.
     pub has_variables: bool,
     global: Settings,
     global_text: String,
@@ -268,7 +269,8 @@ impl ScrapeConfig {
     }
 }
 
-/// Reports each masked secret as an error, because what `scrape show` prints must not be applied as it is.
+/// Reports each `<secret>` as an error. `quorate scrape show` prints it in place of secrets, and that output must not
+/// be applied unchanged.
 fn refuse_masks(node: &Node, diagnostics: &Diagnostics) {
     rewrite(&mut node.clone(), &mut Vec::new(), &mut |_, node, text| {
         if text.contains(MASK) {

@@ -1,7 +1,7 @@
 //! `$NAME` and `${NAME}` in external labels.
 //!
-//! Nodes have different environments, and have to agree on every label. So the command that reads the file replaces
-//! variables once, and nodes know only `$$`, which stands for `$`.
+//! Nodes have different environments, but have to agree on every label. So the command that reads the file expands the
+//! variables once. Nodes expand none, and only turn `$$` into `$`.
 
 /// The characters that Go treats as a whole variable name, as does Prometheus.
 const SHORT_NAMES: &str = "*#$@!?-0123456789";

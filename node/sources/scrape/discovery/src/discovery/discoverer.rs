@@ -18,7 +18,8 @@ use crate::options::ScrapeOptions;
 
 /// The timeout of one request.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
-/// The longest wait after a failure. A node that has just started has no targets until an attempt succeeds.
+/// The longest wait after a failure. It is short, because a node that has just started has no targets until an attempt
+/// succeeds.
 pub(super) const RETRY: Duration = Duration::from_secs(5);
 
 /// How long a new source may keep failing before the targets of the source that it replaces are removed. By then, a
@@ -134,7 +135,7 @@ impl Discoverer {
 }
 
 /// Returns the time until the next refresh. `now` counts from the Unix epoch. All nodes refresh a source at the same
-/// times, so they notice its failure together and none of them seems better than the others.
+/// times, so they notice its failure together, and no targets move because one node seems healthier.
 fn until_refresh(now: Duration, interval: Duration, phase: u64) -> Duration {
     let into_ns = (now.as_nanos() + u128::from(phase)).checked_rem(interval.as_nanos());
     let left = interval - Duration::from_nanos(into_ns.and_then(|ns| ns.try_into().ok()).unwrap_or(0));

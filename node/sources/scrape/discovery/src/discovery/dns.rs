@@ -98,7 +98,7 @@ impl Dns {
                         })
                     }
                 }
-                // Servers rotate their answers.
+                // Sort the targets, because servers rotate their answers and a new order would count as a change.
                 targets.order();
             }
             discoverer

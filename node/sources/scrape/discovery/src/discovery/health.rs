@@ -1,4 +1,5 @@
-//! Which providers of service discovery fail on this node. A node with more failures than another gives up its targets (SCR-3).
+//! Tracks which providers of service discovery fail on this node. A node with more failures than another gives up its
+//! targets (SCR-3).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -135,8 +136,8 @@ impl ProviderHealth {
 
     /// Notes a failed read.
     pub fn note_failure(&mut self) {
-        // A provider that fails again soon after a success hasn't recovered. Otherwise, if lists succeed and watches
-        // fail, leadership would move at every attempt.
+        // A provider that fails again soon after a success hasn't recovered. Without this rule, if lists succeed and
+        // watches fail, every attempt would move the leadership of shards, and with it their targets, to another node.
         if self
             .recovered_at
             .take()

@@ -359,7 +359,7 @@ impl<'q, F: Fold> Group<'q, F> {
     }
 }
 
-/// Reads the series and aggregates them by group. `span` is where the aggregated vector was written.
+/// Reads the series and aggregates them by group. `span` is the position of the aggregated vector in the query.
 pub(super) fn fold<'q, F: Fold>(
     ctx: &'q Context<'q>,
     input: Grouped<'q>,

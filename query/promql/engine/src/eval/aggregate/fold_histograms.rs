@@ -75,7 +75,7 @@ struct AtStep {
 pub(super) struct GroupHistograms<'q> {
     ctx: &'q Context<'q>,
     kind: Kind,
-    /// Where the aggregated vector was written.
+    /// The position of the aggregated vector in the query.
     span: Span,
     steps: BTreeMap<usize, AtStep>,
     charge: Charge<'q>,
@@ -92,7 +92,8 @@ impl<'q> GroupHistograms<'q> {
         }
     }
 
-    /// Adds a histogram of a series with this name. If the step has a number already, it will have no result.
+    /// Adds a histogram of the metric `name`. `has_number` says whether the step already has a number, in which case
+    /// the step will have no result.
     pub(super) fn add(
         &mut self,
         step: usize,
@@ -133,7 +134,8 @@ impl<'q> GroupHistograms<'q> {
         Ok(())
     }
 
-    /// Writes the results to the column. Steps that have numbers as well have none.
+    /// Writes the results to the column. A step has no result if it also has a number, or if its histograms can't be
+    /// added up.
     pub(super) fn finish(
         mut self,
         has_number: impl Fn(usize) -> bool,

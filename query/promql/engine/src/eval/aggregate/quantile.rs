@@ -12,7 +12,7 @@ use crate::eval::sparse::across;
 use crate::eval::vector::{Columns, Vector};
 use crate::value::EvalError;
 
-/// Begins the evaluation. `span` is where φ was written, `vector_span` where the vector was.
+/// Begins the evaluation. `span` is the position of φ in the query, and `vector_span` that of the vector.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     input: Grouped<'q>,
@@ -49,7 +49,7 @@ pub(super) fn evaluate<'q>(
 struct Quantiles<'q> {
     ctx: &'q Context<'q>,
     phi: Scalar<'q>,
-    /// Where the vector was written.
+    /// The position of the vector in the query.
     span: Span,
     input: Option<Grouped<'q>>,
     groups: std::vec::IntoIter<Vec<Packed<'q>>>,
@@ -69,7 +69,7 @@ impl<'q> Quantiles<'q> {
             if column.drop_histograms() {
                 annotate::ignored_in_aggregation(self.ctx, AggregateOp::Quantile, self.span);
             }
-            // Most groups by an identifying label have one series.
+            // Reserve room for just one series at first, because with an identifying label most groups have only one.
             if columns[group].is_empty() {
                 columns[group].reserve_exact(1);
             }

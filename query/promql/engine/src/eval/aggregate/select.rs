@@ -38,8 +38,8 @@ struct Series {
     nameless: Vec<bool>,
 }
 
-/// Evaluates the selection. The series of the result depend on all values, so all are read first. `span` is where the
-/// vector was written.
+/// Evaluates the selection. The series of the result depend on all values, so all are read first. `span` is the
+/// position of the vector in the query.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     input: Grouped<'q>,

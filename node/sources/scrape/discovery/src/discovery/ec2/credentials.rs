@@ -1,7 +1,7 @@
 //! The credentials that sign the calls.
 //!
-//! A configuration comes through the API and chooses the server that gets the calls. So it may use what belongs to the
-//! node only if the node allows that, and a file that it names has to be below `scrape.folders`.
+//! A scrape configuration is submitted through the API, and chooses the server that gets the calls. So it may use the
+//! node's own credentials only if the node allows that, and a file that it names has to be below `scrape.folders`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -60,7 +60,7 @@ impl Environment {
     }
 }
 
-/// The keys about credentials.
+/// The settings of an `ec2_sd_configs` entry that say which credentials to use, and a cache of those credentials.
 pub(super) struct Identity {
     origin: Origin,
     profile: Option<String>,

@@ -24,7 +24,7 @@ use super::meta::text;
 use crate::http_client::{HttpClient, blocking};
 use crate::keys::{Keys as _, Reading};
 
-/// The most that EC2 puts into a page.
+/// The maximum number of instances that EC2 puts into a page.
 const PAGE_INSTANCES: &str = "1000";
 /// The most pages of one refresh. With filters, pages may be empty, so the size of the targets alone would be no bound.
 const MAX_PAGES: usize = 1_000;

@@ -106,7 +106,8 @@ impl ApiError {
         }
     }
 
-    /// Whether an object that was to be created exists, or one that was to be changed has another version.
+    /// Whether the error is a conflict: the object to create already exists, or the object to change has another
+    /// version.
     pub fn is_conflict(&self) -> bool {
         matches!(self, ApiError::Refused { status, .. } if *status == StatusCode::CONFLICT)
     }

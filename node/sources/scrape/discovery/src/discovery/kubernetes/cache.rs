@@ -23,7 +23,7 @@ pub(super) struct Cache {
     /// The namespace, or empty for the whole cluster.
     namespace: String,
     selector: Selector,
-    /// The objects, or `None` until they were listed or forbidden.
+    /// The objects, or `None` until a list has succeeded or was forbidden. A forbidden list counts as empty.
     objects: Option<Objects>,
     /// Why the last request failed.
     problem: Option<ApiError>,

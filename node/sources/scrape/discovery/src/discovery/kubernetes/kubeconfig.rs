@@ -174,7 +174,8 @@ impl Kubeconfig {
             .reading
             .locate(name)
             .map_err(|error| section.error(key, KeyProblem::Forbidden(error)))?;
-        // The file is checked here, because the HTTP client's error would show its name.
+        // Check here that the file exists. The HTTP client's error would show the file's name, which may be a secret
+        // under the wrong key.
         if path.is_file() {
             Ok(Some(path))
         } else {

@@ -176,7 +176,7 @@ impl Kubernetes {
             Ok(caches) => caches,
             Err(error) => {
                 discoverer.publish(Vec::new(), Some(error));
-                // The provider counts as unread only while this task lives.
+                // Keep the task alive, because the provider counts as unread only as long as the task lives.
                 return std::future::pending().await;
             }
         };
@@ -278,7 +278,7 @@ async fn collect(
             .failures
             .inc_by(u64::from(matches!(update, Update::Failed(_))));
         has_changed |= caches[at].apply(update);
-        // A timeout alone would never pass while updates are waiting.
+        // Check the deadline here too, because `timeout_at` never times out while updates are waiting.
         if Instant::now() >= deadline {
             break;
         }

@@ -59,7 +59,8 @@ pub(super) fn entry(resource: Resource, mut object: Value) -> Entry {
     (key, Arc::new(object))
 }
 
-/// Removes what no label is made of. That is most of a pod or a node, and most of what changes in them.
+/// Removes the fields from which no target label is derived. They are most of a pod or a node, and most of what changes
+/// in them.
 pub fn trim(resource: Resource, object: &mut Value) {
     const CONTAINER: &[&str] = &["name", "image", "ports", "containerID"];
     let mut keep = |pointer: &str, keys: &[&str]| {
@@ -72,7 +73,8 @@ pub fn trim(resource: Resource, object: &mut Value) {
             part.retain(|key, _| keys.contains(&key.as_str()));
         }
     };
-    // Items of a list have no `kind` and `apiVersion`, and those of a watch do.
+    // `kind` and `apiVersion` are dropped, so that an object looks the same from a list, which omits them, as from a
+    // watch.
     keep(
         "",
         &[

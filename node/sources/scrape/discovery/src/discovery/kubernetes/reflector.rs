@@ -1,5 +1,5 @@
-//! The list/watch loop, for all that is followed in Kubernetes. It backs off and resumes as the reflector of client-go
-//! does, because every node would otherwise send full lists to an API server that is overloaded.
+//! The loop that lists and then watches a collection of Kubernetes objects. It backs off and resumes as the reflector
+//! of client-go does, because otherwise every node would request full lists from an API server that is overloaded.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -138,7 +138,7 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
                 version
             }
         };
-        // Some proxies hold the response's head back until the first event.
+        // Time the watch from its request, because some proxies hold the response's head back until the first event.
         let requested = Instant::now();
         let mut watch = api.watch(&self.collection, version.clone(), WATCH_FOR).await?;
         progress.watching_since = Some(requested);

@@ -78,7 +78,7 @@ impl<'a> TargetBuilder<'a> {
             meta.set(&name, &text(condition, "/status").to_lowercase());
         }
         let addresses = items(node, "/status/addresses");
-        // The first of a kind counts.
+        // Go backwards, so that the first address of each type is set last and wins.
         for address in addresses.iter().rev() {
             meta.set(
                 &format!("node_address_{}", text(address, "/type")),
@@ -321,7 +321,7 @@ fn is_of_second_family(slice: &Value, service: &Value) -> bool {
     is_dual_stack && !first_family.is_empty() && text(slice, "/addressType") != first_family
 }
 
-/// A port of a container; null if the container has none.
+/// A port of a container. `port` is null if the container has no ports.
 struct Port<'a> {
     container: &'a Value,
     is_init: bool,
