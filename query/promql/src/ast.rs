@@ -1,10 +1,11 @@
 //! The PromQL syntax tree.
 //!
 //! Every node knows the bytes of the query it came from, so that errors and annotations can point at them.
-//! The parser bounds what recurses in itself (parentheses, calls, brackets: see `parse::MAX_NESTING`), but a chain
-//! `a + a + …` is a left-deep tree as high as the query is long. Dropping, cloning, comparing and printing walk such
-//! a chain without recursion; any other walker that recurses into `BinaryExpr::lhs` must first refuse trees with
-//! [`Expr::height`] above what its stack holds.
+//!
+//! The parser limits the nesting of parentheses, calls and brackets (see `parse::MAX_NESTING`), but a chain `a + a + …`
+//! is a left-deep tree as high as the query is long. Dropping, cloning, comparing and printing walk such a chain
+//! without recursion. Any other walker that recurses into `BinaryExpr::lhs` must first refuse trees whose
+//! [`Expr::height`] is more than its stack allows.
 
 mod aggregate;
 mod binary;

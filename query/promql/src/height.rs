@@ -3,8 +3,8 @@
 use crate::ast::Expr;
 use crate::value::{EvalError, LimitKind};
 
-/// How many levels an expression may have. Evaluation recurses this deep, which must fit the stack of a thread that
-/// a runtime keeps for blocking work.
+/// How many levels an expression may have. Evaluation recurses this deep, which must fit the stack of a thread in the
+/// async runtime's blocking pool.
 pub const MAX_HEIGHT: usize = 384;
 
 /// Refuses an expression that is nested too deeply, or a chain that is too long, to be evaluated. Evaluation checks

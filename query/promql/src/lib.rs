@@ -1,7 +1,7 @@
 //! PromQL without its engine: the syntax, and the options, values and errors of an evaluation.
 //!
-//! Crates that only read queries or pass results on import this one, so that a change to the engine in `query` doesn't
-//! rebuild them.
+//! Crates that only read queries or pass results on import this one, so that a change to the engine doesn't rebuild
+//! them.
 
 pub mod ast;
 mod height;

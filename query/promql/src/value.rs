@@ -132,7 +132,7 @@ pub enum EvalError {
     /// The evaluation was aborted.
     #[error("{0}")]
     Aborted(Abort),
-    /// The query can't be evaluated over these series; the text is Prometheus's.
+    /// The query can't be evaluated over these series. The text is Prometheus's, where Prometheus has the same error.
     #[error("{0}")]
     Execution(String),
     /// The parameters of the evaluation make no sense, such as a step of zero.
@@ -189,7 +189,7 @@ impl Annotation {
         self.start
     }
 
-    /// The text without a position and a number.
+    /// The text without the position in the query and without the number of occurrences.
     pub fn message(&self) -> &str {
         &self.message
     }
@@ -244,7 +244,8 @@ pub enum Value {
         /// The value.
         value: f64,
     },
-    /// Samples in the order the query gives them: `sort` and `topk` order, most others don't.
+    /// Samples in the order that the query produces. Only a few operations, such as `sort` and `topk`, define that
+    /// order.
     Vector(Vec<VectorSample>),
     /// Series, sorted by labels.
     Matrix(Vec<MatrixSeries>),

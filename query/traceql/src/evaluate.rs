@@ -216,7 +216,8 @@ impl<'a> Trace<'a> {
                     .is_some_and(|value| ValueRef::any_of(&value, |value| test.passes(value)))
             }
             Condition::Stored(field, test) => field.any_value(span, |value| test.passes(value)),
-            // `Condition::test` has dealt with the placeholder.
+            // A missing value fails the test here, without a look at `Property::placeholder`. `Condition::test` has
+            // already handled the placeholder when it built the condition.
             Condition::Computed(Expression::Property(property), test) => self
                 .property(property, at)
                 .is_some_and(|value| test.passes((&value).into())),
@@ -230,7 +231,8 @@ impl<'a> Trace<'a> {
         }
     }
 
-    /// The first event or link for which the condition holds.
+    /// Returns the first event or link for which the condition holds. If the span has none in this scope, the condition
+    /// is tested once without an event or link.
     fn find_item(&self, scope: Scope, condition: &Condition, at: Place) -> Option<Place> {
         let span = &self.spans[at.span];
         let is_event = scope == Scope::Event;

@@ -41,7 +41,7 @@ pub struct SelectHints<'a> {
     pub needs: Needs<'a>,
 }
 
-/// What a fit takes in memory, with its counters and a pointer to it.
+/// The bytes that a fit takes in an `Arc`, including the reference counts and the pointer.
 pub const FIT_BYTES: usize = size_of::<Fit>() + 3 * size_of::<usize>();
 
 /// The series of an expression that are to be fitted to their history.
@@ -70,7 +70,8 @@ impl FitRequest<'_> {
     }
 }
 
-/// For each end of a [`FitRequest`] and each of its series, the fit; `None` if there is too little history.
+/// The fits for a [`FitRequest`], indexed first like its `ends` and then like its `series`. A fit is `None` if there is
+/// too little history.
 pub type Fits = Vec<Vec<Option<Arc<Fit>>>>;
 
 /// Where a query reads its samples.

@@ -163,7 +163,7 @@ fn aggregated(aggregate: &AggregateExpr, lookback_ms: i64) -> Option<Looks> {
     match aggregate.op {
         Op::Count | Op::Group => Some(all.in_order(true)),
         Op::CountValues => Some(all.in_order(false)),
-        // With a single step, the result is ordered by value.
+        // The result is ordered by value only if the query has a single step, so its order depends on the other steps.
         Op::Topk | Op::Bottomk => input.in_order.then(|| input.and(all).in_order(false)),
         Op::Sum | Op::Avg | Op::Min | Op::Max | Op::Stddev | Op::Stdvar | Op::Quantile => {
             input.in_order.then(|| all.in_order(true))
@@ -189,7 +189,7 @@ fn called(call: &Call, lookback_ms: i64) -> Option<Looks> {
         Results::One => Some(all.in_order(true)),
         Results::Relabelled => Some(all.in_order(false)),
         Results::Gathered => all.in_order.then(|| all.in_order(false)),
-        // Whether a sort warns depends on how many steps there are.
+        // A sort warns in a range query but not at a single instant, so its result depends on the other steps.
         Results::Sorted => None,
     }
 }

@@ -4,8 +4,11 @@ use crate::ast::functions::{FunctionSpec, TimeUse};
 use crate::ast::{At, Call, DurationValue, Expr};
 use crate::parse::duration::DurationContext;
 
-/// Moves an `@` modifier from the argument to the call. Returns the argument without the modifier, and the modifier, or
-/// `None` if there is no `@`. Refuses an argument whose past values would depend on the query.
+/// Separates the first argument of `call` from its `@` modifier, which then applies to the whole call. Returns the
+/// argument without the modifier, and the modifier, or `None` if there is no `@`.
+///
+/// Refuses an argument whose past values would depend on the query, that calls `forecast` or an anomaly function, or
+/// whose outermost selectors and subqueries don't all have the same `@`.
 pub fn unpinned(call: &Call) -> Result<Option<(Expr, At)>, String> {
     let refuse = |what: &str| Err(format!("the argument of {} {what}", call.func.name));
     let argument = &call.args[0];

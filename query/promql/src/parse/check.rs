@@ -1,4 +1,5 @@
-//! The type check: what Prometheus refuses after the grammar accepted it, in its order and with its words.
+//! The type check. It refuses the queries that are grammatical but that Prometheus refuses too. The checks run in
+//! Prometheus's order and use its messages.
 
 use quorate_series::quote::quote;
 
@@ -11,7 +12,7 @@ use crate::parse::ParseError;
 use crate::parse::baseline::unpinned;
 use crate::parse::selector::METRIC_NAME;
 
-/// Checks the types in `expr`, and leaves vector matching only where both sides are vectors.
+/// Checks the types in `expr`, and sets `matching` to `None` in each binary expression that has a scalar operand.
 pub(super) fn check(query: &str, expr: &mut Expr) -> Result<(), ParseError> {
     Checker { query }.expr(expr).map(|_| ())
 }

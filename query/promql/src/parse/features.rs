@@ -54,7 +54,8 @@ impl Features {
         use_start_timestamps: false,
     };
 
-    /// The names that Prometheus uses. Duration expressions need no flag any more.
+    /// The names that Prometheus uses. `promql-duration-expr` is accepted but has no effect, because duration
+    /// expressions are always on.
     pub const NAMES: [&'static str; 6] = [
         "promql-experimental-functions",
         "promql-extended-range-selectors",

@@ -1,4 +1,4 @@
-//! Histograms of Prometheus's test scripts: what stands between `{{` and `}}`.
+//! Histograms of Prometheus's test scripts: the text between `{{` and `}}`.
 
 use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 

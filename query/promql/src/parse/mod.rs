@@ -96,7 +96,7 @@ pub fn parse(query: &str) -> Result<Expr, ParseError> {
     parse_with(query, Features::ALL)
 }
 
-/// Reads a PromQL expression and checks its types. Only these experimental parts are accepted.
+/// Reads a PromQL expression and checks its types. Of the experimental parts, only those in `features` are accepted.
 pub fn parse_with(query: &str, features: Features) -> Result<Expr, ParseError> {
     let mut parser = Parser::new(query)?;
     parser.features = features;

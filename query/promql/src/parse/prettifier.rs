@@ -9,7 +9,8 @@ use crate::parse::printer;
 /// An expression that is longer than this, in bytes, is split.
 const MAX_LINE_BYTES: usize = 100;
 
-/// The highest tree that is written: each level is indented, so the text grows with the square of the height.
+/// The maximum height of a tree that `prettify` accepts. Each level is indented, so the text grows with the square of
+/// the height.
 pub const MAX_PRETTY_HEIGHT: usize = 384;
 
 /// The expression as `format_query` shows it. Nothing if it is higher than [`MAX_PRETTY_HEIGHT`].
@@ -26,7 +27,7 @@ fn pretty(expr: &Expr, level: usize) -> String {
         }
         Expr::Subquery(node) => {
             if fits(expr) {
-                // Prometheus doesn't indent these.
+                // Prometheus doesn't indent a subquery that fits on one line.
                 return expr.to_string();
             }
             let suffix = printer::SubquerySuffix(node);

@@ -206,7 +206,7 @@ fn write_chain(f: &mut Formatter<'_>, node: &BinaryExpr) -> fmt::Result {
     for (position, node) in spine.into_iter().rev().enumerate() {
         match &node.lhs {
             _ if position > 0 => {}
-            // With its sign it would read as `+(Inf ^ …)`.
+            // Infinity is usually written as `+Inf`, but `+Inf ^ …` would be parsed as `+(Inf ^ …)`.
             Expr::Number(number) if node.op == BinaryOp::Pow && number.value == f64::INFINITY => {
                 f.write_str("Inf")?;
             }

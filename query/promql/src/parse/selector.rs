@@ -118,7 +118,8 @@ impl Parser<'_> {
             };
             let close = self.expect(TokenKind::RightBracket, "subquery selector", "\"]\"")?;
             let span = Span::new(expr.span().start, close.span.end);
-            // The type check would say the same, but it recurses.
+            // The type check would refuse this too. But it recurses, so a long chain of brackets could overflow its
+            // stack.
             if matches!(expr, Expr::MatrixSelector(_) | Expr::Subquery(_)) {
                 return Err(self.error(
                     span,

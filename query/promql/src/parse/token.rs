@@ -66,7 +66,8 @@ pub(crate) enum OtherUse {
     Metric,
     /// The name of a metric, or of a function.
     MetricOrFunction,
-    /// Nothing else, because the keyword determines what follows an operator.
+    /// Neither a metric nor a function, because the keyword is a modifier of binary operators, such as `on`. After an
+    /// operator, it couldn't be distinguished from a metric.
     Nothing,
 }
 
@@ -153,8 +154,8 @@ impl TokenKind {
         }
     }
 
-    /// Whether the token can name a metric. Identifiers can, and so can every keyword that isn't needed to determine
-    /// what follows an operator.
+    /// Whether the token can name a metric. Identifiers, aggregations and set operators can. So can keywords, except
+    /// for `bool`, `on`, `ignoring`, `group_left` and `group_right`.
     pub(crate) fn names_metric(self) -> bool {
         match self {
             TokenKind::Identifier | TokenKind::MetricIdentifier | TokenKind::Aggregator(_) => true,
@@ -164,7 +165,8 @@ impl TokenKind {
         }
     }
 
-    /// Whether the token can name a label in `by (…)`, `on (…)` and the like. Every word can.
+    /// Whether the token can name a label in `by (…)`, `on (…)` and the like. Every word can, except for `inf` and
+    /// `nan`, which are number tokens that the caller has to accept separately.
     pub(crate) fn names_label(self) -> bool {
         match self {
             TokenKind::Operator(op) => op.is_set() || op == BinaryOp::Atan2,
@@ -173,7 +175,7 @@ impl TokenKind {
         }
     }
 
-    /// The token in an error message, Prometheus's words; `text` is what was written.
+    /// Describes the token for an error message, in Prometheus's words. `text` is the token's text in the query.
     pub(crate) fn describe(self, text: &str) -> String {
         let shown = || match text.char_indices().nth(10) {
             Some((cut, _)) => format!("{}...", quote(&text.as_bytes()[..cut])),

@@ -1,7 +1,7 @@
 //! Columns of selected series, computed by several threads.
 //!
-//! Series don't depend on one another until they are aggregated or joined. That happens in a fixed order, whichever
-//! thread computed them, so an answer is the same with any number of threads.
+//! Series don't depend on one another until they are aggregated or joined. Aggregations and joins take them in a fixed
+//! order, whichever thread computed them, so an answer is the same with any number of threads.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};

@@ -44,7 +44,7 @@ pub(super) fn possible_non_counter(ctx: &Context<'_>, name: &str, span: Span) {
     }
 }
 
-/// Adds an info about a counter whose total is scored instead of its rate.
+/// Adds an info that `call` should be given a rate, if `name` ends like the name of a counter.
 pub(super) fn possible_counter(ctx: &Context<'_>, call: &Call, name: &str) {
     if COUNTER_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
         let function = call.func.name;

@@ -105,7 +105,7 @@ impl<'q> Column<'q> {
         })
     }
 
-    /// Removes all samples. The series keeps its name.
+    /// Removes all samples, and resets `loses_metadata`.
     pub(super) fn clear(&mut self) {
         self.present.clear();
         self.loses_metadata = false;

@@ -162,8 +162,8 @@ impl<'q> Context<'q> {
             .any(|other| std::ptr::eq(*other, selector))
     }
 
-    /// Returns the only labels of the selector's series that are used. Returns `None` if all labels, or the order of
-    /// the series, matter.
+    /// Returns the names of the labels that the query uses, if it needs only some labels of the selector's series.
+    /// Returns `None` if all labels, or the order of the series, matter.
     pub(super) fn labels_used(&self, selector: &VectorSelector) -> Option<&'q [String]> {
         let found = self
             .grouped

@@ -51,7 +51,7 @@ fn uncached<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Result<Vect
     }
 }
 
-/// Begins the evaluation of an instant vector, or of a scalar as the only series of one.
+/// Begins the evaluation of an instant vector, or of a scalar, which becomes a vector with a single series.
 pub(super) fn vector_or_scalar<'q>(
     ctx: &'q Context<'q>,
     expr: &'q Expr,

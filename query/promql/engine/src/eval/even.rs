@@ -36,8 +36,9 @@ impl Even {
         self.end = usize::MAX;
     }
 
-    /// Records a window that was found by a search, and has the samples `first..end`. The samples just before and after
-    /// it must be in the stretch too, because they prove that the window has no further ones.
+    /// Records a window that was found by a search, and has the samples `first..end`. A window counts as within the
+    /// evenly spaced stretch only if the samples just before and after it are in the stretch too. They prove that a
+    /// shifted window has no further samples.
     #[inline(always)]
     pub(super) fn found(&mut self, timestamps: &[i64], first: usize, end: usize) {
         // Each stretch is measured once.

@@ -62,7 +62,7 @@ impl Grid {
     }
 
     /// Returns `count` steps from `start_ms` on, in Unix milliseconds. Returns `None` if their distance isn't positive,
-    /// or if they reach too far.
+    /// or if the last step is about `i64::MAX / 2` or more from the epoch.
     pub(super) fn of(start_ms: i64, step_ms: i64, count: usize) -> Option<Grid> {
         let steps = i64::try_from(count.saturating_sub(1)).ok()?;
         let is_valid = step_ms >= 0 && (steps == 0 || step_ms > 0);
@@ -129,7 +129,7 @@ impl Grid {
         self.step_ms
     }
 
-    /// By how much the time looked at moves from step to step: not at all under `@`.
+    /// Returns how far the time that a selector reads moves from step to step. That is 0 under `@`.
     pub(super) fn shift_ms(self, times: Times) -> i64 {
         match self.count {
             0 | 1 => 0,
@@ -194,7 +194,7 @@ impl Grid {
         first
     }
 
-    /// The oldest and the newest time looked at, if there is any step.
+    /// Returns the times that a selector with these modifiers reads at the first and the last step, if there are steps.
     pub(super) fn span(self, times: Times) -> Option<(i64, i64)> {
         let last = self.count.checked_sub(1)?;
         Some((
@@ -227,7 +227,7 @@ impl Times {
         }
     }
 
-    /// The time looked at when the step is at `time_ms`.
+    /// Returns the time that the selector reads for the step at `time_ms`.
     #[inline]
     pub(super) fn reference_ms(self, time_ms: i64) -> i64 {
         self.at_ms.unwrap_or(time_ms).saturating_sub(self.offset_ms)

@@ -30,7 +30,7 @@ pub(super) fn only(labels: &Labels, names: &[String]) -> Labels {
     labels.filter(|name| names.iter().any(|kept| kept.as_bytes() == name))
 }
 
-/// The labels not in `names`, and not the metric's name.
+/// Returns the labels without those in `names` and without the metric's name.
 pub(super) fn without_and_nameless(labels: &Labels, names: &[String]) -> Labels {
     labels.filter(|name| {
         name != METRIC_NAME.as_bytes() && names.iter().all(|dropped| dropped.as_bytes() != name)

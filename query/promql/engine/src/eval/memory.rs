@@ -50,8 +50,8 @@ impl Memory {
         }
     }
 
-    /// Returns how many columns of `steps` steps may be computed before they are needed. They may take a quarter of the
-    /// limits, so that no query is refused because of the number of its threads.
+    /// Returns how many columns of `steps` steps may be computed before they are needed. Together they may take only a
+    /// quarter of the limits, so that no query is refused because of the number of its threads.
     pub(super) fn affordable_columns(&self, steps: usize) -> usize {
         let steps = steps.max(1) as u64;
         let by_bytes = self.max_bytes / 4 / (steps * size_of::<f64>() as u64);

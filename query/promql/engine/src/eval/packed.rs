@@ -66,7 +66,7 @@ impl<'q> Packed<'q> {
         }
     }
 
-    /// Adds one to the number of a step, which is zero if there is none.
+    /// Adds one to the value at `step`. A step without a value starts at zero.
     pub(super) fn count(&mut self, step: usize) -> Result<(), EvalError> {
         *self.numbers.slot(step).0 += 1.0;
         self.numbers.account_as_samples(&mut self.charge)

@@ -81,7 +81,8 @@ fn are_of_one_metric(answers: &[PartAnswer]) -> bool {
     metadata.all(|other| Some(other) == first)
 }
 
-/// Whether the steps are within the grid, and each has its numbers.
+/// Whether a received series is well-formed: its steps ascend and lie within the grid, each column has a value for each
+/// step, and its histograms refer to those steps in order.
 fn is_consistent(series: &PartSeries, grid: Grid) -> bool {
     series.steps.is_sorted_by(|a, b| a < b)
         && series

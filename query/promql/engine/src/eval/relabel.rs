@@ -42,7 +42,8 @@ pub(super) fn relabel<'q>(
     labels: Vec<Labels>,
     columns: impl Columns<'q> + 'q,
 ) -> Result<Vector<'q>, EvalError> {
-    // Series that only lose the name of their one metric keep their order, and nothing has to be hashed.
+    // Strictly ascending labels are distinct, so nothing has to be hashed. This is the usual case when the series of
+    // one metric only lose its name.
     if labels.is_sorted_by(|one, next| one < next) {
         return Vector::new(&ctx.memory, labels, columns);
     }
@@ -74,8 +75,8 @@ pub(super) fn relabel<'q>(
     )
 }
 
-/// Joins series with equal labels. Each joined series is returned when its last part is read. Its first sample decides
-/// whether it keeps its name.
+/// Merges input series with equal labels, which are the *parts* of the merged series. A merged series is returned when
+/// its last part has been read. The part with the earliest sample decides whether it keeps its name.
 struct Joined<'q, C> {
     ctx: &'q Context<'q>,
     columns: C,

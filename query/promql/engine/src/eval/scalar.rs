@@ -37,7 +37,7 @@ impl<'q> Scalar<'q> {
         }
     }
 
-    /// The numbers of all steps, if there are several.
+    /// Returns the number of each step, or the single number of a constant.
     fn values(&self) -> &[f64] {
         match self {
             Scalar::Constant(value) => std::slice::from_ref(value),
@@ -50,7 +50,8 @@ impl<'q> Scalar<'q> {
         self.values().iter().any(|value| value.is_nan())
     }
 
-    /// The smallest and the largest number. NaN at some step makes both NaN, unless they are infinite.
+    /// Returns the smallest and the largest number. NaN at some step makes both NaN, except that -Inf remains the
+    /// smallest and +Inf the largest.
     pub(super) fn extremes(&self) -> (f64, f64) {
         let values = self.values().iter().copied();
         let smallest = values.clone().reduce(operator::go_min);

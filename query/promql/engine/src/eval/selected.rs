@@ -37,7 +37,8 @@ pub(super) struct Reader<'q> {
     ctx: &'q Context<'q>,
     /// Whether nothing but count and sum of histograms is used.
     totals_only: bool,
-    /// Whether the samples have yet to be counted.
+    /// Whether the samples have yet to be counted in the query's statistics. It is false when cached samples are
+    /// reused.
     is_first: bool,
     samples: SampleColumns,
     charge: Charge<'q>,

@@ -9,7 +9,8 @@ use crate::value::EvalError;
 /// What the allocator adds to each allocation.
 const ALLOCATION_BYTES: usize = 16;
 
-/// A value for each of some steps. Values of adjacent steps of one word are adjacent in memory.
+/// A map from steps to values. Steps are grouped into *words* of 64, as in `Bits`. The values of one word are adjacent
+/// in memory.
 #[derive(Debug)]
 pub(super) struct Sparse<T> {
     /// The blocks, sorted by word.

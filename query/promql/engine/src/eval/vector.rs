@@ -9,8 +9,8 @@ use crate::value::EvalError;
 
 /// Gives a vector's columns in the order of its labels, each once.
 pub(super) trait Columns<'q> {
-    /// Replaces the samples in `out` with those of the next series. The caller has already set whether the series keeps
-    /// its name.
+    /// Replaces the samples in `out` with those of the next series. The caller has already reset `loses_metadata` in
+    /// `out`.
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError>;
 }
 

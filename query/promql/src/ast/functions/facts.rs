@@ -29,7 +29,7 @@ pub enum Results {
     /// One result for each series of the argument, which depends on no other series. So it can be evaluated wherever
     /// the series is.
     Each {
-        /// Whether the metric's name stays, because the value is one of its samples.
+        /// Whether the metric's name stays, because the result is one of the series' own samples.
         keeps_name: bool,
     },
     /// One result for each series of the first argument, without its name. It depends on other series or on the series'

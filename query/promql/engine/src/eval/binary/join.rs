@@ -19,7 +19,7 @@ use crate::eval::sparse::SparseSet;
 use crate::eval::vector::{Columns, Unlabelled, Vector, duplicate_labels};
 use crate::value::EvalError;
 
-/// The "many" side, the "one" side, and whether the "one" side is on the left.
+/// Returns the "many" side, the "one" side, and whether the "one" side is on the left.
 pub(super) fn sides<'q>(expr: &'q BinaryExpr, matching: &VectorMatching) -> (&'q Expr, &'q Expr, bool) {
     if matching.cardinality == Cardinality::OneToMany {
         (&expr.rhs, &expr.lhs, true)
@@ -210,7 +210,7 @@ struct Join<'q> {
     pairs: Pairs<'q>,
     /// The steps at which a group was matched, for groups that several series could match although only one may.
     matched: HashMap<usize, SparseSet>,
-    /// Outputs that have received samples before their turn.
+    /// The outputs that a pair has added to, and that `next` hasn't returned yet.
     pending: HashMap<usize, Output<'q>>,
     next_many: usize,
     next_output: usize,

@@ -23,9 +23,11 @@ use super::vector::{Mapped, Vector};
 use crate::ast::{BinaryExpr, ValueType, VectorMatching};
 use crate::value::EvalError;
 
-/// Before [`join`] reads samples, it builds labels for each pair of a series and a variant of its group. Most pairs of
-/// short-lived series never overlap in time. So a join that exceeds both this many pairs and [`MAX_PAIRS_PER_SERIES`]
-/// reads the samples first.
+/// A join that exceeds both this many pairs and [`MAX_PAIRS_PER_SERIES`] is evaluated by `fill`, which reads the
+/// samples first.
+///
+/// Before [`join`] reads samples, it builds labels for each pair of a "many" series and a variant (see `OneSide`) that
+/// it matches. That is wasteful for short-lived series, because most of their pairs never overlap in time.
 const MAX_PAIRS: usize = 100_000;
 /// See [`MAX_PAIRS`].
 const MAX_PAIRS_PER_SERIES: usize = 4;

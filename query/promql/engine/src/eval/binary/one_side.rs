@@ -105,7 +105,8 @@ impl<'q> OneSide<'q> {
         &self.columns[variant]
     }
 
-    /// The variant of a group that has a sample at a step where the group is unique, and that sample.
+    /// Returns the variant of `group` that has a sample at `step`, and that sample. At most one series of the group may
+    /// have a sample at that step, which `check_unique` checks.
     pub(super) fn partner(&self, group: usize, step: usize) -> Option<(usize, Cell)> {
         let variant = match self.variants(group) {
             [only] => *only,

@@ -48,7 +48,7 @@ impl<'q> Operation<'q> {
     }
 
     /// Whether the operator is arithmetic. Its result is then a different quantity from the left side, and doesn't keep
-    /// that name.
+    /// that side's metric name.
     pub(super) fn is_arithmetic(self) -> bool {
         matches!(self.operator, Operator::Arithmetic(_))
     }

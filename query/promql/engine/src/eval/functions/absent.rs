@@ -56,7 +56,8 @@ impl<'q> Columns<'q> for Absent<'q> {
     }
 }
 
-/// The labels that the missing series would have: those that exactly one matcher names, with `=`.
+/// Returns the labels that the missing series would have, without the metric name. A label is set by its first `=`
+/// matcher, and is removed again by any later matcher for the same label.
 fn labels_of(argument: &Expr) -> Labels {
     let matchers: &[Matcher] = match argument.without_parens() {
         Expr::VectorSelector(selector) => &selector.matchers,

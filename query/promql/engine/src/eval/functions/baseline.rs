@@ -1,7 +1,8 @@
 //! The functions that compare each series with its own past: `anomaly_score` and its band, and `forecast`.
 //!
-//! The argument is evaluated at the steps, at the points just before them, and over the two weeks before those. The
-//! source may provide the fits of that history, since it can cache them.
+//! The history of a series is sampled at *points*, which are `POINT_MS` (five minutes) apart. The argument is evaluated
+//! at the steps, at the last few points before each step, and at the points of the two weeks of history. A *fit* is a
+//! model of that history. The source may provide the fits, since it can cache them.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -69,8 +70,8 @@ fn grid_of(start_ms: i64, step_ms: i64, count: usize) -> Result<Grid, EvalError>
 }
 
 /// Returns the values of the wanted series at `points`, by their labels without the metric's name. A missing value is
-/// NaN. A point at which the expression fails becomes a gap. Finding such points takes at most two evaluations for each
-/// point.
+/// NaN. A point at which the expression fails becomes a gap. Such points are found by halving the range, which takes at
+/// most two evaluations for each point.
 fn at_points<'a>(
     ctx: &'a Context<'a>,
     expr: &'a Expr,
@@ -155,7 +156,8 @@ struct Results<'q> {
 }
 
 impl<'q> Results<'q> {
-    /// The results for the argument `expr` of the evaluation `ctx`. A `grid` of one step stands for all steps.
+    /// Evaluates the argument `expr` in `ctx`, and returns the labels and the results of its series. If `grid` has only
+    /// one step, as it does under `@`, the values at that step are used for all steps of the query.
     fn of<'a>(
         &self,
         ctx: &'a Context<'a>,
@@ -283,7 +285,7 @@ fn fits(ctx: &Context<'_>, request: &FitRequest<'_>) -> Result<Fits, EvalError> 
     if let Some(fits) = ctx.source.fits(request)? {
         return Ok(fits);
     }
-    // The annotations of the history are not those of the query.
+    // The history gets its own context, so that its warnings and infos don't appear in the query's result.
     let ctx = &ctx.within(request.expr);
     let points = ends[0] - HISTORY as i64..ends[ends.len() - 1];
     let mut charge = ctx.memory.nothing();

@@ -78,7 +78,8 @@ pub(super) fn outliers<'q>(
     let _charge = ctx.memory.charge(all.len() * 2 * size_of::<Shape>(), 0)?;
     let columns = all.iter().map(|_| Packed::new(&ctx.memory, false));
     let mut columns = columns.collect::<Result<Vec<_>, _>>()?;
-    // The order decides which series are sampled, so it must not depend on the other steps.
+    // With many series, only some are used as peers, and their order decides which. So the series are sorted by labels,
+    // which makes a step's result independent of the query's other steps.
     let mut order: Vec<usize> = (0..all.len()).collect();
     order.order_by_key(|series| &input.labels[*series]);
     let mut is_complete = true;

@@ -157,7 +157,8 @@ impl<'q> InfoSelector<'q> {
             .all(|matcher| matcher.matches_empty())
     }
 
-    /// Selects the info series of these series, if they can have any.
+    /// Returns the matchers that select the info series of `series`. Returns `None` if none of `series` has an
+    /// identifying label.
     fn selector<'l>(
         &self,
         series: impl Iterator<Item = &'l Labels>,

@@ -81,7 +81,7 @@ fn of_vector<'q>(
     }
 }
 
-/// Applies a function to every sample and drops the metric's name.
+/// Applies a function to every number and drops the metric's name. Histograms have no result.
 fn map_values<'q>(
     ctx: &'q Context<'q>,
     argument: &'q Expr,

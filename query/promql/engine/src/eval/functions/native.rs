@@ -144,7 +144,7 @@ fn in_buckets(histogram: &Histogram) -> f64 {
         .fold(0.0, |count, bucket| count + bucket.count)
 }
 
-/// Whether NaN is among the observations. A sum that is NaN doesn't prove it: +Inf and -Inf make one too.
+/// Whether NaN is among the observations. A sum that is NaN doesn't prove it: the sum of +Inf and -Inf is NaN too.
 fn holds_nan(histogram: &Histogram) -> bool {
     histogram.sum.is_nan() && in_buckets(histogram) < histogram.count
 }

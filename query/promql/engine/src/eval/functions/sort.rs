@@ -16,8 +16,8 @@ use crate::eval::packed::Packed;
 use crate::eval::vector::{Mapped, Ready, Vector};
 use crate::value::EvalError;
 
-/// Orders an instant vector by value, with NaN last. The result of a range query is always in the order of labels, so
-/// there this changes nothing, and a warning is added.
+/// Orders an instant vector by value, with NaN last, and drops its histograms. The result of a range query is always in
+/// the order of labels, so in that case nothing is sorted, and a warning is added.
 pub(super) fn by_value<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,

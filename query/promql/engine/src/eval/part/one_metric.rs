@@ -11,8 +11,8 @@ use crate::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceErro
 /// A source that forwards selections to another, and checks that all series belong to one metric.
 ///
 /// If names are dropped, series that differ only in their names are merged or cause an error. A shard can't detect such
-/// a collision with the series of other shards. So all series must have the same name, type and unit. Otherwise the
-/// caller has to read the series itself.
+/// a collision with the series of other shards. So if `names_are_dropped` is set, all series must have the same name,
+/// type and unit. If they don't, `select` fails with `Gather`, and the querying node reads the series itself.
 pub(super) struct OneMetric<'s> {
     source: &'s dyn Source,
     names_are_dropped: bool,

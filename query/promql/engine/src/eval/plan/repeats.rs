@@ -26,8 +26,8 @@ struct Numbers {
 }
 
 /// Returns the number of each expression by its address, and the repeated expressions by their numbers. The operands of
-/// a repeated expression are counted only for its first occurrence. Expressions within one of the source's `parts` are
-/// not counted.
+/// a repeated expression are counted only for its first occurrence. Expressions within `parts`, which the source
+/// evaluates, are not counted.
 pub(in crate::eval) fn repeats<'q>(
     query: &'q Expr,
     parts: &HashMap<usize, PushedExpr<'q>>,
@@ -63,7 +63,8 @@ fn is_cacheable(expr: &Expr) -> bool {
     }
 }
 
-/// The operands that are evaluated by themselves.
+/// Returns the operands that are evaluated as ordinary expressions, and so can be cached. It leaves out the arguments
+/// that a function reads in a way of its own, such as the selector in `timestamp(m)`.
 fn evaluated_in(expr: &Expr) -> Vec<&Expr> {
     let mut operands = expr.children();
     if let Expr::Call(call) = expr {

@@ -85,7 +85,7 @@ impl Transition {
         of_starts: false,
     };
 
-    /// Counts the samples that are below the previous one.
+    /// Counts counter resets: a number below the previous one, or a reset that a histogram or a start timestamp shows.
     pub(super) const RESET: Transition = Transition {
         of_numbers: |previous, current| current < previous,
         of_histograms: |previous, current| current.detect_reset(previous),

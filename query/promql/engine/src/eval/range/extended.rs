@@ -1,7 +1,9 @@
-//! Windows with a value at each bound: `anchored` takes the last sample before it, `smoothed` interpolates.
+//! Windows with a value at each bound: `anchored` takes the last sample at or before the bound, `smoothed`
+//! interpolates.
 //!
-//! Both see samples up to the lookback outside of the window; `Window` then holds those too, and its `start_ms` and
-//! `end_ms` are the bounds as written. Only `resets` uses start timestamps, as in Prometheus.
+//! `anchored` also sees samples up to the lookback before the window, and `smoothed` up to the lookback on both sides.
+//! `Window` then holds those samples too, while its `start_ms` and `end_ms` are the bounds as written. Only `resets`
+//! uses start timestamps, as in Prometheus.
 
 use std::sync::Arc;
 
@@ -66,7 +68,8 @@ impl Extended {
         (times[last] > window.start_ms && times[first] <= window.end_ms).then_some((first, last))
     }
 
-    /// [`Kernel::evaluate`] for the histograms of a window from `first` to `last`.
+    /// Like [`Kernel::evaluate`], but for histograms. `points` are the samples from the first to the second index that
+    /// `ends` returns.
     fn gain(&self, window: &Window<'_>, points: &[Arc<Histogram>], series: &Series<'_>) -> Option<Histogram> {
         let (first, last) = self.ends(window)?;
         let times = &window.timestamps()[first..=last];

@@ -19,7 +19,7 @@ pub(super) struct Extrapolated {
     resets: Marked,
     /// The samples whose start timestamps overlap the previous sample.
     overlaps: Marked,
-    /// Whether the series has neither resets nor starts.
+    /// Whether the series has neither counter resets nor start timestamps.
     is_plain: bool,
     /// How many windows of the series had overlapping samples.
     overlapping_windows: u32,

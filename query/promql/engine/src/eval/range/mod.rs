@@ -47,8 +47,8 @@ trait Kernel: Clone + Send {
     /// The function's value over a window, which holds at least one sample.
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64>;
 
-    /// A fast path for a window that is aligned with its samples like the previous one. `None` if it has to be
-    /// evaluated.
+    /// A fast path for a window that is aligned with its samples like the previous one. Returns `None` if the fast path
+    /// doesn't apply, and the caller then calls `evaluate`.
     fn evaluate_shifted(&self, values: &[f64]) -> Option<f64> {
         let _ = values;
         None
@@ -158,7 +158,7 @@ impl<'a> Window<'a> {
     }
 }
 
-/// The numbers among samples.
+/// Overwrites `out` with the samples that are numbers, leaving out the histograms.
 fn numbers_of(samples: &SampleColumns, out: &mut SampleColumns) {
     out.clear();
     let mut histograms = samples.histograms.iter().peekable();
@@ -398,8 +398,8 @@ impl<'q, K: Kernel + 'q> Columns<'q> for RollingSubquery<'q, K> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         let samples = self.resampled.next()?;
         self.rolling.slide(self.series, samples, out)?;
-        // Functions that choose a sample keep the series' flag. All others decide for themselves whether its name is
-        // dropped.
+        // The subquery's `loses_metadata` is passed on for functions that keep the metric name, such as
+        // `last_over_time`. For all other functions the name is dropped later anyway.
         out.set_loses_metadata(self.resampled.loses_metadata());
         self.series += 1;
         Ok(())

@@ -181,7 +181,8 @@ impl<const LARGEST: bool> Kernel for Extreme<LARGEST> {
 
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64> {
         if window.first >= self.next {
-            // None of this window's samples was seen before, and a single window needs no first part.
+            // None of this window's samples was seen before, so they all go into the second part. The first part is
+            // built only if a later window overlaps this one.
             self.turn = window.first;
             self.next = window.first;
             self.after = f64::NAN;

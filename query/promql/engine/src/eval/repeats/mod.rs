@@ -20,8 +20,8 @@ use crate::value::{Annotation, EvalError};
 
 pub(super) use samples::samples;
 
-/// Returns the result of an instant vector that is written several times, or `None` if the expression isn't repeated.
-/// `uncached` evaluates it the first time.
+/// Returns the result of an instant vector that is written several times, or `None` if the expression isn't repeated or
+/// the cache can't be used, for example because it holds other steps. `uncached` evaluates the first occurrence.
 pub(super) fn vector<'q>(
     ctx: &'q Context<'q>,
     expr: &'q Expr,
@@ -68,7 +68,8 @@ fn evaluate<'q>(
     })
 }
 
-/// The cached result of `first` as the result of `expr`, which is another occurrence of it.
+/// Returns the cached result of `first` as the result of `expr`, which is an equal expression. The cached annotations
+/// are added again, with their positions moved to `expr`.
 #[inline(never)]
 fn replay<'q>(
     ctx: &'q Context<'q>,
