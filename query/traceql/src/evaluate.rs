@@ -216,8 +216,8 @@ impl<'a> Trace<'a> {
                     .is_some_and(|value| ValueRef::any_of(&value, |value| test.passes(value)))
             }
             Condition::Stored(field, test) => field.any_value(span, |value| test.passes(value)),
-            // A missing value fails the test here, without a look at `Property::placeholder`. `Condition::test` has
-            // already handled the placeholder when it built the condition.
+            // A missing value fails the test here. Where Tempo compares a placeholder instead, `Condition::test` has
+            // already added a condition for that case.
             Condition::Computed(Expression::Property(property), test) => self
                 .property(property, at)
                 .is_some_and(|value| test.passes((&value).into())),

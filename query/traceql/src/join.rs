@@ -6,13 +6,13 @@ use quorate_span::{Field, Scope};
 use crate::program::{Condition, Expression, Stage};
 use crate::property::{Derived, Property, item_scope};
 
-/// The items of a span on which a condition depends.
+/// The *items* of a span (its events or its links) on which a condition depends.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Items {
     None,
     Only(Scope),
     /// Both events and links, or items that the condition iterates over by itself. Such a condition is not repeated for
-    /// each item, because the time would multiply.
+    /// each item, because the nested loops would take too long.
     Several,
 }
 

@@ -186,7 +186,8 @@ pub(crate) fn is_same(one: &Filter, other: &Filter) -> bool {
     text(one) == text(other)
 }
 
-/// Returns a text by which filters can be ordered, because their regular expressions have no order.
+/// Returns a text by which filters can be compared and ordered. `Filter` itself has no order, because it may hold
+/// regular expressions.
 fn text(filter: &Filter) -> String {
     format!("{filter:?}")
 }

@@ -56,7 +56,7 @@ impl Plan {
     }
 
     /// Returns the keys of the span and resource attributes that a search reads. Returns `None` if the search may read
-    /// other attributes too, or a scope, events, links or a status message.
+    /// other attributes too, or the instrumentation scope, events, links or the status message.
     pub fn attribute_keys(&self, search: &Search) -> Option<Vec<&str>> {
         if self.needs_evaluation(search) {
             named_keys(&self.program)

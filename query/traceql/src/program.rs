@@ -85,12 +85,12 @@ pub(crate) enum Condition {
     All(Vec<Condition>),
     Any(Vec<Condition>),
     Not(Box<Condition>),
-    /// The condition holds for one item: one event or one link. If the span has none, it is tested without their
-    /// values. It contains no other `OneItem`.
+    /// The condition holds for one item: one event or one link. If the span has no such item, the condition is tested
+    /// once, with the item's values missing. The inner condition contains no other `OneItem`.
     OneItem(Scope, Box<Condition>),
-    /// [`Filter::Test`]
+    /// A test of a stored field, with the same meaning as [`Filter::Test`].
     Stored(Field, Test),
-    /// A test of what no [`Field`] holds.
+    /// A test of a computed value, which no [`Field`] holds.
     Computed(Expression, Test),
     /// A comparison without a constant.
     Compare(Expression, Comparison, Expression),
@@ -112,7 +112,8 @@ impl Condition {
             Expression::Property(property) => property,
             expression => return Condition::Computed(expression, test),
         };
-        // Traces Drilldown selects roots like this in most of its queries, and the store can test for a parent.
+        // Most queries of Grafana's Traces Drilldown select root spans with `nestedSetParent < 0`. That becomes "has no
+        // parent id", which the store can test.
         if property == Property::Derived(Derived::NestedSetParent)
             && matches!(test, Test::Compare(Comparison::Less, Value::Int(0)))
         {

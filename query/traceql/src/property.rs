@@ -109,7 +109,8 @@ impl Property {
         })
     }
 
-    /// Returns the value that Tempo compares instead if the root or the parent is missing.
+    /// Returns the value that Tempo uses in comparisons when the property is missing: an empty name if the trace has no
+    /// root span, and an id of zeros if the span has no parent. Other properties have no placeholder.
     pub(crate) fn placeholder(&self) -> Option<Value> {
         match self {
             Property::Derived(Derived::RootName | Derived::RootService) => Some("".into()),

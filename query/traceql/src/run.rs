@@ -83,7 +83,8 @@ enum End<E> {
     Failed(E),
 }
 
-/// The progress of a candidate's inspection.
+/// The progress of a candidate's inspection. A *candidate* is a trace that the source has found by a filter, and that
+/// may match the query.
 #[derive(Clone, Copy, PartialEq)]
 enum State {
     Unread,
@@ -95,7 +96,7 @@ enum State {
 
 /// Candidates that are inspected together, newest first.
 struct Chunk {
-    /// The start of a span, and its trace.
+    /// For each candidate, the start of the span by which it was found, and its trace id.
     candidates: Vec<(u64, TraceId)>,
     states: Vec<State>,
     /// The matching traces, by the index of their candidate.
@@ -148,7 +149,8 @@ impl<S: Source> Run<'_, S> {
             let start_ns = window.start_ns.saturating_sub(far_ns);
             Some(Window { start_ns, end_ns })
         };
-        // Spans that last into the window are found however old they are, because the store knows where long spans are.
+        // First look for spans that start before the window but are long enough to reach into it. This needs no limit
+        // on their age, because the store can find long spans directly.
         left = MAX_OUTSIDE_TRACES;
         for (near_ns, far_ns) in distances().skip(1) {
             if let Some(starts) = before(near_ns, far_ns) {
@@ -315,7 +317,8 @@ impl<S: Source> Run<'_, S> {
         failure.map_or(Ok(()), |error| Err(End::Failed(error)))
     }
 
-    /// Decides about the candidates whose spans need not be read.
+    /// Settles the candidates whose spans need not be read: all of them if only ids are wanted and the query needs no
+    /// evaluation, and otherwise those that their outline rules out or that were found before.
     fn screen(&self, chunk: &mut Chunk, is_inside: bool) -> Result<(), S::Error> {
         let screen = &self.plan.screen;
         let window = self.search.window;
@@ -449,7 +452,7 @@ pub fn merge(results: Vec<SearchResult>, limit: usize) -> SearchResult {
         traces.truncate(beyond);
     }
     SearchResult {
-        // A result that is full doesn't claim to have all matches.
+        // A result with `limit` traces isn't expected to hold all matches, so it needs no note about missing ones.
         outside_reach_ns: outside_reach_ns.filter(|_| traces.len() < limit),
         traces,
         inspected_traces,

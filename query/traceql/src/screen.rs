@@ -1,4 +1,4 @@
-//! Rules out traces by their [`Outline`], so that their spans need not be built.
+//! Rules out traces by their [`Outline`], so that their spans need not be read in full.
 
 use quorate_attribute::{Comparison, Test, ValueRef};
 use quorate_span::{Field, Filter};

@@ -13,11 +13,14 @@ pub struct SearchResult {
     pub inspected_traces: u64,
     /// How many of the traces read were too large, so that only their first spans were evaluated.
     pub truncated_traces: u64,
-    /// Set if the search ran out of time. Traces that had begun by this time may be missing.
+    /// Set if the search ended early, because it ran out of time or reached a limit on its traces or its result's size.
+    /// Traces that had begun by this time may be missing.
     pub searched_back_to_ns: Option<u64>,
-    /// Set if the search reached [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). Traces that match only by spans
-    /// which start further than this from the window may be missing. Format level 6 lacks this field, so nodes send it
-    /// beside the result.
+    /// Set if the search for traces that match only by spans outside the window was cut short, as at
+    /// [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). Traces whose matching spans all start further than this from
+    /// the window may be missing.
+    ///
+    /// Format level 6 lacks this field, so nodes send it beside the result.
     #[serde(skip)]
     pub outside_reach_ns: Option<u64>,
 }

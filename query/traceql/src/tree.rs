@@ -6,7 +6,7 @@ use quorate_span::{Kind, Span};
 
 use crate::program::Relation;
 
-/// The spans as a forest. A cycle is cut above its first span.
+/// The spans as a forest. If parent ids form a cycle, the cycle's span with the lowest index becomes a root.
 pub(crate) struct Tree<'a> {
     spans: &'a [Span],
     nodes: Vec<Node>,

@@ -47,7 +47,7 @@ pub fn aggregate<S: Source>(
     Ok(table.take())
 }
 
-/// The operand of a span.
+/// The number that a span contributes to the function, such as its duration in `avg_over_time(duration)`.
 #[derive(Clone, Copy)]
 struct Operand {
     value: f64,

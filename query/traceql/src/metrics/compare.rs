@@ -1,4 +1,5 @@
-//! `compare()`, which counts the values of all attributes in a selection of the spans and in the others.
+//! `compare()`, which counts the values of all attributes in a selection of the spans, and in the remaining spans (the
+//! baseline).
 //!
 //! A group has four values: its [kind](META_TYPE), the scope and the key of an attribute, and a value of it.
 

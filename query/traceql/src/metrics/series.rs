@@ -144,8 +144,8 @@ fn warnings(tally: Tally) -> Vec<String> {
     warnings.into_iter().flatten().collect()
 }
 
-/// Returns the divisor of the operand. Tempo converts every duration to seconds for buckets, and otherwise only a
-/// span's own duration.
+/// Returns the number by which operands are divided: 1e9 to convert nanoseconds to seconds, or else 1. As in Tempo,
+/// functions with buckets convert every duration, and the other functions only the span's own `duration`.
 fn unit(plan: &MetricsPlan) -> f64 {
     let is_in_seconds = match &plan.program.operand {
         Some(operand) if plan.program.function.has_buckets() => operand.is_duration(),
@@ -268,7 +268,8 @@ fn quantile(quantile: f64, buckets: impl Iterator<Item = (u8, u64)> + Clone) -> 
     0.0
 }
 
-/// The quantiles over all groups and steps. An exemplar belongs to the series of the nearest one.
+/// Returns the quantiles over all groups and steps. An exemplar is attached to the series of the quantile that is
+/// nearest to its value.
 fn quantiles_of_all(quantiles: &[f64], cells: &[(Place, Cell)]) -> Vec<f64> {
     let mut spans = [0; BUCKETS];
     for (place, cell) in cells {

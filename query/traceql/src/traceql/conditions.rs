@@ -1,4 +1,4 @@
-//! Checks the types of what stands within braces, and computes its constants.
+//! Checks the types of the conditions within braces, and evaluates their constant parts.
 
 use quorate_attribute::{Comparison, Test, Text, Value};
 use quorate_series::GoRegex;
@@ -192,7 +192,8 @@ impl<'a> Checker<'a> {
         Ok(joined(self.operand(node)?))
     }
 
-    /// A condition whose events and links may still be joined with those of other operands.
+    /// Checks an operand of `&&` or `||`. Unlike `condition`, it doesn't apply `joined`, so that tests in several
+    /// operands can still be tied to the same event or link.
     fn operand(&mut self, node: &Node<'_>) -> Result<Condition, QueryError> {
         let (expression, found) = self.unjoined(node)?;
         if !Type::Bool.compares_with(found) {

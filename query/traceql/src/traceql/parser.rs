@@ -1,5 +1,5 @@
-//! Parses tokens into a tree. Span sets, aggregates and conditions share their operators and precedences,
-//! so one grammar reads all of them, and the checks decide what may stand where.
+//! Parses tokens into a tree. Span sets, aggregates and conditions share their operators and precedences, so one
+//! grammar reads all of them, and the checks decide what is allowed where.
 
 use std::ops::Range;
 
@@ -125,7 +125,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A node that ends with the last token taken. Loops build deep trees too, so its depth is checked here.
+    /// A node that ends with the last token taken. Its depth is checked here, because a chain such as `a + b + c` grows
+    /// deep in a loop, without recursion.
     fn node(&self, start: usize, shape: Shape<'a>) -> Result<Node<'a>, QueryError> {
         let depth = 1 + match &shape {
             Shape::Leaf(_) | Shape::Braces(None) => 0,

@@ -1,4 +1,4 @@
-//! Checks what stands outside of braces: operators on span sets, pipelines and hints.
+//! Checks the parts of a query outside of braces: operators on span sets, pipelines and hints.
 
 use quorate_attribute::Comparison;
 
@@ -43,7 +43,8 @@ fn structural(symbol: &str) -> Option<(Relation, Form)> {
     Some((relation, form))
 }
 
-/// Whether the node is a number that depends on an aggregate. It distinguishes the two meanings of `>` and `<`.
+/// Whether the node is a number that depends on an aggregate. Next to such a node, `>` and `<` are comparisons.
+/// Otherwise they are structural operators.
 fn has_aggregate(node: &Node<'_>) -> bool {
     match &node.shape {
         Shape::Call(name, _) => matches!(*name, "count" | "min" | "max" | "sum" | "avg"),
