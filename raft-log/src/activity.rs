@@ -1,5 +1,5 @@
-//! Tracks whether any group has changed. While none has, node heartbeats are repeated without checking each group, so
-//! that an idle node's cost doesn't grow with its groups.
+//! Tracks whether any group has changed. While none has, node heartbeats (`liveness/mod.rs`) are repeated without
+//! checking each group, so that an idle node's cost doesn't grow with its groups.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -8,8 +8,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-/// All groups are checked again after this time, even if none has reported a change, because openraft reports none if
-/// it hangs.
+/// All groups are checked again after this time, even if none has reported a change, because a group whose openraft
+/// core hangs reports nothing.
 pub(crate) const RECHECK_AFTER: Duration = Duration::from_secs(2);
 
 /// Shows whether any group of a node has changed.

@@ -29,8 +29,8 @@ impl<I: Instant> Beats<I> {
     }
 }
 
-/// Waits for a beat. This uses a timeout instead of a sleep, because the runtime may round a sleep up, which would cost
-/// a separate wake-up.
+/// Waits until `beat`, a time that `Beats::next` has returned. This uses a timeout instead of a sleep, because the
+/// runtime may round a sleep up, which would cost a separate wake-up.
 pub(crate) async fn until_beat<R: AsyncRuntime>(beat: R::Instant) {
     let _ = R::timeout_at(beat, std::future::pending::<()>()).await;
 }

@@ -49,8 +49,8 @@ pub struct GroupConfig {
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost
     pub quorum_timeout_ms: u64,
     /// A follower that the majority doesn't need gets its entries up to this much later, several in one message. Commit
-    /// indexes then wait for the next entries or heartbeat. Default 0: all followers get entries and commit indexes at
-    /// once.
+    /// indexes then wait for the next entries or heartbeat. Default 0: all followers get entries at once, and a commit
+    /// index waits at most 20 ms for the next entries.
     pub spare_lag_ms: u64,
     /// Bytes of payload in one AppendEntries message (one entry may exceed it). Default 1 MiB.
     pub max_append_bytes: usize,
@@ -277,10 +277,11 @@ impl GroupConfig {
             broadcast_submitted_on_append: Some(true),
             // A replica that was cut off must not unseat a working leader when it returns.
             enable_pre_vote: Some(true),
-            // A restarted leader must not campaign at once: it gives no vote for a lease, not even to itself.
+            // A restarted leader must not campaign at once. For the length of a lease it gives no vote, not even to
+            // itself.
             enable_leader_restore: Some(false),
-            // A replica whose disk lost synced entries receives them again. If it were refused, it would lag for as
-            // long as this leader leads, and nobody would notice the missing copy.
+            // A replica whose disk lost synced entries is sent them again. If it were refused, it would lag for as long
+            // as this leader leads, and nobody would notice the missing copy.
             allow_log_reversion: Some(true),
             ..openraft::Config::default()
         };

@@ -1,7 +1,8 @@
 //! Records which heartbeats have confirmed a group's leadership.
 //!
-//! openraft sees neither node heartbeats nor late responses to its own heartbeats. So its lease expires in a quiescent
-//! group, and in a group with distant members. This record is used instead of that lease. No read relies on it.
+//! openraft sees neither node heartbeats (`liveness/mod.rs`) nor late responses to its own heartbeats. So its lease
+//! expires in a quiescent group, and in a group with distant members. This record is used instead of that lease. No
+//! read relies on it.
 
 use std::time::Duration;
 
@@ -41,7 +42,8 @@ struct State<I> {
     /// On a follower, the time at which it last confirmed its leader. On a leader, the send time of the newest
     /// heartbeat that a majority has confirmed.
     leadership: LastTime<I>,
-    /// On a leader, the send time of the newest heartbeat that all members have confirmed, apart from absent ones.
+    /// On a leader, the send time of the newest heartbeat that all members have confirmed, apart from absent ones
+    /// (`net/absent.rs`).
     all_members: LastTime<I>,
     /// On a leader, the newest heartbeat that each member has accepted.
     members: Vec<Accepted<I>>,

@@ -85,7 +85,8 @@ impl<R: AsyncRuntime> Contact<R> {
         self.renewed.notified()
     }
 
-    /// How long until the leader's last message is `limit` old; `None` if it is that old already.
+    /// How long until the leader's last message is `limit` old; `None` if it is that old already, or if no leader was
+    /// ever heard.
     pub(crate) fn heard_within(&self, limit: Duration) -> Option<Duration> {
         let left = limit.saturating_sub(self.since_last());
         (self.heard.load(Relaxed) && !left.is_zero()).then_some(left)

@@ -34,7 +34,7 @@ pub fn seed_of(index: u64, voters: &[ReplicaId]) -> Result<(LogPosition, Bytes),
     Ok((position, membership::encode(Some(position), &of_voters(voters)?)))
 }
 
-/// The changes that make a replica the only voter of its group, and append `commands`.
+/// Returns the operations that make a replica the only voter of its group and then append `commands` to its log.
 pub(crate) fn only_voter(
     log: LogKey,
     stored: &RecoveredLog,
@@ -55,7 +55,7 @@ pub(crate) fn only_voter(
         voted_for: log.replica,
         committed: false,
     };
-    // No entry may have a later term than the vote.
+    // The vote is written first, because no entry may have a later term than the stored vote.
     Ok(vec![
         DeviceOp::Vote(log, vote),
         DeviceOp::Append(log, records.collect()),

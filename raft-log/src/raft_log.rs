@@ -251,8 +251,9 @@ impl<R: AsyncRuntime> RaftLog<R> {
         crate::offload::run_blocking(move || device.reclaim_erased(log)).await?
     }
 
-    /// Makes a replica that isn't open the only voter of its group, and appends `commands`. Once it is opened, it commits
-    /// its whole log. What only other replicas have is lost, and none of them may take part again. It may be repeated.
+    /// Makes a replica that isn't open the only voter of its group, and appends `commands`. Once it is opened, it
+    /// commits its whole log. What only other replicas have is lost, and none of them may take part again. The call may
+    /// be repeated.
     pub async fn force_only_voter(&self, log: LogKey, commands: Vec<Bytes>) -> io::Result<()> {
         let device = self.device.clone();
         let stored = crate::offload::run_blocking(move || device.recover(log)).await??;

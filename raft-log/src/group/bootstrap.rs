@@ -34,13 +34,13 @@ pub(super) async fn store_voters(
     Ok(())
 }
 
-/// Starts the group's first election after `delay`, unless another voter has.
+/// Starts the group's first election after `delay`, unless another voter has started one by then.
 pub(super) async fn first_election<R: AsyncRuntime>(raft: Raft<TypeConfig<R>, Machine<R>>, delay: Duration) {
     let wait = raft.wait(Some(delay));
     let begun = wait.metrics(|metrics| metrics.current_term > 0, "the first election");
     if begun.await.is_err() {
-        // The metrics don't show a vote that is being synced, so an election may be under way. The pre-vote protects
-        // the leader that it elects.
+        // The metrics don't show a vote that is being synced, so an election may be under way. A pre-vote keeps this
+        // replica from unseating the winner of that election.
         let with_pre_vote = true;
         // The call fails only if the replica has stopped, which its status reports.
         let _ = raft.trigger().elect(with_pre_vote).await;

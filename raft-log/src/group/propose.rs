@@ -84,7 +84,8 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Proposes a command and waits until it is committed and applied here, at most `timeout`.
     /// A caller that stops waiting does not take the command back.
-    // Crates share a generic function that is never inlined. With a boxed future, they share all that it awaits too.
+    // `inline(never)` lets other crates reuse one compiled copy of this generic function. Boxing the future extends
+    // that to everything that it awaits.
     #[inline(never)]
     pub fn propose_within(
         &self,
@@ -102,7 +103,8 @@ impl<R: AsyncRuntime> Group<R> {
             if self.inner.is_stalled() {
                 return Err(ProposeError::Stalled);
             }
-            // Checked before anything is proposed, so that the outcome is known. Another replica may lead, though.
+            // This is checked before anything is proposed, so that the outcome is known. If another replica leads, the
+            // attempt below fails with `NotLeader` instead.
             if let Some(age) = self.inner.quorum_lost()
                 && self.inner.status.borrow().leader == Some(self.replica())
             {

@@ -53,7 +53,8 @@ pub(crate) trait NodeHeartbeats<I> {
     /// are down.
     fn confirmed(&self) -> &SharedTime<I>;
 
-    /// Whether the node of a member is down. That node gets a heartbeat from now on, even if no group is named in it.
+    /// Whether the node of a member is down. The call also makes sure that the node gets a heartbeat in this round,
+    /// even if no group adds a part to it.
     fn is_down(&mut self, member: ReplicaId) -> bool;
 
     fn add(&mut self, heartbeat: GroupHeartbeat);
@@ -142,7 +143,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         self.activity.note_change();
     }
 
-    /// Does what is due at `now`, and returns when to call it next.
+    /// Does what is due at `now`. Returns when to call it next, and what the group needs until something changes.
     pub(crate) fn run_timers(
         self: &Arc<Self>,
         now: R::Instant,
@@ -153,7 +154,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let mut standing = Standing::Active;
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
         if self.peers.flags.has_missed.swap(false, Relaxed) {
-            // After repeated heartbeats both times are past, so the next one is sent at once.
+            // A heartbeat got no response in time, so the next one is due one interval after the last. These times
+            // aren't updated while node heartbeats are merely repeated, so in that case it is due at once.
             timers.next_heartbeat = timers.next_heartbeat.min(Some(timers.last_heartbeat + interval));
         }
         let due = if self.contact.leads() {

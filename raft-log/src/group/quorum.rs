@@ -21,8 +21,8 @@ pub(super) enum Unavailable {
 
 impl<R: AsyncRuntime> GroupInner<R> {
     /// Returns the time without contact after which the quorum counts as lost. `age` is the time since the last
-    /// contact. A replica that doesn't lead waits for two more elections, because a dead leader doesn't mean that the
-    /// quorum is lost.
+    /// contact. A replica that doesn't lead waits two more election timeouts, and longer still if voters are distant,
+    /// because a dead leader doesn't mean that the quorum is lost.
     fn quorum_limit(&self, age: Duration) -> Duration {
         let limit = Duration::from_millis(self.config.quorum_timeout_ms);
         if self.contact.leads() {
@@ -98,8 +98,8 @@ impl<R: AsyncRuntime> Group<R> {
     }
 
     /// Returns how long there has been no sign of a quorum, if that is longer than
-    /// [`GroupConfig::quorum_timeout_ms`](crate::GroupConfig::quorum_timeout_ms), plus two elections if this replica
-    /// does not lead. This call is cheap.
+    /// [`GroupConfig::quorum_timeout_ms`](crate::GroupConfig::quorum_timeout_ms), plus two election timeouts and an
+    /// allowance for distant voters if this replica does not lead. This call is cheap.
     pub fn quorum_lost(&self) -> Option<Duration> {
         self.inner.quorum_lost()
     }

@@ -60,8 +60,8 @@ impl<R: AsyncRuntime> Group<R> {
         })
     }
 
-    /// Waits until this leader has committed an entry of its term, which it proposes when it is elected. False if
-    /// another term begins first.
+    /// Waits until this leader has committed an entry of its term, which it proposes when it is elected. Returns false
+    /// if another term begins first, or if the group stops.
     async fn has_committed_in(&self, term: u64) -> bool {
         let mut metrics = self.inner.raft.metrics();
         loop {

@@ -85,7 +85,8 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
                 Err(_) => group.peers.note_missed(),
             }
             if self.is_down {
-                // The next heartbeats end the member's absence.
+                // The peer has responded although it counted as down. An early heartbeat round ends the member's
+                // absence (`net/absent.rs`).
                 group.peers.note_missed();
             }
         }

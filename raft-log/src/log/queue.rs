@@ -5,7 +5,7 @@
 //!
 //! A sync takes longer the more bytes it covers, so a batch takes only a few entries of the low lane. Later operations
 //! overtake the remaining low-lane entries, until those reach their deadline. The operations of one log keep their
-//! order, and a rider overtakes nothing (RFT-18).
+//! order, and a rider (`DeviceOp::Rider`) overtakes nothing (RFT-18).
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -22,8 +22,8 @@ use crate::position::LogKey;
 /// About how long operations that need no sync wait for one that does.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 
-/// How long a writer that was idle waits for the other entries of a tick, from this node and from its peers. This
-/// halves the number of syncs.
+/// How long a writer that was idle waits for more entries before it writes. The nodes' periodic work is aligned in
+/// time, so entries from this node and from its peers tend to arrive together. This halves the number of syncs.
 const GATHER: Duration = Duration::from_millis(1);
 
 pub(super) struct Queue {

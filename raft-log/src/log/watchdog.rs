@@ -44,10 +44,10 @@ struct Watchdog {
     abort: Duration,
     /// The batch seen at the last check.
     batch: Option<u64>,
-    /// Checks that found the same batch being written. They are counted instead of timed, so that a pause of the whole
-    /// process is not taken for a stalled device.
+    /// The number of consecutive checks that found the same batch being written. They are counted instead of timed, so
+    /// that a pause of the whole process is not taken for a stalled device.
     stuck: u32,
-    /// Checks since the device last took longer than half the timeout.
+    /// The number of checks since the device last took longer than half the timeout.
     calm: u32,
     stalled: watch::Sender<bool>,
 }

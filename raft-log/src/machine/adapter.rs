@@ -111,8 +111,8 @@ impl MachineState {
     }
 }
 
-/// An empty snapshot of the state before the first entry. openraft asks for it at a forced start over an empty state
-/// machine.
+/// An empty snapshot of the state before the first entry. It is returned when openraft forces a snapshot to be built
+/// although nothing is durable yet.
 struct NoChunks;
 
 impl SnapshotReader for NoChunks {

@@ -32,9 +32,9 @@ pub enum Payload<'a> {
 
 /// A deterministic state machine: what it becomes depends on the entries alone.
 ///
-/// Calls come from one thread at a time, except `snapshot`, `staged` and `begin_install`, which may run
-/// beside `apply`. Any error stops the group (see [`GroupStatus::fatal`](crate::GroupStatus::fatal)), so
-/// errors are for I/O and corruption only; what is wrong with a command goes into its reply.
+/// Calls come from one thread at a time, except `durable`, `snapshot`, `staged` and `begin_install`, which may run
+/// beside `apply`. Any error stops the group (see [`GroupStatus::fatal`](crate::GroupStatus::fatal)), so errors are for
+/// I/O and corruption only; what is wrong with a command goes into its reply.
 pub trait StateMachine: Send + Sync + 'static {
     /// Returns what would be left after a restart now. The entries after that position would be applied again.
     fn durable(&self) -> io::Result<Durable>;

@@ -89,7 +89,8 @@ fn fit_in_one_log(one: LogPosition, other: LogPosition) -> bool {
     one.term == other.term || one.term.cmp(&other.term) == one.index.cmp(&other.index)
 }
 
-/// Whether a planted bug switches the check off. It would stop the nodes before a forgotten vote shows as lost writes.
+/// Whether a planted bug switches the check off. `vote_not_fsynced` does so too, because the check would stop the nodes
+/// before the forgotten vote could show as lost writes.
 fn is_ignored() -> bool {
     [mutant!("contradiction_ignored"), mutant!("vote_not_fsynced")].contains(&true)
 }

@@ -32,7 +32,8 @@ pub(crate) enum Control {
     Left = 7,
     /// Asks for the index of the last entry that a member has applied. No payload; older versions refuse it.
     Applied = 20,
-    /// Tells the leader that a reader waits for what it may be holding back. No payload; older versions refuse it.
+    /// Asks the leader to send at once the entries and the commit index that it is holding back, because a reader waits
+    /// for them. No payload; older versions refuse it.
     Hurry = 8,
     /// Asks whether the replica accepts a large snapshot, and what it has staged of one. Older versions refuse it.
     SnapshotOffer = 9,

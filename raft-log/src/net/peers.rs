@@ -51,7 +51,7 @@ pub(crate) struct LeaderFlags {
     pub(crate) has_missed: AtomicBool,
     /// No majority responds, so neither heartbeats nor entries are sent (`group/check_quorum.rs`).
     pub(crate) is_paused: AtomicBool,
-    /// Whether this replica has asked for votes.
+    /// Whether this replica has asked for votes since its election timer last ran.
     pub(crate) has_campaigned: AtomicBool,
     /// Whether the target of the last offer of leadership should start an election with the log that it has, without
     /// catching up.

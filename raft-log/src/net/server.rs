@@ -135,8 +135,9 @@ impl<R: AsyncRuntime> Server<R> {
             let last = self.view.bounds().1;
             return frame::encode(&VoteReply { vote, granted, last }).map_err(refused);
         }
-        // The message doesn't name the leader that has asked for the election. Every lease is overridden, which is safe
-        // because no read relies on one.
+        // In a leadership transfer, the message doesn't name the leader that asked for the election. So the leader that
+        // this replica follows is filled in, which overrides its lease whoever it is. That is safe, because no read
+        // relies on a lease.
         let followed = self.view.vote().map(frame::from_stored);
         let rpc = VoteRequest {
             vote: frame::from_stored(call.vote),

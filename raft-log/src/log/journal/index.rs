@@ -41,7 +41,8 @@ impl Index {
                 )));
             }
         }
-        // A segment is written to only after the database has named it.
+        // A segment is written to only after the database has recorded its number. So a later segment with content
+        // means that the database has lost writes.
         let next = segments.path(numbers.end);
         if next.metadata().is_ok_and(|file| file.len() > 0) {
             return Err(damaged(format!("the database is older than {}", next.display())));

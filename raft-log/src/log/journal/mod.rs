@@ -4,8 +4,9 @@
 //! copied to a memtable and written twice. The journal appends each batch to a *segment* and only remembers where the
 //! entries are. Before an old segment is removed, the little that is left in it moves to the database.
 //!
-//! So a log consists of its state in the database, with all steps in the segments applied on top. The database may
-//! already reflect some later steps, but replaying those again gives the same log.
+//! So a log consists of its state in the database, with all *steps* (appends, votes, truncations and so on) in the
+//! segments applied on top. The database may already reflect some later steps, but replaying those again gives the same
+//! log.
 
 mod changes;
 mod index;
@@ -44,7 +45,7 @@ pub struct JournalDevice {
     segments: Segments,
     segment_bytes: u64,
     has_begun: AtomicBool,
-    /// Segments up to this one are closed before they are full.
+    /// Segments with numbers up to this one are closed even if they aren't full (see `close_segment`).
     close_up_to: AtomicU32,
     // Locks are taken in this order.
     /// Held for reading by readers, so that no segment is removed while they read.
@@ -61,8 +62,8 @@ struct End {
     is_synced: bool,
     /// The riders that wait for the next sync. They must not become durable before what was written ahead of them.
     riders: Vec<DeviceOp>,
-    /// Whether entries were purged since the last sync. After a purge, only the database has the effects of those
-    /// entries.
+    /// Whether entries were purged since the last sync. Purged entries can't be applied again, so their effects then
+    /// exist only in the database, and the sync marker has to cover them.
     has_purged: bool,
     sync_marker: SyncMarker,
     encoder: Encoder,
@@ -382,8 +383,8 @@ impl LogDevice for JournalDevice {
             .into_iter()
             .try_for_each(|segment| self.remove_up_to(segment, Some).map(drop))?;
         {
-            // The store's merges rely on their rows being durable too, and they write those without going through the
-            // journal.
+            // The store's merges write rows straight to the database, and rely on them being durable. A new marker row
+            // lets the next start detect the loss of those rows too.
             let end = &mut *self.end.lock();
             if end.file.is_some() && end.sync_marker.is_behind() {
                 end.sync_marker.write_row(&self.database, Vec::new())?;

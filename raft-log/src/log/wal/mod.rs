@@ -195,8 +195,8 @@ fn torn_of(
     Ok(torn)
 }
 
-/// Cuts torn tails off the logs of a database that is not open, and keeps each in a file next to its log. Such files
-/// are removed if their logs are gone by now.
+/// Cuts torn tails off the logs of a database that is not open, and keeps each in a file next to its log. The files of
+/// earlier cuts are removed if their logs no longer exist.
 pub(super) fn cut(database: &Path, torn: &[TornTail]) -> io::Result<()> {
     for old in files(database, CUT)? {
         if !old.with_extension("").exists() {
