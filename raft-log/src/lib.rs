@@ -1,8 +1,8 @@
 //! A replicated log of opaque bytes: many Raft groups on a node, one log writer, one sync.
 //!
-//! A node opens a [`RaftLog`] over a [`LogDevice`] and a [`Network`], and in it a [`Group`] per shard
-//! replica, each with its [`StateMachine`]. Commands go in by [`Group::propose`]; what is committed is
-//! applied on every replica. openraft does the consensus and is named nowhere else.
+//! A node opens a [`RaftLog`] over a [`LogDevice`] and a [`Network`], and in it a [`Group`] per shard replica, each
+//! with its [`StateMachine`]. Commands go in by [`Group::propose`]; what is committed is applied on every replica.
+//! openraft does the consensus, and no other production crate depends on it.
 //!
 //! `docs/reference/formats.md` describes the bytes, `docs/internals/invariants.md` what always holds (RFT-n).
 

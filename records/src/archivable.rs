@@ -1,7 +1,11 @@
 //! The interface between a backup and a store of records.
 //!
-//! The archive holds a prefix of the log. Replicas flush and compact differently, so an item stands for a range of
-//! entries, and every replica then drops its own records of those entries.
+//! The archive holds the records of a prefix of the Raft log, in blocks that are called *items*. A backup first
+//! prepares a *draft* of each change to the items, and a Raft entry then *lists* the drafts, which makes them take
+//! effect.
+//!
+//! Replicas flush and compact differently, so an item stands for a range of entries and not for a local block. Once the
+//! item is listed, every replica drops its own records of those entries.
 
 use std::cell::RefCell;
 use std::io;
@@ -21,8 +25,8 @@ use crate::page::whole;
 use crate::snapshot::file_chunk;
 use crate::store::Store;
 
-/// Once an entry has reached this size, no further draft is added to it. The next backup prepares the remaining drafts
-/// again.
+/// Once the Raft entry that lists drafts has reached this size, no further draft is added to it. The next backup
+/// prepares the remaining drafts again.
 const MAX_LISTING_BYTES: usize = 1 << 20;
 
 fn unreadable(draft: &Draft) -> io::Error {
@@ -46,7 +50,7 @@ impl Store {
     ) -> Result<Option<Draft>> {
         let manifest = self.durable_manifest();
         let writer = RefCell::new(writer);
-        // Without an opening entry, the state machine would ignore the draft.
+        // Unless an `ArchiveCommand::Open` entry has announced the backup, the state machine would ignore the draft.
         if manifest.masks.archived.opening.is_none() {
             return Ok(None);
         }

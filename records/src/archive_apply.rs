@@ -64,7 +64,8 @@ impl Masks {
     }
 
     /// Whether deletions should stop waiting for the drafts of the latest backup, as of entry `index` and the log time
-    /// `now_ms`. That is the case if the backup has already listed items, or began too long ago.
+    /// `now_ms`. That is the case if this entry is a deletion and the backup has already listed items, or if a deletion
+    /// has followed the backup's start and that start is more than `MAX_OPEN_MS` ago.
     pub(crate) fn has_outdated_opening(&self, index: u64, now_ms: i64) -> bool {
         let (Some(opening), Some(deletion)) = (self.archived.opening, self.deletions.last()) else {
             return false;
@@ -89,7 +90,8 @@ impl Archived {
             })
         };
         match work {
-            // If an earlier draft was left out, this one would hide the records before it.
+            // A draft that leaves a gap after `first_local` is ignored. Listing it would hide the local records in the
+            // gap, which no item has.
             Work::Add(entries) if entries.start > self.first_local && !mutant!("archive_skips_entries") => {}
             Work::Add(entries) if entries.end <= self.first_local || entries.end > purged_before => {}
             Work::Add(entries) => {

@@ -71,7 +71,7 @@ impl Description {
     }
 }
 
-/// A draft in the entry that lists it.
+/// A draft, in the form in which an `ArchiveCommand::List` entry carries it.
 pub(crate) struct Change {
     pub(crate) as_of: u64,
     pub(crate) description: Description,

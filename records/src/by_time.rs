@@ -167,7 +167,8 @@ impl ByTime<'_> {
         scanner.read_ahead([first].into_iter().chain(next))
     }
 
-    /// Opens one block, or reads one part or row group, and returns the rows if it has found any.
+    /// Opens one block, or reads one part or row group. Returns `None` if it only opened a block, or could rule out the
+    /// part or row group. That doesn't mean that the iteration has ended, which `next_ns` tells.
     pub fn step(&mut self) -> Result<Option<Found>> {
         let Some(number) = self.order.pop().map(|(_, place)| (place ^ self.flip) as usize) else {
             return Ok(None);

@@ -21,7 +21,7 @@ use crate::streams::{resource_with, service_of, stream};
 use crate::table::Table;
 use crate::values;
 
-/// Stands in for a code if a row has no item, or an item has no code yet.
+/// The placeholder for a dictionary code, where a row has no value or a value hasn't been given a code yet.
 const NONE: u32 = u32::MAX;
 
 /// The matching rows of one part or row group. There is at least one. Columns are decoded when they are asked for.

@@ -89,7 +89,7 @@ struct Trace {
 }
 
 impl Trace {
-    /// Keeps the latest of the earlier spans. Copies keep their order.
+    /// Keeps only the `max_spans` spans in `earlier` that arrived last. Copies from one entry keep their order.
     fn trim_earlier(&mut self, max_spans: usize) {
         if self.earlier.len() > max_spans {
             self.earlier.sort_by_key(|(arrival, span)| {

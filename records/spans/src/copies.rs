@@ -99,7 +99,9 @@ impl<'a> Copies<'a> {
             let table = scanner.table(&sources[place])?;
             let mut own = Vec::new();
             for (number, run) in table.runs()?.iter().enumerate() {
-                // The rows of a part are not sorted, and most of its traces continue in other parts.
+                // A run is plain if it is in a row group and has no copies within itself. Its spans are compared only
+                // if the trace turns up in another source. The runs of a part are always compared, because its rows are
+                // not sorted, and most of its traces continue in other parts.
                 let is_plain =
                     matches!(sources[place], Source::RowGroup(..)) && !has_copies(&table, &run.rows)?;
                 let only = is_plain.then_some((place as u32, number as u32));

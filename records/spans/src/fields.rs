@@ -13,7 +13,7 @@ use quorate_span::{Field, Filter, Kind, Scope, Status};
 
 use crate::items;
 
-/// The numbers of the properties.
+/// The numbers that identify the property columns of a span.
 pub(crate) mod property {
     pub(crate) const NAME: usize = 1;
     pub(crate) const KIND: usize = 2;
@@ -23,9 +23,9 @@ pub(crate) mod property {
     pub(crate) const LINKS: usize = 6;
 }
 
-/// The number of the column with the ids of the spans.
+/// The index, among the id columns, of the column with the spans' own ids.
 pub(crate) const SPAN_IDS: usize = 0;
-/// The number of the column with the ids of the spans' parents. A root has 0.
+/// The index, among the id columns, of the column with the ids of the spans' parents. A root has 0.
 pub(crate) const PARENT_IDS: usize = 1;
 
 const NAME: u8 = 0;

@@ -10,9 +10,9 @@ use quorate_traceql::TRACE_REACH_NS;
 
 use crate::fields::{PARENT_IDS, SPAN_IDS};
 
-/// Whether a read looks for archived spans of a trace that are far from its local ones in time. Usually there are none,
-/// and a missing parent hasn't ended yet or wasn't sampled. But a consumer may also continue a trace days after its
-/// producer.
+/// Whether a read looks for archived spans of a trace that are far from its local ones in time. Usually there are none:
+/// if a parent is missing, it just hasn't ended yet or wasn't sampled. But a consumer may also continue a trace days
+/// after its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FarSpans {
     /// Far spans are not looked for, since a search follows a trace only for [`TRACE_REACH_NS`].
