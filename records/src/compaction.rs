@@ -31,8 +31,9 @@ struct Step<'a> {
 impl Store {
     /// Does one step of compaction, and returns whether it did something. A step that `stop` ends has no effect.
     ///
-    /// Deleted records are erased first. Expired records are erased when they make up half of a block, or all of a
-    /// tenant's records in it. In both cases the entry that hides them must be flushed first.
+    /// Blocks that have wholly expired are dropped first, and deleted records are erased next. Other expired records
+    /// are erased when they make up half of a block, or all of a tenant's records in it. Records are erased only after
+    /// the entry that hides them is flushed.
     pub fn compact(&self, stop: &dyn Fn() -> bool) -> Result<bool, StoreError> {
         let _compacting = self.compacting.lock();
         let (manifest, installs) = {
@@ -54,7 +55,7 @@ impl Store {
     }
 }
 
-/// Whether erasing the expired records of a block is worth copying the others.
+/// Whether erasing the expired or archived records of a block is worth copying its other records.
 fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
     // Only one block can have both archived and newer records. Its local copies of the archived records should be
     // removed at once.
@@ -129,7 +130,8 @@ impl Step<'_> {
         }
     }
 
-    /// Notes which blocks have no deleted record, and rewrites the first that has one.
+    /// Checks the blocks that a deletion may affect, oldest first, and rewrites the first one with hidden records. The
+    /// blocks that were checked before it are marked as purged. Returns whether the manifest has changed.
     fn purge(&self) -> Result<bool> {
         let mut clean = HashSet::new();
         let mut first = None;

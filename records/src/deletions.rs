@@ -24,7 +24,8 @@ impl Store {
             .count()
     }
 
-    /// Returns the index of the last deletion that is kept and flushed, so that the log before it can be purged.
+    /// Returns the index of the last flushed deletion that is [kept](crate::Options::keeps_deletions) until the Raft
+    /// log is purged through it.
     pub fn last_flushed_deletion(&self) -> Option<u64> {
         let state = self.state.lock();
         let flushed = self.kept_from(&state)..state.manifest.progress.next_index();

@@ -169,9 +169,9 @@ impl<'a> Sizes<'a> {
         large.iter().map(|(_, tenant)| (*tenant).to_owned()).collect()
     }
 
-    /// Returns the relief for a store that uses the archive. A watermark would hide a tenant's archived records too,
-    /// and an eviction takes whole blocks. So only blocks without a small tenant are evicted, and the large tenants are
-    /// refused if that is not enough.
+    /// Returns the relief for a store that uses the archive. A watermark would hide a tenant's archived records too, so
+    /// the oldest local blocks are evicted instead. Eviction stops at the first block with records of a small tenant.
+    /// If that frees too little, the writes of the large tenants are refused.
     fn evict_or_refuse(self, max_bytes: u64) -> Relief {
         let large = self.large_tenants(max_bytes);
         let mut bytes = self.total_bytes;

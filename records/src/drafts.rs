@@ -1,5 +1,5 @@
-//! Prepares the drafts that a backup puts into the archive next: first the items that need a rewrite, and then the
-//! oldest local blocks.
+//! Prepares the next *draft*, which is a change that a backup makes to the archive. Archived blocks (*items*) that need
+//! a rewrite come first, and then the oldest local blocks.
 //!
 //! A new item has no hidden records, so it doesn't depend on a deletion or watermark that another replica has
 //! forgotten.
@@ -35,7 +35,7 @@ const JOINED_PER_MIN_BYTE: u64 = 8;
 /// The maximum number of intervals that an item keeps in memory. Retention is thus exact to an hour in a block of a
 /// day.
 const MAX_INTERVALS: i128 = 24;
-/// One draft looks for deleted records in at most this many items, with about this many bytes.
+/// The maximum number of items, and about the maximum number of bytes, that one draft searches for deleted records.
 const MAX_CHECKED: (usize, u64) = (64, 1 << 30);
 /// An item is downloaded in steps of this size.
 const DOWNLOAD_BYTES: u64 = 16 * CHUNK_BYTES as u64;
@@ -96,7 +96,8 @@ impl Store {
         joinable(self, small, min_bytes.saturating_mul(JOINED_PER_MIN_BYTE))
     }
 
-    /// Returns how many of the first items should be rewritten as one, regardless of deletions.
+    /// Returns how many of the first items should be rewritten as one, either to join small items or to erase an
+    /// expired tenant. Deletions are not considered.
     fn items_to_rewrite(&self, masks: &Masks, items: &[Item]) -> usize {
         match self.joinable_in_archive(items.iter().map(|item| &*item.block)) {
             // The next item doesn't fit, so no later item can ever be joined with these.
@@ -304,7 +305,8 @@ impl Drafter<'_> {
         Ok((description, digest))
     }
 
-    /// Returns the outline of the scanner's only block, which is the part that stays in memory.
+    /// Returns the *outline* of the scanner's only block: the reduced summary that stays in memory once the block is
+    /// archived.
     fn outline(&self, scanner: &Scanner, block: &Block) -> Result<Summary> {
         let mut times: BTreeMap<Text, Times> = BTreeMap::new();
         let mut longest_id = 0;
@@ -369,8 +371,8 @@ fn drafted(items: &[Item], work: impl FnOnce(Vec<ItemRef>) -> Work, block: Optio
     }
 }
 
-/// Returns a hash of everything that may have hidden records of a draft since the opening entry. All replicas keep that
-/// information, whatever they have erased.
+/// Returns a hash of the watermarks and deletions that may have hidden records of a draft since the entry that began
+/// the archiving (the *opening*). All replicas keep that information, whatever records they have erased.
 fn basis(masks: &Masks, entries: &Range<u64>, description: &Description) -> u64 {
     let opened_at = masks.archived.opening.map_or(u64::MAX, |opening| opening.index);
     let mut numbers = vec![

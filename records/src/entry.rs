@@ -82,7 +82,7 @@ pub struct Extension {
     pub delayed_through_index: u64,
     /// The revision of the meta group's documents whose settings the step follows.
     pub revision: u64,
-    /// The entries after this one are processed by the rules of format level 8. `None` before that level.
+    /// The entries after this index are processed by the rules of format level 8. `None` before that level.
     pub level_8_after_index: Option<u64>,
 }
 
@@ -119,7 +119,8 @@ pub enum Command {
     Checkpoint(Checkpoint),
     /// Sets the log's time back to that of the entry. Only from format level 7 on.
     SetBack,
-    /// Hides the records of earlier entries up to this one, unless they are in the archive. Only from format level 7 on.
+    /// Hides the records of earlier entries up to the given index, unless they are in the archive. Only from format
+    /// level 7 on.
     Evict(u64),
 }
 

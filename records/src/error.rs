@@ -73,7 +73,7 @@ impl StoreError {
         }
     }
 
-    /// Fails if `stop` says so.
+    /// Fails with `Stopped` if `stop` returns true.
     pub fn unless(stop: &dyn Fn() -> bool) -> Result<()> {
         if stop() { Err(StoreError::Stopped) } else { Ok(()) }
     }

@@ -98,12 +98,14 @@ impl Extent {
         }
     }
 
-    /// False if none of the records is in the window and matches.
+    /// Whether a record may start in the window and match the filter. Only the bounds are checked, so just `false` is
+    /// certain.
     pub(crate) fn may_match(&self, filter: &Filter, window: Window) -> bool {
         self.start_ns.overlaps(window) && self.durations_may_match(filter)
     }
 
-    /// Returns a lower bound on the distance between the window and any record, measured from its start or its end.
+    /// Returns a lower bound on the gap between the window and any record. A record before the window is measured from
+    /// its end, and a record after the window from its start.
     pub(crate) fn distance_ns(&self, window: Window) -> u64 {
         let before_ns = window
             .start_ns

@@ -44,13 +44,13 @@ pub enum Place {
     Property(usize),
     /// In the column with the field's key.
     Attribute,
-    /// In all attributes of the record and of its stream. No format has such a field.
+    /// In all attributes of the record and of its stream. Only reads use such a field, so it is never encoded.
     AnyAttribute,
     /// The field is the record's duration.
     Duration,
-    /// The field is the key of the record's run, as 32 digits.
+    /// The field is the key of the record's run, as 32 hexadecimal digits.
     RunKey,
-    /// The field is the id column with this number, as 16 digits.
+    /// The field is the id column with this number, as 16 hexadecimal digits.
     Id(usize),
     /// The field is the record's text.
     Text,

@@ -142,7 +142,7 @@ pub(crate) fn read_manifest(dir: &Path) -> Result<Option<Vec<u8>>> {
     }
 }
 
-/// Converts the error of a read, and classifies it as damage if that is what it means.
+/// Converts the error of a read. A missing file, a file that is too short and an unreadable sector count as damage.
 fn unreadable(path: &Path, error: io::Error) -> StoreError {
     let problem = match error.kind() {
         ErrorKind::NotFound => "it is missing",

@@ -127,9 +127,9 @@ impl Fingerprints {
         cleared_before.retain(|_, before| *before > numbers.start);
     }
 
-    /// Removes obsolete segments from the list, and returns the fingerprints that the remaining ones lack. A segment
-    /// that is no larger than the new one is also replaced, so that there are few files and a fingerprint is seldom
-    /// written again.
+    /// Removes expired segments from the list, and returns the fingerprints that the remaining ones lack, for a new
+    /// segment. Trailing segments that are no larger than the new one are merged into it, up to `MAX_JOINED`
+    /// fingerprints. So there are few files, and a fingerprint is seldom written again.
     pub(crate) fn unsaved(&self, segments: &mut Vec<Segment>) -> Vec<Stamped> {
         let Range { start, end } = self.validity.numbers;
         segments.retain(|segment| segment.numbers.end > start);

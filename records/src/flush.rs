@@ -20,7 +20,8 @@ use crate::writer::{BlockWriter, sorted_rows};
 const SORTED_ROW_GROUPS: u64 = 64;
 
 impl Store {
-    /// Makes all applied entries durable, and returns the index of the last. `None` if there was nothing to do.
+    /// Makes all applied entries durable, and returns the index of the last. Returns `None` if there was nothing to do,
+    /// or if a snapshot was installed meanwhile.
     pub fn flush(&self) -> Result<Option<u64>, StoreError> {
         let _flushing = self.flushing.lock();
         let state = self.state.lock();
@@ -69,8 +70,8 @@ impl Store {
         Ok(is_committed.then_some(position.index))
     }
 
-    /// Writes parts as one block. If the block exceeds the size limit, writes each half of the parts separately. That
-    /// is rare, because records take more space on disk than unpacked in the head only if their index is large.
+    /// Writes parts as one block. If the block exceeds the size limit and has several entries, writes each half of the
+    /// entries separately. That is rare: only a large index makes a block larger than its unpacked parts.
     fn write_within_limit(&self, parts: &[&Part], masks: &Masks, out: &mut Vec<Arc<Block>>) -> Result<()> {
         let block = self.write_block(parts, masks)?;
         let entries: Vec<usize> = entries(parts).map(<[_]>::len).collect();
@@ -162,7 +163,7 @@ fn entries<'a, 'b>(parts: &'a [&'b Part]) -> impl Iterator<Item = &'a [&'b Part]
 }
 
 /// Splits parts at the boundaries of entries, so that each piece has at most `max_bytes` and spans at most one day of
-/// arrivals.
+/// arrivals. An entry that is larger than `max_bytes` becomes a piece of its own.
 fn split_into_blocks<'a, 'b>(parts: &'a [&'b Part], max_bytes: u64) -> Vec<&'a [&'b Part]> {
     let mut pieces = Vec::new();
     let mut from = 0;

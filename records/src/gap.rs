@@ -1,5 +1,5 @@
-//! Chooses the [gap](crate::block::Holding::gap) of an archived block. Reads of recent times should fall into it, so
-//! that they can skip the block.
+//! Chooses the [gap](crate::block::Holding::gap) of an archived block: a time range in which a tenant has no records
+//! there. Reads of recent times should fall into it, so that they can skip the block.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,14 @@ use crate::block::NO_GAP;
 
 const HOUR_NS: u64 = 3_600_000_000_000;
 const DAY_NS: u64 = 24 * HOUR_NS;
-/// A record that starts this long after the last arrival of its block comes from a clock that is ahead.
+/// A record that starts more than this long after the last arrival of its block comes from a clock that is ahead.
 const AHEAD_NS: u64 = HOUR_NS;
 
 /// The times of one tenant's records in a block.
 pub(crate) struct Times {
     /// Records that start later come from clocks that are ahead.
     usual_until_ns: u64,
-    /// The first time after all usual records.
+    /// The time just after the end of all records that start by `usual_until_ns`.
     after_usual_ns: u64,
     /// The time ranges of the records from clocks that are ahead, by the binary logarithm of how far ahead they are.
     ahead: BTreeMap<u32, Window>,

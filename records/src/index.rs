@@ -177,7 +177,7 @@ impl Index {
             .collect())
     }
 
-    /// The row groups that have the keys of a lookup, in their order.
+    /// Returns the row groups whose keys satisfy a lookup, in ascending order.
     pub(crate) fn row_groups_for(&self, file: &OpenFile, lookup: &Lookup) -> Result<Vec<u32>> {
         Ok(self
             .narrowed(file, lookup)?

@@ -34,10 +34,11 @@ impl Store {
         last.map_or(0, |interval| interval.last_index)
     }
 
-    /// Returns an index up to which all records have waited for `wait_ms`.
+    /// Returns an index, at most `through_index`, up to which all records arrived more than `wait_ms` before a
+    /// reference time.
     ///
-    /// The wait ends with the last arrival at or before `through_index`. If no entry after `through_index` has records,
-    /// it ends at `now_ms` instead. Flushed entries are considered in steps of up to a minute.
+    /// The reference time is that of the last arrival at or before `through_index`. If no entry after `through_index`
+    /// has records, it is `now_ms` instead. Flushed entries are considered in steps of up to a minute.
     pub fn waited_through(&self, through_index: u64, now_ms: i64, wait_ms: i64) -> u64 {
         let view = self.view();
         let log_ms = self.now_ms();

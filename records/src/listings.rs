@@ -201,7 +201,7 @@ impl Reader {
     }
 
     /// Lists the services from the summaries. Records are read only if the window or a mask may exclude all records of
-    /// a service.
+    /// a service, or if a part or block has too many services to list them.
     fn services(&self, window: Window, limit: usize) -> Result<(Vec<Value>, bool)> {
         let scanner = &self.scanner;
         let tenant = &*self.tenant;

@@ -87,7 +87,7 @@ impl Manifest {
     }
 
     /// Returns the deletions and watermarks of `all` that are still needed: those that may hide records in the blocks,
-    /// in the archive or in later entries. The deletions from entry `kept_from` on are always kept.
+    /// in the archive or in entries that are not flushed yet. The deletions from entry `kept_from` on are always kept.
     pub(crate) fn still_needed(&self, all: &Masks, kept_from: u64) -> Arc<Masks> {
         let mut masks = all.clone();
         let next_index = self.progress.next_index();

@@ -134,7 +134,8 @@ pub fn rest<'a>(reader: &mut Reader<'a>) -> &'a [u8] {
     reader.take(reader.remaining()).unwrap_or_default()
 }
 
-/// Reads a count, followed by that many items. Each item takes at least a byte, so a corrupt count reserves no memory.
+/// Reads a count, followed by that many items. No memory is reserved for the count, and each item takes at least a
+/// byte, so a corrupt count just fails at the end of the input.
 pub fn list<'a, T, C: FromIterator<T>>(
     reader: &mut Reader<'a>,
     mut item: impl FnMut(&mut Reader<'a>) -> Option<T>,

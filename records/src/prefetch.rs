@@ -22,7 +22,7 @@ pub(crate) const MAX_BLOCKS_AT_ONCE: usize = 256;
 /// read that ends early wastes little.
 const AHEAD_BYTES: (usize, usize) = (1 << 20, 32 << 20);
 
-/// What is known of the keys of a block.
+/// The results of the index lookups that were made in a block so far.
 struct Known {
     /// The row groups of each key that was looked up.
     row_groups: HashMap<u32, Vec<u32>>,
@@ -86,7 +86,8 @@ fn evaluate(lookup: &Lookup, known: &Known, wanted: &mut Vec<u32>) -> Outcome {
             for lookup in lookups {
                 match evaluate(lookup, known, wanted) {
                     Outcome::Only(row_groups) => any.extend(row_groups),
-                    // Only a lookup that is always true rules out nothing.
+                    // `Every` can't occur here: only a lookup that is always true gives it, and the arm above handles
+                    // those.
                     Outcome::Undecided | Outcome::Every => undecided += 1,
                 }
             }
@@ -235,7 +236,8 @@ impl Scanner {
         if self.access.prefetch(frames)? {
             self.ahead_bytes.set(2 * max_bytes);
         } else {
-            // The cache is too small, so the others are requested again, in smaller steps.
+            // The cache is too small for this read-ahead. Only the first row group counts as requested, so the others
+            // are requested again, in smaller steps.
             self.ahead_bytes.set(max_bytes / 4);
             requested.truncate(1);
         }

@@ -17,8 +17,9 @@ use crate::scan::{Scanner, Source};
 
 /// Reading the run keys of a row group costs about as much as this many lookups in an index.
 const LOOKUPS_PER_ROW_GROUP: usize = 8;
-/// The budget, in lookups, for searching blocks outside of the requested times, nearest first. With it, a read of a few
-/// runs finds all their records, however long the runs last, but reads don't slow down as the store grows.
+/// The budget, in lookups, for searching blocks outside of the requested times, nearest first. It is enough for a read
+/// of a few runs to find all their records, however long the runs last. It also keeps reads from slowing down as the
+/// store grows.
 const MAX_FAR_LOOKUPS: usize = 4_096;
 /// Opening a block costs about as much as this many lookups.
 const LOOKUPS_PER_BLOCK: usize = 8;
@@ -125,7 +126,7 @@ impl Reader {
     }
 
     /// The archived row groups that may have some of the runs, oldest first. Blocks outside of `around` are never
-    /// searched, so that a read of local times makes no request.
+    /// searched, so a read of times that are not archived makes no request to the object store.
     pub fn archived_sources_of_runs(&self, keys: &[u128], around: Window) -> Result<Vec<Source>> {
         let scanner = &self.scanner;
         let tenant = &self.tenant;

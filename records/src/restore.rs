@@ -66,9 +66,9 @@ impl Store {
             .archive_may_touch(Window { start_ns, end_ns }))
     }
 
-    /// Returns the salt for a [part](crate::encode_part) of restored records. A watermark doesn't clear the
-    /// fingerprints. Without the salt, records that were restored and expired within the last hour would be dropped as
-    /// duplicates when they are restored again.
+    /// Returns the salt for a [part](crate::encode_part) of restored records. It changes whenever the tenant's
+    /// watermark advances, because a watermark doesn't clear the fingerprints. Without the salt, records that were
+    /// restored and expired within the last hour would be dropped as duplicates when they are restored again.
     pub fn restore_salt(&self, tenant: &str) -> u64 {
         self.state.lock().masks.first_visible(tenant)
     }

@@ -30,7 +30,8 @@ impl Store {
         hides.then_some(index)
     }
 
-    /// Whether a flush would let compaction drop a block or a tenant's part of one, or erase deleted or archived records.
+    /// Whether a flush would let compaction drop a block or all of a tenant's records in a block, or erase deleted or
+    /// archived records.
     pub fn awaits_flush(&self) -> bool {
         let view = self.view();
         let applied = &view.masks;

@@ -16,8 +16,8 @@ use crate::table::Table;
 use crate::writer::{BlockWriter, sorted_rows};
 
 /// The maximum number of index pairs that a rewrite computes afresh, which take 32 MiB. A row group that loses records
-/// gets fresh keys until this limit is reached. Later row groups keep the keys of their erased records, which are
-/// hashes of 24 bits.
+/// gets fresh keys until this limit is reached. Later row groups inherit their old keys, including those of the erased
+/// records. Such a key is only a hash of 24 bits.
 const MAX_NEW_PAIRS: usize = 4 << 20;
 
 /// A block that is being rewritten.

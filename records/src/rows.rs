@@ -26,7 +26,7 @@ const ROW_BYTES: usize = 112;
 const VALUE_BYTES: usize = 12;
 const ITEM_BYTES: usize = 16;
 
-/// The numbers of a row.
+/// The run key, the start and the duration of a row.
 #[derive(Clone, Copy)]
 pub struct Numbers {
     /// The key of the row's run.
@@ -37,7 +37,7 @@ pub struct Numbers {
     pub duration_ns: u64,
 }
 
-/// A table with all columns decoded, and assembled into rows for a range of row numbers.
+/// A table with decoded columns. The attribute values of a range of rows are arranged row by row.
 pub struct Rows<'a> {
     /// The table.
     pub table: &'a Table,
@@ -249,7 +249,8 @@ impl<T: Clone> Decoded<T> {
     }
 }
 
-/// Decodes the fields that records of every signal have. The decoded records share their streams and texts.
+/// Decodes the fields that records of every signal have. Equal streams and strings are decoded once, and shared between
+/// the records.
 pub struct RowDecoder<'a> {
     /// The columns of the table.
     pub rows: Rows<'a>,

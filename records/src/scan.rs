@@ -115,8 +115,8 @@ impl View {
             .filter(move |part| part.arrival.index >= first_local)
     }
 
-    /// The tenant and extent of each part, and of each tenant's records in each block. Local copies of what is archived are
-    /// left out.
+    /// The tenant and extent of each part, and of each tenant's records in each block. Local copies of archived records
+    /// are left out.
     pub(crate) fn extents(&self) -> impl Iterator<Item = (&str, &Extent)> {
         let holdings = self.blocks().flat_map(|viewed| {
             let tenants = viewed.block.summary.tenants.iter();
@@ -352,8 +352,8 @@ impl Scanner {
         })
     }
 
-    /// Returns the row groups of some blocks that satisfy a lookup and have visible records of the tenant. `numbers`
-    /// must list archived blocks first.
+    /// Returns the row groups of some blocks that satisfy a lookup, are chosen by `wanted` and have unexpired records
+    /// of the tenant. `numbers` must list archived blocks first.
     pub(crate) fn sources_with(
         &self,
         numbers: &[usize],
@@ -368,7 +368,7 @@ impl Scanner {
         Ok(sources)
     }
 
-    /// Returns the row groups in `row_groups` that `wanted` chooses and that have visible records of the tenant.
+    /// Returns the row groups in `row_groups` that `wanted` chooses and that have unexpired records of the tenant.
     pub(crate) fn sources(
         &self,
         number: usize,

@@ -48,8 +48,8 @@ impl Store {
         let Some(&id) = scrub.files.last() else {
             let checked = decode_manifest(self.signal(), &self.directory.path);
             checked.inspect_err(|error| self.directory.note(error))?;
-            // Forget only damage from before the scrub. What a reader has found since may be in a file that the scrub
-            // had already passed.
+            // Damage is forgotten only if it was noted before the scrub began. Damage that a reader has found since may
+            // be in a file that the scrub had already passed.
             if scrub.was_damaged {
                 self.directory.forget_damage();
             }

@@ -27,7 +27,8 @@ pub struct Signal {
     /// Whether each record has a text, in which the index finds any substring.
     pub has_text: bool,
     /// Whether reads show equal records only once. If so, a deletion clears its tenant's fingerprints, so that the same
-    /// parts can be sent again. Otherwise that could produce visible duplicates.
+    /// parts can be sent again. Other signals keep the fingerprints, because a part that is sent again would show its
+    /// undeleted records twice.
     pub hides_copies: bool,
     /// The order of the runs in a block. The records within a run are ordered by their start, and then by their
     /// arrival.
@@ -140,8 +141,8 @@ impl Signal {
         self.time_column() + 1
     }
 
-    /// Returns the number of the column with the variables of the texts. A part has them in the first piece, and a row
-    /// group in the second.
+    /// Returns the number of the column with the variables of the texts. A column is stored as two pieces. A part has
+    /// the variables in the first piece, and a row group in the second.
     pub(crate) fn variable_column(&self) -> usize {
         self.template_column() + 1
     }

@@ -145,8 +145,8 @@ impl Snapshot {
 
     /// The next chunk, of at most about 1 MiB. `None` at the end. It fails while the store [is damaged](Store::damage).
     pub fn next_chunk(&mut self) -> Result<Option<Bytes>, StoreError> {
-        // SCB-1. Fail here and not when the snapshot is taken. That would stop the Raft group, which also takes a
-        // snapshot to purge its log.
+        // A damaged store sends no snapshot (SCB-1). This is checked here and not in `Store::snapshot`, because the
+        // Raft group also takes a snapshot to purge its log, and an error there would stop the group.
         if let Some(damage) = self.directory.damage() {
             return Err(damage);
         }

@@ -31,7 +31,7 @@ use crate::signal::Signal;
 /// The state machine can't enforce the limit, since replicas compact at different times.
 pub const MAX_PENDING_DELETIONS: usize = 100;
 
-/// The maximum memory in which a flush decodes and sorts parts, not counting the last part that it takes.
+/// The maximum memory in which a flush decodes and sorts a batch of parts. The last part of a batch may exceed it.
 pub const MAX_SORT_BYTES: u64 = 16 << 20;
 
 /// The sizes of a store, and its archive.
@@ -385,7 +385,7 @@ impl Store {
         Scanner::new(self.signal(), view, self.access())
     }
 
-    /// Whether records have ever been moved to the archive.
+    /// Whether a backup is archiving records, or has ever archived some.
     pub fn uses_archive(&self) -> bool {
         self.state.lock().masks.archived.is_used()
     }
@@ -421,8 +421,8 @@ impl Store {
         })
     }
 
-    /// Changes the manifest durably, and drops from memory what the new one covers. Does nothing and returns false if
-    /// the store's number of installs is no longer `installs`.
+    /// Changes the manifest durably, and drops the flushed parts and the obsolete masks from memory. Does nothing and
+    /// returns false if a snapshot was installed since the caller read `installs` from the state.
     pub(crate) fn commit(&self, installs: u64, change: impl FnOnce(&mut Manifest)) -> Result<bool> {
         let _committing = self.committing.lock();
         // Keep the old manifest until the state's lock is released, because dropping the manifest may unlink files.

@@ -18,7 +18,8 @@ pub(crate) const MAP: u8 = 8;
 /// The tag of a text that takes up the rest of a dictionary item. No length is stored, because the dictionary knows
 /// where the item ends.
 pub(crate) const LAST_TEXT: u8 = 9;
-/// The maximum nesting depth of values, which is twice what decoders accept. Deeper values are stored as empty.
+/// The maximum nesting depth of values, which is twice what the decoders of incoming requests accept. Deeper values are
+/// stored as empty.
 pub(crate) const MAX_DEPTH: usize = 64;
 
 /// Appends a value that is the last thing in its item.
@@ -144,7 +145,8 @@ pub(crate) fn value_ref<'a>(reader: &mut Reader<'a>, depth: usize) -> Option<Val
     })
 }
 
-/// Visits a list of attributes as the field `number`, and reads the number of dropped ones.
+/// Visits each value in a list of attributes as a value of the field `number`. Then skips the count of dropped
+/// attributes that follows the list.
 pub fn walk_attributes(
     reader: &mut Reader<'_>,
     number: u8,

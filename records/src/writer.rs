@@ -17,7 +17,8 @@ use crate::select::{Selection, selected};
 use crate::signal::{Order, Signal};
 use crate::table::Table;
 
-/// Templates up to this total size are compressed at a slower zstd level, because the cost per row is still small.
+/// If a row group's templates take at most this many bytes, they are compressed at a slower zstd level, because the
+/// cost per row is still small.
 const FEW_TEMPLATE_BYTES: usize = 256 << 10;
 const FEW_TEMPLATES_LEVEL: i32 = 6;
 

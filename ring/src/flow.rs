@@ -18,9 +18,9 @@ pub(crate) struct Rules {
     pub(crate) zone_of: Vec<usize>,
     /// Number of zones.
     pub(crate) zones: usize,
-    /// Most nodes of one zone that one shard may get.
+    /// The maximum number of nodes that a shard may get from one zone.
     pub(crate) zone_limit: usize,
-    /// Most shards each node may take.
+    /// For each node, the maximum number of shards that it may take.
     pub(crate) capacity: Vec<usize>,
 }
 

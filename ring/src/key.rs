@@ -1,8 +1,8 @@
 //! The shard key of a series: XXH3-64 (seed 0) of specified bytes.
 //!
-//! A series that says where it was scraped, by a non-empty `job` or `instance` label, is keyed by its
-//! target and one of `spread` buckets of metric names. One scrape then touches few shards, a query that pins
-//! name, job and instance asks one shard, and a single huge target is still spread. The bytes hashed are
+//! A series with a non-empty `job` or `instance` label is keyed by its scrape target and by one of `spread` buckets of
+//! metric names. So one scrape touches few shards, a query for an exact name, job and instance asks one shard, and a
+//! single huge target is still spread. The bytes hashed are
 //!
 //! ```text
 //! 0x01, field(tenant), field(job), field(instance), u32 LE of (XXH3-64(metric name) mod spread)

@@ -11,10 +11,10 @@
 //!
 //! Which of several nodes takes the next request is decided in [`balance`].
 //!
-//! Everything here is a pure function: no I/O, no clock, no randomness, no floating point beyond reading
-//! the weights. The same input gives the same bytes on every machine and in every version of the crate,
-//! because nodes compute these tables independently and must agree. What is hashed is therefore always a
-//! specified string of bytes (modules `hash` and `key`), never `std::hash::Hash` of our types.
+//! Both tables are pure functions of their input: no I/O, no clock, no randomness, no floating point beyond reading the
+//! weights. The same input gives the same bytes on every machine and in every version of the crate, because nodes
+//! compute these tables independently and must agree. What is hashed is therefore always a specified string of bytes
+//! (modules `hash` and `key`), never `std::hash::Hash` of our types.
 //!
 //! The durable form of both tables is described in `docs/reference/formats.md`, section "Ring table".
 
@@ -42,7 +42,7 @@ pub use table::{Move, Ring, ShardWeight};
 /// Number of slots in every ring. Part of the durable format: it never changes.
 pub const SLOTS: usize = 65_536;
 
-/// Most shards that one ring or placement may name.
+/// The maximum number of shards in a ring or placement.
 pub const MAX_SHARDS: usize = 1_024;
 
 /// Fewest slots that a shard's weight may entitle it to. With 20 or more, rounding a share up to a whole
@@ -52,10 +52,10 @@ pub const MIN_SLOTS_PER_SHARD: usize = 20;
 /// Largest number of keys over which the metrics of one scrape target are spread.
 pub const MAX_SPREAD: u32 = 1_024;
 
-/// Most nodes that one placement may use.
+/// The maximum number of nodes in a placement.
 pub const MAX_NODES: usize = 256;
 
-/// Most replicas of one shard.
+/// The maximum number of replicas of one shard.
 pub const MAX_REPLICAS: usize = 9;
 
 /// Smallest weight of a shard or node.

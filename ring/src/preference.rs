@@ -13,7 +13,7 @@ use crate::hash::tagged;
 /// Virtual nodes of a member with average weight.
 const VIRTUAL_NODES: u64 = 128;
 
-/// One member that can be preferred: an id, unique among the members, and a weight in units.
+/// A member of the ring: a unique id, and a weight in millionths.
 pub(crate) struct Member {
     pub(crate) id: u64,
     pub(crate) units: u64,

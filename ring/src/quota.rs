@@ -7,16 +7,16 @@ use crate::{MIN_SLOTS_PER_SHARD, RingError, SLOTS};
 /// A shard's claim on slots.
 pub(crate) struct Claim {
     pub(crate) shard: u32,
-    /// Weight in units.
+    /// The weight in millionths.
     pub(crate) units: u64,
     /// Slots that the shard owns now.
     pub(crate) owned: usize,
 }
 
-/// Slots for every claim, in the order of the claims; their sum is [`SLOTS`].
+/// Returns the number of slots for each claim, in the order of the claims. The numbers add up to [`SLOTS`].
 ///
-/// Every shard gets its ideal share rounded down or up. Between these two, the choice is what moves the
-/// fewest slots; then the larger fractions are rounded up first, as in the largest-remainder method.
+/// Every shard gets its ideal share rounded down or up, whichever moves fewer slots. If the sum is then wrong, the
+/// shares with the largest fractions are rounded up first, as in the largest-remainder method.
 pub(crate) fn quotas(claims: &[Claim]) -> Result<Vec<usize>, RingError> {
     let total: u64 = claims.iter().map(|claim| claim.units).sum();
     let mut quotas = Vec::with_capacity(claims.len());
@@ -55,7 +55,7 @@ pub(crate) fn quotas(claims: &[Claim]) -> Result<Vec<usize>, RingError> {
     Ok(quotas)
 }
 
-/// Most slots that a shard may own without exceeding 1.05 of its ideal share.
+/// Returns the maximum number of slots that a shard may own without exceeding 1.05 of its ideal share.
 pub(crate) fn max_owned(units: u64, total_units: u64) -> usize {
     (SLOTS as u128 * u128::from(units) * 21 / (u128::from(total_units) * 20)) as usize
 }

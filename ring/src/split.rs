@@ -14,7 +14,7 @@ pub fn parent_of(shard: u32, parents: u32) -> u32 {
 /// Checks that `from` shards can be split into `to`.
 ///
 /// # Errors
-/// [`RingError::NoMultiple`], also beyond [`MAX_SHARDS`].
+/// [`RingError::NoMultiple`] if `to` is not a positive multiple of `from`, or exceeds [`MAX_SHARDS`].
 pub fn check_split(from: u32, to: u32) -> Result<(), RingError> {
     let fits = to > 0 && to.is_multiple_of(from) && to as usize <= MAX_SHARDS;
     fits.then_some(()).ok_or(RingError::NoMultiple { from, to })

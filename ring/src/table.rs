@@ -44,8 +44,8 @@ pub struct Ring {
 impl Ring {
     /// The first ring of a cluster.
     ///
-    /// Slots prefer shards in the order that consistent hashing gives, and take the first one with room:
-    /// every shard owns its ideal share rounded to a whole slot, hence at most 1.05 of it.
+    /// Consistent hashing gives each slot an order of the shards, and the slot goes to the first shard that has room.
+    /// So every shard owns its ideal share rounded to a whole slot, which is at most 1.05 of that share.
     ///
     /// # Errors
     /// Refuses an empty or too long list, a shard given twice or numbered 0, a weight out of range or too
@@ -239,7 +239,7 @@ pub(crate) enum InvalidRing {
 /// Checked shards: ascending, distinct, with weights in range.
 pub(crate) struct Members {
     shards: Vec<ShardWeight>,
-    /// Weights in units, in the order of `shards`.
+    /// The weights in millionths, in the order of `shards`.
     units: Vec<u64>,
 }
 
@@ -284,8 +284,8 @@ impl Members {
         self.shards.iter().zip(&self.units).map(claim).collect()
     }
 
-    /// Gives each of `slots` to the shard it prefers among those with room. `room` is per member and must
-    /// add up to the number of slots.
+    /// Gives each of `slots` to the first shard in its consistent-hash order that has room. `room` has the number of
+    /// slots that each member can still take, and must add up to the length of `slots`.
     fn hand_out(&self, slots: &[u16], room: &mut [usize], mut give: impl FnMut(u16, u32)) {
         let receivers: Vec<usize> = (0..room.len()).filter(|&i| room[i] > 0).collect();
         let members: Vec<Member> = receivers

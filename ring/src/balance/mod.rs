@@ -1,9 +1,9 @@
 //! Chooses which of several targets takes the next request. The code is pure: time and randomness are arguments.
 //!
-//! Round robin and weighted are nginx's *smooth weighted round robin*: every pick gives each eligible target its
-//! weight, takes the target that has collected most, and charges it the sum of the weights handed out. Round
-//! robin is the case of equal weights. Unlike a rotating index this stays fair while targets come and
-//! go: the load of a failing target is spread over all others instead of falling to its successor.
+//! Round robin and weighted are nginx's *smooth weighted round robin*: every pick credits each eligible target with its
+//! weight, takes the target with the most credit, and charges it the sum of the weights handed out. Round robin is the
+//! case of equal weights. Unlike a rotating index this stays fair while targets come and go: the load of a failing
+//! target is spread over all others instead of falling to its successor.
 //!
 //! The random strategies keep the same credits. They draw by weight, and give a target that has fallen behind its
 //! share somewhat better odds, so that shares are exact over hundreds of picks and not only over millions.
@@ -178,9 +178,9 @@ impl<T: Clone + PartialEq> Balancer<T> {
         }
     }
 
-    /// Replaces the targets and their weights. Targets that stay keep their state. A weight that is not a positive
-    /// number counts as 0: such a target is picked only when no other is left. Setting the same list again changes
-    /// nothing.
+    /// Replaces the targets and their weights. Targets that stay keep their failures and their load, but all credits
+    /// are reset. A weight that is not a positive number counts as 0: such a target is picked only when no other is
+    /// left, unless the strategy ignores weights. Setting the same list again changes nothing.
     pub fn set_targets(&mut self, targets: impl IntoIterator<Item = (T, f64)>) {
         let targets: Vec<(T, f64)> = targets.into_iter().collect();
         let known = self.entries.iter().map(|entry| (&entry.target, entry.weight));
@@ -214,7 +214,7 @@ impl<T: Clone + PartialEq> Balancer<T> {
         self.entries.iter().map(|entry| &entry.target)
     }
 
-    /// Whether the target is not being avoided.
+    /// Whether the target is known, and has not failed since it last responded.
     pub fn is_healthy(&self, target: &T) -> bool {
         self.entries
             .iter()
@@ -329,7 +329,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
             // first.
             (None, Some(_)) if !one.load.was_tried() => return true,
             (Some(_), None) if !other.load.was_tried() => return false,
-            // An unmeasured target is preferred only once, because not every request ends in a measurement.
+            // A target that was tried but not measured gets no such preference, because not every request ends in a
+            // measurement. Only the requests in flight are compared.
             _ => (1.0, 1.0),
         };
         let mean_weight = f64::midpoint(one.weight, other.weight);

@@ -28,7 +28,7 @@ pub(crate) struct Plan {
     /// Number of nodes by zone.
     zone_sizes: Vec<usize>,
     replicas: usize,
-    /// Most replicas of one shard in one zone.
+    /// The maximum number of replicas of one shard in one zone.
     zone_limit: usize,
     /// For each shard, its current nodes that still exist, preferred leader first.
     current: Vec<Vec<usize>>,

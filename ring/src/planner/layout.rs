@@ -22,7 +22,8 @@ pub(super) struct NodeLayout {
     pub health: Health,
     /// Why the node's voters have to leave, if they have to.
     pub leaves: Option<Reason>,
-    /// Free bytes after all copies. Space that a move frees doesn't count, because it is free only later.
+    /// Free bytes once all planned and running copies to this node have finished. Space that a move frees doesn't
+    /// count, because it is free only later.
     pub free_bytes: i128,
     /// Whether the node's disk is full before any planned move.
     pub is_full: bool,
@@ -50,7 +51,7 @@ pub(super) struct GroupLayout<'a> {
     pub learners: Vec<usize>,
     /// How many voters the group should have.
     pub wanted: usize,
-    /// Most voters in one zone.
+    /// The maximum number of the group's voters in one zone.
     pub zone_limit: usize,
     /// Why the group's voters have to change. `None` if they stay, or change only to balance bytes.
     pub reason: Option<Reason>,
@@ -162,7 +163,7 @@ impl<'a> Layout<'a> {
     /// Returns how many voters the meta group should have. `staying` has the number of remaining nodes in each zone.
     fn meta_voters(&self, voters: &[usize], staying: &[usize], resize: bool) -> usize {
         let max = (staying.iter().sum::<usize>().clamp(1, MAX_META_VOTERS) - 1) | 1;
-        // More voters are worse than fewer if they give one zone a majority.
+        // Prefer the largest odd number of voters that gives no zone a majority.
         let survives_a_zone = |count: &usize| count % 2 == 1 && 2 * zone_limit(staying, *count) < *count;
         let odd = (1..=max).rfind(survives_a_zone).unwrap_or(max);
         let all_stay = voters.iter().all(|&node| self.nodes[node].leaves.is_none());
@@ -232,7 +233,7 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// How many voters of `group` stay in the zone of `node`.
+    /// Returns how many voters of `group` are in the zone of `node`, not counting those that have to leave.
     pub(super) fn in_zone_of(&self, group: usize, node: usize) -> usize {
         let voters = self.groups[group].voters.iter().map(|&voter| &self.nodes[voter]);
         let zone = self.nodes[node].zone;
@@ -299,7 +300,8 @@ impl<'a> Layout<'a> {
         moves
     }
 
-    /// The changes of learners. A group has learners only while it lacks voters.
+    /// Returns the changes of learners, except for the meta group and for groups with a running or planned move. A
+    /// group keeps its learners only while it has fewer voters than it should have.
     pub(super) fn learners(&self) -> Vec<Learners> {
         let change = |group: &GroupLayout| {
             let mut wanted = group.learners.clone();

@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-/// Most voters of the meta group. The other nodes are its learners.
+/// The maximum number of voters in the meta group. The other nodes are its learners.
 pub const MAX_META_VOTERS: usize = 5;
 
 /// A cluster as the planner sees it.

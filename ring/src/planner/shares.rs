@@ -30,11 +30,11 @@ impl Usage {
         self.held * 100 > self.share * (100 + percent) || to.held * 100 < to.share * (100 - percent)
     }
 
-    /// Whether both nodes are closer to their shares after `size` has moved from this one to `to`.
+    /// Whether moving `size` from this node to `to` improves the balance between the two.
     ///
-    /// With a margin of half of `size`, the test would say that the sum of held² / share falls, so any series of such
-    /// moves ends. The actual margin is larger, so that a small change of sizes doesn't make the opposite move
-    /// worthwhile.
+    /// The fills are compared as if 60 % of `size` had moved. With 50 %, the test would pass exactly if the move lowers
+    /// the sum of held² / share, so any series of such moves ends. The extra 10 % keeps a small change of sizes from
+    /// making the opposite move worthwhile.
     pub(super) fn gains_by_giving(self, to: Usage, size: u128) -> bool {
         let margin = size * 6 / 10;
         let held = self.held.saturating_sub(margin);

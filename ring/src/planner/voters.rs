@@ -143,8 +143,8 @@ fn grow(layout: &mut Layout, group: usize) -> Result<(), Blocked> {
             added.push(node);
         });
     }
-    // An even number of voters tolerates no more failures than the odd number below it, so the last added node stays a
-    // learner for now.
+    // If the group can't reach its full size, avoid an even number of voters, which tolerates no more failures than the
+    // odd number below it. The last added node becomes a learner instead.
     if outcome.is_err()
         && layout.groups[group].voters.len().is_multiple_of(2)
         && let Some(node) = added.pop()

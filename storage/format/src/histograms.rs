@@ -17,9 +17,10 @@ use quorate_packing::ints::{self, IntsEncoder};
 use quorate_packing::values::{ValuesDecoder, ValuesEncoder};
 
 const CODEC: u8 = 1;
-/// The maximum number of cells of all histograms in a column, which bounds the time to read one.
+/// The maximum number of cells of all histograms in a column, which bounds the time to read the column. A *cell* is a
+/// bucket, a span or a custom bound.
 pub(crate) const COLUMN_CELLS: usize = 128 * 1024;
-/// The maximum number of cells of one histogram, which are its buckets, spans and custom bounds.
+/// The maximum number of cells (buckets, spans and custom bounds) of one histogram.
 pub const MAX_HISTOGRAM_CELLS: usize = 16 * 1024;
 /// The cells that every histogram is charged for its count, zero count, sum and other overhead.
 const FIXED_CELLS: usize = 16;

@@ -22,7 +22,7 @@ fn set_of(mut ids: Vec<u32>) -> RoaringBitmap {
 /// label belong to few series.
 #[derive(Debug)]
 pub(crate) enum Postings {
-    /// An id, or 0 for none: ids begin at 1.
+    /// A single id, or 0 for none, because ids begin at 1.
     One(u32),
     /// A few ids, ascending.
     List(Box<SmallVec<u32, 6>>),
@@ -86,7 +86,7 @@ impl Postings {
 
     /// Whether `wanted` accepts any of these ids that is in `within`.
     pub(crate) fn any_within(&self, within: &RoaringBitmap, wanted: impl Fn(u32) -> bool) -> bool {
-        // The newest ids are the likeliest.
+        // Try the newest ids first, because they are the most likely to be wanted.
         self.list().iter().any(|id| within.contains(*id) && wanted(*id))
             || self
                 .set()

@@ -15,14 +15,14 @@ use crate::pairs::{NameId, PairId, Pairs};
 
 /// The label that holds the name of a series' metric.
 pub const METRIC_NAME: &str = "__name__";
-/// Below this many candidates the labels of each are tested instead of scanning a label's values.
+/// Up to this many candidates, the labels of each are tested instead of scanning a label's values.
 const PROBE_MAX: u64 = 256;
 /// Looking up the values with a given prefix costs as much as testing this many values.
 const SEEK_COST: usize = 8;
 /// Reading the postings of a value costs as much as reading the labels of this many series.
 const SERIES_PER_VALUE: u64 = 8;
 
-/// Removes the highest id, which simulates a range that ends one too early.
+/// Removes the highest id. Only a planted bug (`mutant!`) calls this, to simulate a range that ends one too early.
 fn without_highest(mut ids: RoaringBitmap) -> RoaringBitmap {
     let highest = ids.max();
     highest.map(|id| ids.remove(id));
@@ -237,13 +237,15 @@ impl TenantIndex {
         set.iter().filter(|id| matcher.matches(value(*id))).collect()
     }
 
-    /// Whether some matcher matches no series at all. That is common, since most shards hold nothing of a given host.
+    /// Whether a quick check finds a matcher that no series passes. That is common, since most shards hold nothing of a
+    /// given host.
     pub fn rules_out(&self, matchers: &[Matcher]) -> bool {
         matchers.iter().any(|matcher| self.cost(matcher) == 0)
     }
 
-    /// Returns a rough cost by which matchers are ordered: those with the fewest ids first, then lists, then scans,
-    /// then exclusions. The cost is 0 if no series passes.
+    /// Returns a rough cost by which matchers are ordered. Matchers that list their values come first, by their number
+    /// of series. Then come those that need a scan of the values, and last those that match the empty string. A cost of
+    /// 0 means that no series passes.
     fn cost(&self, matcher: &Matcher) -> u64 {
         const SCAN: u64 = 1 << 40;
         const EXCLUDE: u64 = 1 << 41;

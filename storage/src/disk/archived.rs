@@ -1,7 +1,8 @@
 //! Which days of a shard are in the archive. All of this state follows from the log, so it is the same on all replicas.
 //!
-//! A day is *closed* before it is archived, and accepts only backfill from then on. A listing replaces the shard's
-//! whole content for a day, so it is invalid if the day has received backfill since the listing was prepared.
+//! Before a day is archived, an *opening entry* begins the archiving and *closes* the day, which accepts only backfill
+//! from then on. A *listing* then replaces the shard's whole content for the day by an item of the archive. So a
+//! listing is invalid if the day has received backfill since the listing was prepared.
 
 use std::collections::BTreeMap;
 
@@ -17,13 +18,14 @@ use crate::entry::{ArchivedDay, Listing};
 pub(crate) struct Archived {
     /// The start of the first day that is not closed.
     pub(crate) closed_ms: i64,
-    /// The index of the last opening entry.
+    /// The index of the last opening entry, or of a later entry that reopened days by setting the clock back. Listings
+    /// that were prepared before it are invalid.
     pub(crate) opened: u64,
     /// For each closed day, the last entry since `opened` that wrote backfill to it.
     pub(crate) backfilled: BTreeMap<i64, u64>,
     pub(crate) days: BTreeMap<i64, ArchivedDay>,
-    /// The deletions in the archived days. Their bounds are log indexes, and a day's `as_of` serves as its block
-    /// number.
+    /// The deletions in the archived days. Here a tombstone's `before` is a log index instead of a block number, and is
+    /// compared with a day's `as_of`.
     pub(crate) tombstones: Tombstones,
 }
 

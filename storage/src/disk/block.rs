@@ -1,6 +1,7 @@
 //! The description of a block, as the meta row lists it.
 
-/// The length of a bucket. No block crosses a multiple of this time, so that retention drops whole blocks.
+/// The length of a bucket, which is one day. No block crosses a multiple of this time, so that retention drops whole
+/// blocks.
 pub(crate) const BUCKET_MS: i64 = 24 * 3600 * 1000;
 
 /// The compaction level of a block.

@@ -22,7 +22,7 @@ pub(crate) struct RowRange {
 #[derive(Clone, Debug)]
 pub(crate) struct Flushed {
     pub(crate) meta: Option<ShardMeta>,
-    /// Parallel to `meta.blocks`.
+    /// The rows of each block, in the order of `meta.blocks`.
     pub(crate) chunks: Vec<Arc<RowRange>>,
     /// The index blocks, ascending.
     pub(crate) index: Vec<Arc<RowRange>>,

@@ -105,15 +105,17 @@ impl Listing {
     }
 }
 
-/// Encodes an entry that closes the days that have ended by `before_ms`, and invalidates all listings that were
-/// prepared before it. `now_ms` is the leader's clock. Both are Unix milliseconds.
+/// Encodes an entry that closes the days that have ended by `before_ms`, so that they accept only backfill. It also
+/// invalidates all listings that were prepared before it. `now_ms` is the leader's clock. Both times are Unix
+/// milliseconds.
 pub fn encode_opening_entry(now_ms: i64, before_ms: i64) -> Bytes {
     let mut out = header(KIND_ARCHIVE_OPENING, now_ms, 32);
     put_i64(&mut out, before_ms);
     seal(out)
 }
 
-/// An entry that lists archived days. `now_ms` is the leader's clock, Unix milliseconds.
+/// Encodes an entry that replaces days by their items in the archive. `now_ms` is the leader's clock, Unix
+/// milliseconds.
 pub fn encode_listing_entry(now_ms: i64, listings: &[Listing]) -> Bytes {
     let mut out = header(KIND_ARCHIVE_LISTING, now_ms, 32 + 100 * listings.len());
     put_u64(&mut out, listings.len() as u64);
@@ -122,7 +124,8 @@ pub fn encode_listing_entry(now_ms: i64, listings: &[Listing]) -> Bytes {
 }
 
 /// Encodes an entry that discards the archived days with these items. `now_ms` is the leader's clock, Unix
-/// milliseconds. `forgets_newest` needs format level 8.
+/// milliseconds. With `forgets_newest`, which needs format level 8, a series forgets its newest sample if that was in
+/// one of the days.
 pub fn encode_discarding_entry(now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes {
     let kind = if forgets_newest {
         KIND_ARCHIVE_FORGETTING

@@ -2,11 +2,11 @@
 //!
 //! The section has the number of deltas, and for each delta:
 //!
-//! * its series and its hidden series, each as `id or ordinal << 1 | ordinal`;
+//! * its series and its hidden series, each an id or an ordinal that is stored as `number << 1 | is_ordinal`;
 //! * the signed difference between its timestamp and the previous delta's;
 //! * a native histogram with its length, or 0 and the 8 bytes of a float.
 //!
-//! In the next version of the format, the lengths of the deltas' intervals follow after all deltas.
+//! From version 5 of the part on, the lengths of the deltas' intervals follow after all deltas.
 
 use quorate_series::Histogram;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
@@ -27,7 +27,7 @@ pub enum DeltaSeries {
 pub enum Delta<'a> {
     /// A number.
     Float(f64),
-    /// Observations. See [`super::PartBuilder::known_histogram`].
+    /// A native histogram, with the limits of [`super::PartBuilder::known_histogram`].
     Histogram(&'a Histogram),
 }
 

@@ -132,8 +132,8 @@ pub fn encode_retentions_entry(now_ms: i64, retentions: &TenantRetentions) -> By
 /// Encodes an entry that lets the shard remove the samples that have expired by `removal_ms`. `now_ms` is the leader's
 /// clock. Both are Unix milliseconds.
 ///
-/// After the first such entry, the time of entries only hides samples, and can go back. This needs format level 7, and
-/// a shard with [`Limits::active_series`].
+/// After the first such entry, only this *removal time* removes samples. The leader's clock in entries then merely
+/// hides expired samples, and may go back. This needs format level 7, and a shard with [`Limits::active_series`].
 pub fn encode_time_entry(now_ms: i64, removal_ms: i64) -> Bytes {
     let mut out = header(KIND_TIME, now_ms, 32);
     put_i64(&mut out, removal_ms);
@@ -210,7 +210,7 @@ pub enum Command<'a> {
     },
 }
 
-/// Checks the frame of an entry and splits it into parts.
+/// Checks the frame of an entry, and decodes its command. The parts of a write stay encoded.
 pub fn decode(bytes: &[u8]) -> Result<Entry<'_>, EntryError> {
     if bytes.len() > MAX_ENTRY_BYTES {
         return Err(EntryError::TooLarge(bytes.len()));

@@ -7,7 +7,7 @@ use super::{EntryError, malformed};
 /// The value in [`PartOutcome::new_ids`] for a series that was not registered.
 pub const UNREGISTERED: u64 = u64::MAX;
 
-/// The version for an outcome without histograms. The next version adds the number of histograms.
+/// The version for an outcome without histograms. Version 2 adds the number of histograms.
 const VERSION: u8 = 1;
 const VERSION_WITH_HISTOGRAMS: u8 = 2;
 const FIRST_BYTES_MAX: usize = 2048;

@@ -1,4 +1,5 @@
-//! A part: samples of one tenant for one shard, in columns.
+//! A part: samples of one tenant for one shard, in columns. A sample names its series by the id that the shard gave it,
+//! or by an *ordinal*, which is an index into the series whose labels the part carries.
 //!
 //! `version tenant epoch | series: labels | timestamps: zigzag deltas | runs | samples values`. A run covers samples
 //! whose series and timestamp references each stay the same or grow by one, so a scrape of adjacent ids at one
@@ -174,7 +175,8 @@ impl PartBuilder {
         self.deltas.push(series, timestamp_ms, interval_ms, delta);
     }
 
-    /// Orders the deltas by time. A sum can only grow at its end, so an earlier delta would be added too late.
+    /// Orders the deltas by time. A sum only grows at its newest sample, so a delta that follows a later one can't be
+    /// added at its own time.
     pub fn sort_deltas(&mut self) {
         if let Some(sorted) = self.deltas.sorted() {
             self.deltas = sorted;

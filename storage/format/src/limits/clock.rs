@@ -9,7 +9,7 @@ use crate::limits::Limits;
 pub const RETENTION_GRACE_MS: i64 = 3_600_000;
 /// If the log's time is further ahead of the removal time than this, the log's time may be wrong.
 const MAX_NORMAL_DELAY_MS: i64 = 3_600_000;
-/// The longest time for which a watermark is held, which is the hold after a restore.
+/// The longest time for which a watermark is *held*, that is, kept from advancing. A restore holds it for this long.
 const MAX_HOLD_MS: i64 = 24 * 3_600_000;
 
 /// The replicated clocks and limits, which applying an entry needs besides the series.
@@ -22,7 +22,8 @@ pub struct Clock {
     /// The retention watermark: samples before this time are gone. Only [`Self::set_limits`] and [`Self::set_back`]
     /// move it back.
     pub watermark_ms: i64,
-    /// The watermark does not advance until [`Self::expiry_ms`] reaches this time, because the retention was shortened.
+    /// The watermark does not advance until [`Self::expiry_ms`] reaches this time, because the retention was shortened
+    /// or the shard was restored.
     pub held_until_ms: i64,
     /// The shard's limits, or `None` until an entry sets them.
     pub limits: Option<Limits>,
@@ -44,7 +45,7 @@ impl Clock {
         self.limits.unwrap_or_default()
     }
 
-    /// The time that watermarks follow.
+    /// Returns the time from which watermarks are computed: the removal time if one is set, or else the log's time.
     #[inline]
     pub fn expiry_ms(&self) -> i64 {
         self.removal_ms
@@ -62,7 +63,7 @@ impl Clock {
         self.now_ms
     }
 
-    /// Advances the removal time. Only for shards with active series.
+    /// Advances the removal time, at most to the log's time. Does nothing unless `Limits::active_series` is set.
     pub fn allow_removal(&mut self, removal_ms: i64) {
         if self.limits().active_series {
             self.removal_ms = Some(self.expiry_ms().max(removal_ms.min(self.now_ms)));

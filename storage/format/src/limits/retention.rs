@@ -21,7 +21,8 @@ struct Own {
     retention_ms: Option<u64>,
     /// The tenant's watermark when the retention was set.
     floor_ms: i64,
-    /// The watermark does not advance until this time, because the retention was shortened.
+    /// The watermark does not advance until this time, because the retention was shortened or `Retentions::hold` was
+    /// called.
     held_until_ms: i64,
 }
 
@@ -68,8 +69,8 @@ pub struct Retentions {
 }
 
 impl Retentions {
-    /// Returns the time before which a tenant's samples are gone. Only a longer retention moves it back, from format
-    /// level 6 on.
+    /// Returns the time before which a tenant's samples are gone. It moves back only if the retention gets longer (from
+    /// format level 6 on), or if the clock is set back.
     pub fn watermark_ms(&self, tenant: &str, clock: &Clock) -> i64 {
         let own = self.by_tenant.get(tenant);
         clock
@@ -195,7 +196,7 @@ impl Retentions {
         Some(Self { by_tenant })
     }
 
-    /// Appends what format level 6 adds to each tenant.
+    /// Appends each tenant's `held_until_ms`, which is stored from format level 6 on.
     pub fn encode_holds(&self, out: &mut Vec<u8>) {
         self.by_tenant
             .values()

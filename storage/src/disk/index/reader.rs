@@ -25,7 +25,8 @@ pub(crate) const ALL_TIME: (i64, i64) = (i64::MIN, i64::MAX);
 /// A matcher that lists more values than this is tested against all values of its label instead, because each lookup
 /// reads a row.
 const LOOKUPS_MAX: usize = 16;
-/// Reading the labels of a series, or a row of series, costs as much as scanning the postings of this many series.
+/// The cost of reading the labels of one series and, below, of reading a series row. The unit is the cost of scanning
+/// one series in the postings.
 const POSTINGS_PER_SERIES: u64 = 64;
 const POSTINGS_PER_ROW: u64 = 1_024;
 
@@ -337,7 +338,7 @@ impl<'a> IndexBlockReader<'a> {
                 false
             })
         };
-        // Whether the values that are looked for are those of the matcher's positive form.
+        // Whether the values to look up are those that pass the matcher's positive form (`=` for `!=`, `=~` for `!~`).
         let is_positive = removes == matcher.is_negative();
         let listed = matcher.positive_values();
         if let Some(listed) = listed.filter(|listed| is_positive && listed.count() <= LOOKUPS_MAX) {
