@@ -42,11 +42,12 @@ pub(crate) struct ShardMeta {
     pub(crate) clock: Clock,
     /// The id that the next registered series gets.
     pub(crate) next_id: u64,
-    /// Prefix of the label and state rows; changes when a snapshot is installed.
+    /// The number in the keys of the replica's rows in the `series` column family. It changes when a snapshot is
+    /// installed.
     pub(crate) epoch: u64,
     /// The number of the block whose state and activity rows are current.
     pub(crate) state_block: u64,
-    /// How many series are registered and not retired: those that activity rows name.
+    /// The number of series that are registered and not retired. The activity rows list exactly these series.
     pub(crate) series: u64,
     /// How many activity rows there are.
     pub(crate) activity_rows: u64,

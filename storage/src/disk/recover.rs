@@ -102,7 +102,8 @@ pub(crate) fn files_of(db: &Db, range: &RowRange) -> Result<Vec<LiveFile>, rocks
     Ok(files)
 }
 
-/// Returns the status of a search in a range, ignoring damage that lies outside of the range.
+/// Returns the status of a search in a range. Damage is ignored if no file overlaps the range, because it then lies
+/// outside of the range.
 ///
 /// RocksDB reads the first block of the next file to find out that a range is empty, so a damaged replica would
 /// otherwise keep its neighbor from being opened. Rows of samples and series are ingested as files, so a range without
@@ -147,8 +148,8 @@ pub(crate) fn delete_unlisted(
         if gap.cf == CF_CHUNKS {
             delete_range(db, key.shard, &gap)?;
         } else {
-            // `delete_range` can't be used here, because the first state row that is kept has the key at which the gap
-            // ends.
+            // `delete_range` requires that no row has the range's end key. Here the gap can end at the key of the first
+            // state row that is kept.
             delete_rows(db, key.shard, &gap)?;
         }
     }

@@ -1,8 +1,9 @@
 //! The staging row of a replica, which records the rows of samples that the replica has kept from an interrupted
 //! snapshot.
 //!
-//! `"QSS" version fields crc32c`. Staged blocks have numbers from a reserved range that no meta row lists. The row
-//! is only a claim: the rows that it describes are read and compared again before an install uses them.
+//! `"QSS" version fields crc32c`. Staged blocks have numbers from a reserved range that no meta row lists. The staging
+//! row is not trusted: before an install uses the rows that it describes, they are read and compared with their
+//! digests.
 
 use std::collections::BTreeMap;
 

@@ -34,7 +34,7 @@ pub(crate) struct Tombstone {
     /// The window, inclusive.
     pub(crate) start_ms: i64,
     pub(crate) end_ms: i64,
-    /// Blocks with lower numbers are older than the deletion.
+    /// The tombstone's *bound*: blocks with lower numbers are older than the deletion.
     pub(crate) before: u64,
 }
 
@@ -270,7 +270,7 @@ impl Tombstones {
         Arc::make_mut(&mut self.unaffected).insert(block, bound);
     }
 
-    /// Copies what `note_unaffected` has recorded in a later version of the tombstones.
+    /// Takes over the notes of `note_unaffected` from `later`, which is a newer version of these tombstones.
     pub(crate) fn note_unaffected_of(&mut self, later: &Self) {
         self.unaffected = later.unaffected.clone();
     }

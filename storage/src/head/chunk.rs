@@ -6,6 +6,8 @@
 //!   `110` + 14, `1110` + 20 or `1111` + 64 bits (the first distance counts as a change from 0);
 //! - value: XOR with the previous one: `0` for none, `10` + the bits of the last window, or `11` +
 //!   6 bits leading zeros + 6 bits (length − 1) + the bits of a new window.
+//!
+//! A *window* is the range of bits of the XOR that is stored. All bits outside of it are zero.
 
 use std::hint::select_unpredictable;
 use std::sync::Arc;
@@ -98,8 +100,8 @@ impl OpenChunk {
         arena.prefetch(self.chain);
     }
 
-    /// Appends a sample later than `last`, which is the one appended before. `false` when the sample
-    /// does not fit: the chunk is full, or the distance is too long for it.
+    /// Appends a sample that is later than `last`, the sample appended before. Returns `false` if the sample does not
+    /// fit, because the chunk is full or the time since `last` exceeds 32 bits.
     #[inline(always)]
     #[must_use]
     pub(crate) fn append(&mut self, arena: &mut Arena, last: Sample, sample: Sample) -> bool {
@@ -501,7 +503,7 @@ impl BitReader<'_> {
         if count <= here {
             return Some(word >> (64 - count));
         }
-        // The value reaches into a ninth byte; the bound above says that it is there.
+        // The value reaches into a ninth byte. `skip` has checked that the byte exists.
         let missing = count - here;
         let ninth = u64::from(*self.bytes.get(at / 8 + 8)?);
         Some(word >> (64 - count) | ninth >> (8 - missing))

@@ -17,7 +17,7 @@ use crate::head::chunk::{Chunk, ChunkError};
 
 /// The codec byte of a chunk of histograms. Chunks of floats have codec 1.
 const CODEC_HISTOGRAMS: u8 = 2;
-/// The most histograms in a chunk.
+/// The maximum number of histograms in a chunk.
 pub(crate) const SAMPLES_MAX: usize = 120;
 
 /// A native histogram and its time, Unix milliseconds.

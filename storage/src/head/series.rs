@@ -17,8 +17,8 @@ use crate::index::postings::TenantIndex;
 /// The maximum number of series that a shard ever registers, whatever its limits say, because postings hold 32-bit ids.
 pub(crate) const SERIES_MAX: u64 = u32::MAX as u64 - 1;
 
-/// The minimum number of series that must be retired since the last rebuild before the index is rebuilt. They must also
-/// amount to a quarter of the number of live series.
+/// The index is rebuilt once this many series were retired since the last rebuild, and their number is at least a
+/// quarter of the live series.
 const REBUILD_MIN: u64 = 1024;
 
 /// The bucket in the hash table is prefetched this many series ahead.
@@ -44,8 +44,10 @@ struct Tenant {
     index: TenantIndex,
 }
 
-/// All series of a shard. Ids start at 1 and are assigned in order, and the ids of retired series are never reused. The
-/// data is stored in columns: heads for applying samples, pairs for the labels, and a hash table for finding ids.
+/// All series of a shard that are in memory. Ids start at 1 and are assigned in order. A series is *retired* when it is
+/// removed from the table, and its id is never reused.
+///
+/// The data is stored in columns: heads for applying samples, pairs for the labels, and a hash table for finding ids.
 #[derive(Debug, Default)]
 pub(crate) struct SeriesTable {
     tenants: Vec<Tenant>,
@@ -182,7 +184,7 @@ impl SeriesTable {
         self.heads.iter().map(|(slot, _)| slot as u64 + 1)
     }
 
-    /// The number of a tenant that has series.
+    /// Returns the number by which this table refers to a tenant, or `None` if the tenant has had no series here.
     pub(crate) fn tenant(&self, name: &str) -> Option<u32> {
         self.tenant_numbers.get(name).copied()
     }
@@ -293,8 +295,8 @@ impl SeriesTable {
         }
     }
 
-    /// Empties all heads, in order of ids: chunks of floats, and of histograms. The error names the series
-    /// whose chunks are damaged.
+    /// Empties all heads, and returns their chunks of floats and of histograms, each in order of ids. The error names
+    /// the series whose chunks are damaged.
     pub(crate) fn take_heads(&mut self) -> Result<(SeriesChunks, SeriesChunks), (u64, ChunkError)> {
         let mut floats = Vec::new();
         let mut histograms = Vec::new();
@@ -483,8 +485,8 @@ impl SeriesTable {
         self.dead = 0;
     }
 
-    /// Registers a series that [`Self::find`] does not know, by its canonical label bytes; `None` when
-    /// they are not canonical or the table is full.
+    /// Registers a series that [`Self::find`] does not know, by its canonical label bytes, and returns its id. Returns
+    /// `None` if the bytes are not canonical or the table is full.
     pub(crate) fn register(&mut self, tenant: &str, labels: &[u8]) -> Option<u64> {
         self.find_or_register(tenant, &[labels], |_, _| true)
             .ok()?

@@ -136,7 +136,8 @@ impl ArchivedView {
         Ok(Opened { days, is_prefetched })
     }
 
-    /// Prefetches the frames that `series`, which must be in the order of their keys, have in `days`.
+    /// Prefetches the frames that `series` have in `days`, and returns whether all of them fit into the cache. `series`
+    /// must be in the order of their keys.
     fn prefetch(&self, days: &[ArchivedRows], series: &[ArchiveLookup]) -> Result<bool, StorageError> {
         let (Some(first), Some(last)) = (days.first(), days.last()) else {
             return Ok(true);

@@ -61,7 +61,7 @@ impl<'l> Joined<'l> {
         self.limits.check_bytes(self.bytes)
     }
 
-    /// Gives series their start timestamps.
+    /// Pairs each series with its hidden series of start timestamps, if `starts` has one for it.
     fn add_starts(&mut self, starts: &Self) {
         for series in self.series.iter_mut().filter(|_| !starts.series.is_empty()) {
             if let Some(place) = starts.places.get(&hidden_start_labels(&series.labels)) {

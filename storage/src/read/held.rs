@@ -34,7 +34,7 @@ pub(super) enum Held {
     Window(Box<SeriesWindow>),
     /// The series, and the one that holds the start timestamps of its samples.
     WithStarts(Box<[Held; 2]>),
-    /// The parts of a series that ended and was registered again.
+    /// A series that ended and was registered again. It has one *part* for each of its ids.
     #[expect(clippy::box_collection, reason = "a vector would make every `Held` larger")]
     Joined(Box<Vec<Held>>),
 }
@@ -314,8 +314,8 @@ impl SeriesWindow {
     }
 }
 
-/// Returns the newest sample of a series, if it is in the window and the head knows it. The head doesn't know that
-/// sample if it may be a histogram or may have been deleted.
+/// Returns the newest sample of a series, if it is in the window and can be taken from the head. It can't if the series
+/// may have histograms, or if that sample may have been deleted.
 #[inline(always)]
 pub(super) fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
     let is_in = |set: &RoaringBitmap| !set.is_empty() && set.contains(id);
@@ -361,7 +361,7 @@ fn unflushed_key(state: &State, view: &View, id: u64) -> Option<SeriesKey> {
     })
 }
 
-/// Copies a series' samples in the window that are in memory, frozen chunks first.
+/// Copies a series' samples in the window that are in memory. The chunks that are frozen for a flush come first.
 pub(crate) fn copy_head(state: &State, id: u64, start_ms: i64, end_ms: i64) -> HeadCopy {
     let mut copy = HeadCopy::default();
     if let Some(frozen) = &state.frozen {

@@ -108,7 +108,7 @@ impl Shard {
     }
 
     /// Builds a list in two steps. Under the lock, `in_memory` makes it from the matching series that were active in
-    /// the window's spans. Then `on_disk` adds to it for each index block.
+    /// the activity spans that the window touches. Then `on_disk` adds to it for each index block.
     fn list<T: Default>(
         &self,
         (tenant, matcher_sets, (start_ms, end_ms)): (&str, &[Vec<Matcher>], (i64, i64)),

@@ -173,8 +173,8 @@ impl Shard {
         state.table.living_in(ids, window_ms)
     }
 
-    /// Like `resolve`, but also returns series that were active in the window's spans and have samples only before or
-    /// after the window.
+    /// Like `resolve`, but checks only the activity spans that the window touches. So it also returns series whose
+    /// samples in those spans all lie before or after the window.
     pub(super) fn resolve_by_spans(
         state: &State,
         tenant: &str,

@@ -48,8 +48,8 @@ pub struct ApplyOutcome {
 impl Shard {
     /// Applies one entry. Entries come in log order, each once.
     ///
-    /// An error means failing I/O or an unreadable entry, never a rejected sample; after one the shard
-    /// refuses all further work.
+    /// An error means failing I/O, damaged data, or an entry that is unreadable or out of order. It never means a
+    /// rejected sample. After an error the shard refuses all further work.
     pub fn apply(&self, position: LogPosition, entry: &[u8]) -> Result<ApplyOutcome, StorageError> {
         self.check_poison()?;
         let mut state = self.state.write();
@@ -120,7 +120,8 @@ impl Shard {
         };
         state.changes.begin(position.index);
         if matches!(entry.command, Command::Time(_)) {
-            // The first time entry must not move the watermark by its own timestamp.
+            // Start the removal time before the clock advances. Otherwise the first `Time` entry would move the
+            // watermark by the leader's clock in its header.
             state.clock.allow_removal(i64::MIN);
         }
         if state.clock.is_set_back_by(now_ms) {
@@ -569,8 +570,8 @@ impl PartRun<'_> {
         Ok(verdict)
     }
 
-    /// Decides a sample older than the series' newest. Duplicates are checked first, so that a resend is always
-    /// harmless.
+    /// Decides a sample that is not later than the series' newest. Duplicates are checked first, so that a resend is
+    /// always harmless.
     fn decide_late(
         &mut self,
         (head, arena): (&mut Head, &Arena),

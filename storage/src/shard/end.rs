@@ -10,11 +10,11 @@ use crate::error::StorageError;
 use crate::index::activity::span_of;
 use crate::shard::{Shard, State};
 
-/// Series are also ended after this many registrations, if these are at least a quarter of the number of series. That
-/// is needed because a backfill can arrive much faster than the log's time passes.
+/// A round of ending series also begins after this many registrations, if these are at least a quarter of the series
+/// that have not ended. That is needed because a backfill can arrive much faster than the log's time passes.
 ///
-/// Series that were registered since the last round mostly stay. So with a half instead of a quarter, the number of
-/// series would never fall.
+/// A round rarely ends the series that were registered since the round before it. So with a half instead of a quarter,
+/// the number of series would never fall.
 const REGISTERED_MIN: u64 = 16_384;
 
 impl Shard {
@@ -45,7 +45,8 @@ impl Shard {
         let mut ended = RoaringBitmap::new();
         let mut empty = RoaringBitmap::new();
         for (id, newest_ms) in state.table.newest_of_open().filter(|(id, _)| !stay.contains(*id)) {
-            // A sender that catches up, or an import, writes just after the newest samples of its series.
+            // A sender that catches up, or an import, writes just after the newest samples of its series. So a series
+            // stays if the span of its newest sample, or the next span, was written to since the last round.
             let span = span_of(newest_ms);
             let goes_on = written.contains(&span) || written.contains(&(span + 1));
             if newest_ms == i64::MIN {

@@ -69,7 +69,7 @@ pub struct PendingFlush {
 
 impl PendingFlush {
     /// Returns the pending write of a meta row that lists a compacted block in place of others. The caller has already
-    /// closed the gate.
+    /// set the shard's `Gate` to `Flushing`.
     pub(crate) fn of_swap(shard: &Arc<Shard>, meta: ShardMeta, metrics: Arc<Metrics>) -> Self {
         Self::new(shard, meta, metrics, None)
     }
@@ -108,7 +108,7 @@ impl Drop for PendingFlush {
 struct Sealed {
     meta: ShardMeta,
     frozen: Arc<Frozen>,
-    /// Tenant, id and labels of series that no flush has contained.
+    /// The id, tenant and labels of each series that no flush has contained.
     new_series: Vec<(u64, String, Labels)>,
     states: Vec<SeriesState>,
     activity: Activity,

@@ -166,7 +166,8 @@ pub(crate) struct State {
     pub(crate) vacant: RoaringBitmap,
     pub(crate) quotas: Quotas,
     pub(crate) retentions: Retentions,
-    /// The [`Clock::expiry_ms`] from which a tenant's own watermark may have passed a span's end.
+    /// The earliest [`Clock::expiry_ms`] at which some tenant's own watermark passes the end of a span of activity.
+    /// Until then, those watermarks need not be applied again.
     pub(crate) tenant_watermarks_due_ms: i64,
     /// Series retired since the last flush: their label rows are still there.
     pub(crate) retired: RoaringBitmap,
@@ -355,7 +356,8 @@ impl Shard {
         (state.counted_series(tenant), state.quotas.get(tenant, epoch))
     }
 
-    /// Calls `visit` with each tenant that has series in memory, and with the number of those that count for its limit.
+    /// Calls `visit` with each tenant that has, or had, series in memory, and with the number of its series that count
+    /// for its limit.
     pub fn for_each_tenant(&self, mut visit: impl FnMut(&str, u64)) {
         let state = self.state.read();
         for tenant in state.table.tenants() {
@@ -443,7 +445,7 @@ impl Shard {
         Arc::strong_count(&state.flushed) > 1 || ranges.any(|range| Arc::strong_count(range) > 1)
     }
 
-    /// Makes every later call that changes the shard fail. The first reason stays.
+    /// Makes later calls that change the shard or query its samples fail. The first reason stays.
     pub(crate) fn poison(&self, reason: &str) {
         if self.poison.set(reason.to_owned()).is_ok() {
             tracing::error!(
@@ -475,7 +477,7 @@ impl Shard {
         self.gate_changed.notify_all();
     }
 
-    /// Remembers the rows of `old` that `new` does not have, and deletes those without readers.
+    /// Schedules the rows that `old` has and `new` lacks for deletion, and at once deletes those without readers.
     pub(crate) fn retire(&self, old: Arc<Flushed>, new: &Flushed) -> Result<(), StorageError> {
         {
             let mut retired = self.retired.lock();

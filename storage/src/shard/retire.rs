@@ -111,8 +111,8 @@ impl Shard {
         stale.ids |= ids;
     }
 
-    /// Deletes the label rows that `forget_labels` has recorded. Rows that a crash leaves behind are skipped when the
-    /// shard is opened, and deleted again.
+    /// Deletes the label rows that `forget_labels` has recorded. If a crash leaves such rows behind, opening the shard
+    /// marks their series as retired, so that they are deleted after the next flush.
     pub(crate) fn delete_stale_labels(&self) -> Result<(), StorageError> {
         let stale = {
             let mut stale = self.stale_labels.lock();

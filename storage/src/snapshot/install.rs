@@ -84,7 +84,7 @@ impl Shard {
         self.received_bytes.load(Relaxed)
     }
 
-    /// Waits for a flush to be committed, then keeps others from beginning.
+    /// Waits until no flush or install is under way, then keeps others from beginning.
     fn close_gate(&self) {
         let mut gate = self.gate.lock();
         while *gate != Gate::Idle {
@@ -329,7 +329,8 @@ impl Incoming {
         self.series.put(&key, value)
     }
 
-    /// Ingests the last rows. An error here fails only this attempt, while one in [`SnapshotInstall::finish`] stops Raft.
+    /// Ingests the last rows. This is done before [`SnapshotInstall::finish`], because an error there stops the Raft
+    /// group, while an error here fails only this attempt.
     fn ingest_rest(&mut self) -> Result<(), StorageError> {
         self.series.ingest()?;
         match &mut self.staging {

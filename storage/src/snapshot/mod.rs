@@ -148,8 +148,8 @@ impl ShardSnapshot {
     /// Makes the transfer resumable: the receiver stages the rows that arrive, and rows that it has already staged are
     /// skipped. `description` comes from the receiver's [`Shard::staged_rows`].
     ///
-    /// Returns `false` and changes nothing if a chunk was already read, or below format level 6, where the receiver
-    /// must store nothing that older versions don't know.
+    /// Returns `false` and changes nothing if a chunk was already read. It does the same below format level 6, because
+    /// the receiver must not write a staging row that older releases don't know.
     pub fn resume(&mut self, description: &[u8]) -> bool {
         if !self.meta.clock.limits().active_series || !matches!(self.at, NextFrame::Meta) {
             return false;

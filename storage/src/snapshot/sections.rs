@@ -99,7 +99,7 @@ impl ShardSnapshot {
             let hash = |counts: [u64; 5]| xxh3_64(counts.map(u64::to_le_bytes).as_flattened());
             (FAMILY_SERIES, key, counts.map(hash), 0)
         } else {
-            // The range begins with the number of its first possible row.
+            // The range's first key ends with the number of its first possible row, which is not part of the prefix.
             (FAMILY_SERIES, &key[..key.len() - size_of::<u64>()], None, 0)
         };
         Section {

@@ -63,7 +63,7 @@ pub struct Split<'a> {
     shard: u32,
     parent: ShardMeta,
     child: &'a dyn Child,
-    /// The series of other children that have label rows, and those in index blocks.
+    /// The series of other children: `labelled` has those with label rows, and `indexed` those in index blocks.
     labelled: RoaringBitmap,
     indexed: RoaringBitmap,
     activity: Activity,

@@ -56,8 +56,8 @@ struct Pass<'a> {
 }
 
 impl Shard {
-    /// Reads every local sample within the retention, from RocksDB and from memory, and digests it.
-    /// The lock is held while unflushed chunks are copied.
+    /// Reads every local sample within the retention, from RocksDB and from memory, and digests it. The shard is locked
+    /// only while the unflushed data is copied.
     pub fn checksum(&self) -> Result<LogicalChecksum, StorageError> {
         self.digest().inspect_err(|error| self.damage.note(error))
     }

@@ -24,7 +24,7 @@ pub struct SpanChurn {
     pub ended: u64,
 }
 
-/// The series of a shard that a tenant had in the window.
+/// A tenant's series in one shard and window, split into those that began or ended and those that lasted.
 #[derive(Default)]
 struct Split {
     /// The series that began or ended within the window.

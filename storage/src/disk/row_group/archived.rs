@@ -14,8 +14,8 @@ use crate::error::StorageError;
 
 /// A scan requests this many frames together.
 const SCAN_FRAMES: usize = 128;
-/// If a day's rows of timestamps take at most this many frames, all of them are requested at once. Which frames a
-/// series needs is known only after its row groups are read.
+/// Up to this many frames with a day's rows of timestamps are requested in advance, whether or not they are needed.
+/// Which frames a series needs is known only after its row groups are read.
 const MAX_TIMES_FRAMES: usize = 32;
 
 /// An archived day whose directory is read.
@@ -94,7 +94,7 @@ impl ArchivedRows {
         frame(first)..(frame(last) + 1).min(self.directory.frames())
     }
 
-    /// The first frames with rows of timestamps.
+    /// Returns the frames with rows of timestamps, but only the first `MAX_TIMES_FRAMES` of them.
     pub(crate) fn times_frames(&self) -> Range<usize> {
         let first = self.directory.frame_of_key(&[KIND_TIMES, 0, 0, 0, 0, 0, 0, 0, 0]);
         first..self.directory.frames().min(first + MAX_TIMES_FRAMES)

@@ -17,7 +17,7 @@ pub(super) struct TimesCache {
     kept: usize,
     /// The cached rows, by block and row number.
     rows: HashMap<(u64, u64), Arc<TimesRow>>,
-    /// The decoded columns, by block and `place`.
+    /// The decoded columns, by block and address (see `ROW_COLUMNS`).
     columns: HashMap<(u64, u64), Arc<[i64]>>,
 }
 

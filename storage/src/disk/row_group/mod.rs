@@ -1,9 +1,9 @@
 //! What flushed samples look like on disk.
 //!
-//! A block is an immutable set of rows. A row group is one row of value columns: up to [`ROW_GROUP_COLUMNS`] of them,
-//! ordered by metric, series and time, so that the series of one metric are adjacent across all targets. Times rows
-//! hold timestamp columns. Each is stored once, however many series use it. The series of a target are scraped
-//! together, so they share their timestamps.
+//! A block is an immutable set of RocksDB rows. A *column* holds consecutive values of one series. A *row group* is one
+//! row with up to [`ROW_GROUP_COLUMNS`] such columns, ordered by metric, series and time, so that the series of one
+//! metric are adjacent across all targets. *Times rows* hold the columns of timestamps. Equal ones are stored once,
+//! however many series use them. The series of a target are scraped together, so they share their timestamps.
 
 mod archived;
 mod cache;

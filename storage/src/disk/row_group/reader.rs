@@ -140,7 +140,8 @@ impl RowGroupReader {
             }
             Ok::<(), StorageError>(())
         };
-        // The column that covers the start begins at or before it.
+        // Search for the last row group that begins at or before the window's start, because it may have a column that
+        // reaches into the window.
         let at = RowGroupKey {
             metric: series.metric,
             series: series.series,

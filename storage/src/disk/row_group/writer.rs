@@ -19,8 +19,8 @@ use crate::error::StorageError;
 /// Rows of timestamps are buffered in memory up to this size, so that they can be appended to the file of the row
 /// groups. If they exceed it, they get a file of their own.
 const WAITING_BYTES: usize = 4 << 20;
-/// Columns end at multiples of one of these times, so that series that began at different times still share their
-/// columns of timestamps.
+/// If a series has too many samples for one column, its columns end at multiples of one of these times. So series that
+/// began at different times still share their columns of timestamps.
 const WINDOWS_MS: [i64; 14] = [
     BUCKET_MS,
     BUCKET_MS / 2,
@@ -266,7 +266,8 @@ impl BlockWriter {
     }
 }
 
-/// Where the first column of a series ends.
+/// Returns how many of `timestamps` go into the next column: all if they fit, or else those in the same window as the
+/// first, up to `COLUMN_SAMPLES`.
 fn column_end(timestamps: &[i64], window_ms: i64) -> usize {
     let end = timestamps.len();
     let Some(first) = timestamps.first().filter(|_| end > COLUMN_SAMPLES) else {

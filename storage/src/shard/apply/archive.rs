@@ -49,7 +49,8 @@ impl State {
         self.changes.mark_everything();
     }
 
-    /// Notes the closed days for which a part, whose floats are in `columns`, has samples.
+    /// Records the closed days for which a part has samples. The part's floats must already be decoded into
+    /// `self.columns`.
     pub(super) fn note_backfill(&mut self, part: &PartView<'_>) {
         let closed_ms = self.accepted_ms(part.tenant)..self.archived.closed_ms;
         if closed_ms.is_empty() || !passes_closed_days(part) {
@@ -75,8 +76,8 @@ impl State {
 }
 
 impl Shard {
-    /// Lists days, and deletes their local samples as of this entry. That way, the outcome of later entries doesn't
-    /// depend on when a replica drops its blocks.
+    /// Records days as archived, and deletes their local samples as of this entry. That way, the outcome of later
+    /// entries doesn't depend on when a replica drops its blocks. Invalid listings are skipped.
     pub(super) fn apply_listings(&self, state: &mut State, listings: &[Listing]) -> Result<(), StorageError> {
         let index = state.next_index();
         let durable_index = state.durable_position().map_or(0, |position| position.index);

@@ -1,7 +1,8 @@
 //! Summing deltas (STO-21).
 //!
-//! A delta is first written to the hidden series as a plain sample. It is added to the sum only if the hidden series
-//! didn't have it yet. So a resend changes nothing, and deltas may come in any order and from several senders.
+//! Each series of sums has a *hidden series* that holds its deltas as they were sent. A delta is first written there as
+//! a plain sample. It is added to the sum only if the hidden series didn't have it yet. So a resend changes nothing,
+//! and deltas may come in any order and from several senders.
 
 use std::sync::Arc;
 
@@ -90,7 +91,8 @@ impl PartRun<'_> {
             return Ok((i64::MIN, None));
         };
         let newest_ms = head.newest_ms;
-        // A current sum is later than the sums of all predecessors that matter, so they need no lookup.
+        // A sum in the current spans of activity is later than those of all ended series that it could continue from,
+        // so they need no lookup.
         let is_current = span_of(newest_ms) >= span_of(self.rules.now_ms) - 1;
         if newest_ms < self.rules.ended_ms
             && !is_current
@@ -112,7 +114,8 @@ impl PartRun<'_> {
     }
 
     /// Returns the zero sample with which a new sum begins, so that `increase` sees the first delta. The result is the
-    /// zero's time and, for a histogram, its encoded bytes.
+    /// zero's time and, for a histogram, its encoded bytes. It is `None` if the sum continues, if there is no time for
+    /// a zero before the delta, or if the delta is the float 0.
     ///
     /// The zero is later than all samples of the series, so no out-of-order window applies.
     fn zero_before(

@@ -77,7 +77,7 @@ pub(super) fn bits_of(value: f64) -> u64 {
     }
 }
 
-/// Maps all NaNs to one, and negative zero to zero.
+/// Maps all NaNs to the same NaN, and negative zero to zero. Only a planted bug (`mutant!`) calls this.
 fn canonical_bits(value: f64) -> u64 {
     if value.is_nan() {
         return f64::NAN.to_bits();

@@ -19,8 +19,8 @@ pub(super) struct Registration<'a> {
 }
 
 impl<'a> Registration<'a> {
-    /// Gives every series of the part an id: its existing one, or the next. Only the labels of new series are
-    /// validated, because the others equal labels that were validated before.
+    /// Gives every series of the part its existing id or the next free one, or `UNREGISTERED` if a limit refuses it.
+    /// Only the labels of new series are validated, because the others equal labels that were validated before.
     pub(super) fn of(
         state: &mut State,
         part: &'a PartView<'a>,
@@ -172,7 +172,8 @@ fn newest_times(part: &PartView<'_>, columns: &Columns, watermark_ms: i64) -> Ve
         .collect()
 }
 
-/// Registers new series in the order in which a hash map of this process gives them.
+/// Registers new series in the order of a hash set, which differs between processes. Only a planted bug (`mutant!`)
+/// calls this.
 fn register_in_hash_order(table: &mut SeriesTable, part: &PartView<'_>) {
     let series: std::collections::HashSet<&[u8]> = part.series.iter().map(|bytes| &bytes[..]).collect();
     for bytes in series {

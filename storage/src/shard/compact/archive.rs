@@ -28,8 +28,9 @@ use crate::entry::{
 use crate::error::StorageError;
 use crate::shard::Shard;
 
-/// An offset that is added to the cursor of a day without local blocks, so that such days come last. A deletion may
-/// require rewriting years, and must not keep the disk full meanwhile.
+/// Days are archived in the order of their *cursors*. A cursor is the day's number, plus this offset if the day only
+/// needs a rewrite of its archived item. Those days come last, because a deletion may require rewriting years of them,
+/// and the local disk must not stay full meanwhile.
 const REWRITES_LAST: i64 = 1 << 48;
 /// The placeholder for the item of a draft, which is made before its item has a name.
 const UNNAMED: ItemRef = ItemRef {
@@ -79,7 +80,8 @@ fn local_days<'a>(
     })
 }
 
-/// The cursors of the days that are due.
+/// Returns the cursors (see `REWRITES_LAST`) of the closed days that have local blocks to archive, or an archived item
+/// with deleted or expired samples.
 fn due(meta: &ShardMeta, before_ms: Option<i64>) -> BTreeSet<i64> {
     let archived = &meta.archived;
     let watermarks = Watermarks::of(meta);

@@ -47,8 +47,8 @@ pub struct Rewrites {
 struct Expiry {
     /// See [`Watermarks::passed`].
     tenants: u64,
-    /// The block has to be read again after any flush with a higher number than this, because that flush knows of more
-    /// retired series.
+    /// The record is valid up to the flush with this number. It is `u64::MAX` unless there were retired series when the
+    /// block was read. Their samples count as hidden only after the next flush, so the block is read again then.
     until_flush: u64,
 }
 

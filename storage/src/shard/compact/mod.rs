@@ -9,8 +9,8 @@
 //! The compacted block gets its number at the moment when the tombstones are read. What they hide is left out, and the
 //! number is above their bounds. A later deletion has a higher bound, and so hides samples in the result too.
 //!
-//! The block takes effect only when those tombstones are durable. Otherwise a restart would apply the entries before
-//! the deletion again, and they would not find the samples that they found the first time.
+//! The block takes effect only once those tombstones are durable. Otherwise a restart would replay the entries before
+//! the deletion against a block that already lacks the deleted samples, and their outcomes would differ.
 
 mod archive;
 mod backups;
@@ -147,7 +147,7 @@ impl Shard {
         .is_some()
     }
 
-    /// Compacts the blocks of one bucket, and blocks until that is done. Nothing visible changes yet.
+    /// Compacts the blocks of one bucket, and returns when that is done. Nothing visible changes yet.
     ///
     /// `pace` receives how many bytes were read since its last call, and may wait or break. Returns `None` if `pace`
     /// breaks, or if there is nothing to compact.

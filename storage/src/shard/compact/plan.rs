@@ -12,9 +12,9 @@ use crate::disk::row_group::BUCKET_MS;
 const FLUSHES: usize = 8;
 /// The number of compacted blocks of a bucket that are compacted again, while the bucket is not over.
 const MERGED: usize = 12;
-/// A bucket is over this long after its end: out-of-order samples come late.
+/// A bucket counts as *over* only this long after its end, because out-of-order samples come late.
 const CLOSED_AFTER_MS: i64 = 2 * 3600 * 1000;
-/// The maximum number of small blocks with late samples that a bucket keeps beside its large block.
+/// The maximum number of blocks in a bucket that is over: its large block, and small ones with late samples.
 const LATE: usize = 4;
 /// Small blocks are compacted with a large one once the large block is at most this many times their total size.
 const WORTHWHILE: u64 = 4;
@@ -84,7 +84,7 @@ pub(super) fn has_new_flushes(blocks: &[Block], now_ms: i64, backups: Backups) -
     buckets(blocks, now_ms).any(|(all, closed)| !closed && all.iter().filter(is_new).count() > 1)
 }
 
-/// The first bucket with something to compact. `now_ms` is the log's time.
+/// Returns the plan for the oldest bucket that has something to compact. `now_ms` is the log's time.
 pub(super) fn plan(blocks: &[Block], now_ms: i64, compaction: Compaction, backups: Backups) -> Option<Plan> {
     buckets(blocks, now_ms).find_map(|(blocks, closed)| {
         match compaction {

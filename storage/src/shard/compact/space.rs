@@ -30,7 +30,8 @@ impl Shard {
         Ok(())
     }
 
-    /// The keys of the replica in a family that lie between its listed ranges. The labels count as such a gap.
+    /// Returns the replica's key ranges in a column family that lie between the ranges that its meta row lists. The
+    /// range of the label rows is included, because it may hold deleted rows.
     fn gaps(&self, family: &str) -> Vec<(Vec<u8>, Vec<u8>)> {
         let flushed = self.state.read().flushed.clone();
         let is_kept = |range: &&Arc<RowRange>| range.cf == family && Some(*range) != flushed.labels.as_ref();
