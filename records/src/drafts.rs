@@ -371,8 +371,8 @@ fn drafted(items: &[Item], work: impl FnOnce(Vec<ItemRef>) -> Work, block: Optio
     }
 }
 
-/// Returns a hash of the watermarks and deletions that may have hidden records of a draft since the entry that began
-/// the archiving (the *opening*). All replicas keep that information, whatever records they have erased.
+/// Returns a hash of the watermarks and deletions that may have removed a draft's records from view since the entry
+/// that began the archiving (the *opening*). All replicas keep that information, whatever records they have erased.
 fn basis(masks: &Masks, entries: &Range<u64>, description: &Description) -> u64 {
     let opened_at = masks.archived.opening.map_or(u64::MAX, |opening| opening.index);
     let mut numbers = vec![

@@ -15,8 +15,9 @@ pub(crate) struct Claim {
 
 /// Returns the number of slots for each claim, in the order of the claims. The numbers add up to [`SLOTS`].
 ///
-/// Every shard gets its ideal share rounded down or up, whichever moves fewer slots. If the sum is then wrong, the
-/// shares with the largest fractions are rounded up first, as in the largest-remainder method.
+/// Every shard gets its ideal share rounded down or up, whichever moves fewer slots. If the sum is then too low, the
+/// shares with the largest fractions are rounded up, as in the largest-remainder method. If it is too high, those with
+/// the smallest fractions are rounded down.
 pub(crate) fn quotas(claims: &[Claim]) -> Result<Vec<usize>, RingError> {
     let total: u64 = claims.iter().map(|claim| claim.units).sum();
     let mut quotas = Vec::with_capacity(claims.len());

@@ -1,7 +1,8 @@
 //! Keeps a node that doesn't know of added groups from writing and reading without them (TRC-7).
 //!
 //! A node relies on its copy of the placement for [`LEASE`] after the meta group has confirmed it. That period is its
-//! lease. Added groups take no write until every lease that began before their addition was stored has ended.
+//! lease. Leases may still be running when groups are added, so those groups take no write until all such leases have
+//! ended.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};

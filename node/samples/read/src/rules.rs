@@ -129,8 +129,8 @@ fn evaluate(
         Err(error) if error.code == ErrorCode::Canceled => Err(error),
         // A retry would hold up the other rules of its group for as long as the store is unavailable.
         Err(error) if error.code == ErrorCode::ArchiveUnavailable => Ok(Err(error)),
-        // A retryable error is the cluster's, unless the rule's time is up. A rule that timed out would do so again,
-        // and retries would hold up its group for ever.
+        // A retryable error means that the cluster can't answer, so it is the outer error. But if the rule's time is
+        // up, the rule has failed: it would time out again, and retries would hold up its group for ever.
         Err(error) if error.code.retryable() && !is_late() => Err(error),
         Err(error) => Ok(Err(error)),
     }

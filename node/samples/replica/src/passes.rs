@@ -15,7 +15,7 @@ pub const MAX_TOMBSTONE_BYTES: u64 = 32 << 20;
 const UNTHROTTLED_BYTES: u64 = MAX_TOMBSTONE_BYTES / 2;
 /// From this size of tombstones on, passes run without a pause between them.
 const CONTINUOUS_BYTES: u64 = MAX_TOMBSTONE_BYTES / 16;
-/// A background pass begins this long after there is work for it, so that it covers further deletions too.
+/// Once there is work, a background pass normally waits at least this long, so that it covers further deletions too.
 const GATHER: Duration = Duration::from_secs(5);
 /// The pause after a pass is this many times as long as the pass, at least [`MIN_PAUSE`], and at most the
 /// interval of flushes.

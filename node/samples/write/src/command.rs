@@ -116,8 +116,8 @@ impl ShardCommands {
         outcomes.into_iter().try_for_each(|done| done.map(drop))
     }
 
-    /// Runs a command on the shard's leader. It is retried until the deadline, even while the quorum seems lost. For a
-    /// quota request, the result says whether the quota was granted. For a deletion it is always `true`.
+    /// Runs a command on the shard's leader. It is retried until the deadline, even while the quorum seems lost. The
+    /// result is `false` only for a quota request that finds the tenant's limit used up.
     async fn run(&self, shard: u32, body: &Body, deadline: Instant) -> Result<bool, ApiError> {
         let try_at = |leader| async move {
             match leader {

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{RwLock, RwLockReadGuard};
 
-/// A family is forgotten after one to two of these periods, so that its metadata is then stored again.
+/// A family is forgotten after one to two of these periods. Its metadata is then checked again, and is stored unless
+/// this node's replica already has it.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The maximum number of families in each half of the set, `young` and `old`.
 const MAX_FAMILIES: usize = 100_000;

@@ -102,7 +102,7 @@ impl WritePath {
         }
     }
 
-    /// The most samples a second that this node takes of a tenant; 0 is no limit.
+    /// Returns how many samples per second this node accepts from a tenant. 0 means no limit.
     pub fn samples_per_second(&self, tenant: &str) -> u64 {
         let view = self.view.get();
         view.map_or(0, |view| view.limit(&MAX_SAMPLES_PER_SECOND, tenant))
@@ -134,7 +134,7 @@ impl WritePath {
         self.dropped_starts.load(Ordering::Relaxed)
     }
 
-    /// Series in the cache.
+    /// Returns the number of series whose ids are cached.
     pub fn cached_series(&self) -> usize {
         self.cache.len()
     }

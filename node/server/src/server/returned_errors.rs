@@ -1,4 +1,5 @@
-//! Keeps errors out of the log that openraft both logs and returns, and that don't mean that the node has failed.
+//! Keeps some of openraft's errors out of the log. openraft both logs and returns them, and they don't mean that the
+//! node has failed.
 
 use std::fmt::Debug;
 

@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-/// The timeout of an unchecked write. It runs from before the reader verifies that it still owns the partition. It
-/// isn't configurable, because the next reader relies on it to know how long to wait after a takeover.
+/// The timeout of an unchecked write. It includes the reader's check that it still owns the partition. It isn't
+/// configurable, because the next reader relies on it to know how long to wait after a takeover.
 pub(crate) const UNCHECKED_WRITE: Duration = Duration::from_secs(4);
 /// How long after its deadline an unchecked write may still be committed or lost.
 const SETTLING: Duration = Duration::from_secs(1);

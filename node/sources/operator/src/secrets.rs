@@ -18,7 +18,7 @@ use crate::connection::{Connection, RETRY, RequestError};
 use crate::object::Name;
 use crate::report::Report;
 
-/// The most reads of one tenant at a time.
+/// The maximum number of concurrent reads for one tenant.
 const MAX_READS: usize = 8;
 /// The longest name that Kubernetes allows.
 const MAX_NAME_BYTES: usize = 253;

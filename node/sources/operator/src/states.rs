@@ -26,7 +26,7 @@ const POD: Kind = Kind::Core(Resource::Pod);
 pub(crate) const KINDS: [Kind; 3] = [NODE, POD, Kind::PersistentVolumeClaim];
 /// The kubelets name a claim by this label.
 const CLAIM_LABEL: &str = "persistentvolumeclaim";
-/// The most series of each metric.
+/// The maximum number of series of each metric.
 const MAX_SERIES: usize = 5_000;
 /// The longest `own_metrics_interval` with which the standard alerts work. They look back for a minute, which has to
 /// span two samples.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::syntax::tree::RangeOp;
 
-/// One group's partial result of a range aggregation.
+/// One Raft group's partial result of a range aggregation.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Partial {
     /// The canonical bytes of the labels of each series.

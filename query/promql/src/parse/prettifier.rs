@@ -13,7 +13,7 @@ const MAX_LINE_BYTES: usize = 100;
 /// the height.
 pub const MAX_PRETTY_HEIGHT: usize = 384;
 
-/// The expression as `format_query` shows it. Nothing if it is higher than [`MAX_PRETTY_HEIGHT`].
+/// Formats the expression as `format_query` shows it. Returns `None` if its height exceeds [`MAX_PRETTY_HEIGHT`].
 pub fn prettify(expr: &Expr) -> Option<String> {
     (expr.height() <= MAX_PRETTY_HEIGHT).then(|| pretty(expr, 0))
 }

@@ -25,8 +25,8 @@ pub(crate) const ALL_TIME: (i64, i64) = (i64::MIN, i64::MAX);
 /// A matcher that lists more values than this is tested against all values of its label instead, because each lookup
 /// reads a row.
 const LOOKUPS_MAX: usize = 16;
-/// The cost of reading the labels of one series and, below, of reading a series row. The unit is the cost of scanning
-/// one series in the postings.
+/// `POSTINGS_PER_SERIES` is the cost of reading the labels of one series, and `POSTINGS_PER_ROW` that of reading a
+/// series row. The unit is the cost of scanning one series in the postings.
 const POSTINGS_PER_SERIES: u64 = 64;
 const POSTINGS_PER_ROW: u64 = 1_024;
 

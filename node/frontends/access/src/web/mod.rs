@@ -57,9 +57,10 @@ pub enum WebLogin {
 }
 
 impl WebConfig {
-    /// Reads a file and all that it names.
+    /// Reads a web configuration file, and all files that it names.
     ///
-    /// # Errors Fails if a file is unreadable or invalid. The error names the file and the problem.
+    /// # Errors
+    /// Fails if a file is unreadable or invalid. The error names the file and the problem.
     pub fn open(path: &Path) -> anyhow::Result<WebConfig> {
         let current = Current::read(path, None)?.context("nothing was seen before")?;
         Ok(WebConfig {

@@ -10,7 +10,7 @@ use quorate_storage::{MAX_METADATA_BYTES, PartBuilder};
 
 use super::Name;
 
-/// The most characters of an exemplar's label names and values, as in Prometheus.
+/// The maximum number of characters in an exemplar's label names and values together, as in Prometheus.
 const MAX_EXEMPLAR_CHARS: usize = 128;
 
 /// Exemplars and metadata that can't be stored.

@@ -22,7 +22,7 @@ pub(super) fn newest(mut series: RawSeries) -> Option<Newest> {
         .histograms
         .pop()
         .filter(|(index, _)| *index == last);
-    // This also finds stale histograms, because `value` holds a histogram's sum.
+    // The test for a stale marker covers histograms too, because `value` holds a histogram's sum.
     let says_something = value.to_bits() != STALE_NAN_BITS && !name_of(&series.labels).is_empty();
     says_something.then(|| Newest {
         labels: series.labels,

@@ -26,7 +26,8 @@ use crate::keys::{Keys as _, Reading};
 
 /// The maximum number of instances that EC2 puts into a page.
 const PAGE_INSTANCES: &str = "1000";
-/// The most pages of one refresh. With filters, pages may be empty, so the size of the targets alone would be no bound.
+/// The maximum number of pages in one refresh. With filters, pages may be empty, so the size of the targets alone would
+/// be no bound.
 const MAX_PAGES: usize = 1_000;
 
 pub(super) struct Ec2 {
