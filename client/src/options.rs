@@ -193,8 +193,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets the length of the pauses between attempts, and how long a failing endpoint is avoided. Default: 50 ms to 2
-    /// s.
+    /// Sets the pauses between attempts, and how long a failing endpoint is avoided. Default: 50 ms to 2 s.
     #[must_use]
     pub fn backoff(mut self, backoff: BackoffOptions) -> Self {
         self.backoff = backoff;

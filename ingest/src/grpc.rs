@@ -38,7 +38,8 @@ pub fn decode(raw: &[u8], limits: &DecodeLimits, batch: &mut Batch) -> Result<()
 
 /// Returns the sequence number of a request, and gives each of its series to `each`.
 ///
-/// # Errors If the request's own fields are malformed. The content of its series and its metadata isn't checked.
+/// # Errors
+/// If the request's own fields are malformed. The content of its series and its metadata isn't checked.
 pub fn outline(raw: &[u8], mut each: impl FnMut(EncodedSeries<'_>)) -> Result<u64, DecodeError> {
     let mut pos = 0;
     let mut sequence = 0;

@@ -27,8 +27,8 @@ const GROUP_BYTES: usize = 96;
 /// A class such as `\pL` counts as this many positions, because its compiled form is as large as that of this many
 /// letters.
 const UNICODE_CLASS_POSITIONS: usize = 200;
-/// A search mostly reads each byte once, but at worst once for each position. The estimate adds one pass over the text
-/// for every this many positions.
+/// A search mostly reads each byte once, but at worst once for each position. The estimate divides the positions by
+/// this number, and adds that many passes over the text.
 const POSITIONS_A_BYTE: usize = 8;
 /// If a match can make the search read the rest of the text again, the estimate assumes that this happens once in this
 /// many bytes.

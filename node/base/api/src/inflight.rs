@@ -24,7 +24,7 @@ pub struct BytesInFlight {
 #[derive(Debug)]
 struct Budget {
     limit: u64,
-    /// The part of `limit` that only small charges get, and a request that is nearly alone.
+    /// The part of `limit` that is reserved for small charges. A request that is nearly alone may use it too.
     reserve: u64,
     used: AtomicU64,
 }

@@ -24,7 +24,7 @@ pub struct Situation {
     pub responses: BTreeMap<u64, HelloResponse>,
     /// The peers that haven't responded, as text.
     pub silent: Vec<String>,
-    /// A member of some cluster that has called this node as one of its own members, and isn't among this node's peers.
+    /// A node that counts this node as a member of its cluster, but isn't among this node's peers.
     pub claim: Option<NodeAddress>,
     /// Whether this node has certificates.
     pub has_certificates: bool,

@@ -119,8 +119,8 @@ impl History {
         }
     }
 
-    /// Whether this history includes the last start of `other`. That is assumed if the start is too old to be
-    /// remembered here, and if this history is of a later directory.
+    /// Whether this history includes the last start of `other`. That is assumed in two cases: the start is too old to
+    /// be remembered here, or this history belongs to a later directory.
     fn reaches(&self, other: &History) -> bool {
         if self.directory != other.directory {
             return self.directory > other.directory;

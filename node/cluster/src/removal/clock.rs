@@ -96,8 +96,8 @@ impl RemovalClock {
         self.wall_ms.saturating_sub(self.removal_ms)
     }
 
-    /// Whether removal is held back: the removal time is far behind the wall clock, because that has jumped ahead or
-    /// the cluster was down for long.
+    /// Whether removal is held back, which means that the removal time is far behind the wall clock. This happens after
+    /// the wall clock has jumped ahead, or after the cluster was down for long.
     pub fn is_holding(&self) -> bool {
         self.delay_ms() > MAX_NORMAL_DELAY_MS
     }

@@ -346,8 +346,9 @@ impl BackupApi for Backups {
                 let what = "this node still makes backups; first remove store.url on all nodes, or set backup.interval to 0";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
-            // Disabling is refused while the nodes' settings differ. It makes the cluster forget its backups, so a node
-            // that still makes them would treat the store as new, and create it again if its volume isn't mounted.
+            // Disabling is refused while the nodes' settings for the store differ. The cluster would forget its
+            // backups, so a node that still makes them would treat the store as new, and create it again if its volume
+            // isn't mounted.
             let mut differences = self.node.context.peers.setup_warnings().into_iter();
             if let Some(warning) = differences.find(|warning| warning.contains(STORE_SETUP)) {
                 let what = format!("other nodes may still make backups. {warning}");

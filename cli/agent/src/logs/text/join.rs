@@ -24,7 +24,7 @@ pub(in crate::logs) enum Flush {
     /// Only an unterminated line is held back.
     Ended,
     /// Like `Ended`, but a line that fills the whole chunk is emitted too, except for an incomplete character at its
-    /// end.
+    /// end. So is a line that a container runtime has split, even if its last part is missing.
     Overlong,
     /// Nothing is held back.
     All,

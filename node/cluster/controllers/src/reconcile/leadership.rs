@@ -111,8 +111,8 @@ impl Handovers {
     }
 
     fn choose(&self, view: &View, replica: &Replica, info: &GroupInfo) -> Option<Handover> {
-        // During a move, every voter is barred, because a new leader would send the move's snapshot again from its
-        // beginning.
+        // During a move, the preferred leader is ignored and every voter is only a last resort, because a new leader
+        // would send the move's snapshot again from its beginning.
         let is_barred = |node: &u64| info.moving.is_some() || view.is_damaged(replica.id(), *node);
         let is_last_resort = |node: &u64| is_barred(node) || view.members.state(*node) != NodeState::Active;
         let voters = info.replicas.iter().map(|voter| voter.node);

@@ -40,8 +40,9 @@ pub(crate) struct Facts<'a> {
 }
 
 impl Facts<'_> {
-    /// Returns the nodes that are running. A node without a report still counts as up if a link to or from it works,
-    /// unless the failed links to it have all been down for less than `STALE_LINKS`.
+    /// Returns the nodes that are running. A node without a report still counts as up if a link to or from it works.
+    /// The exception is a node whose first failed link went down less than `STALE_LINKS` ago: it may have just died,
+    /// and the reports of its working links may be out of date.
     pub(super) fn up_nodes(&self) -> BTreeSet<u64> {
         let working = self.links.iter().filter(|link| link.state != LinkState::Down);
         let connected: BTreeSet<u64> = working.flat_map(|link| [link.from, link.to]).collect();

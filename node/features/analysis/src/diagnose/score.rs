@@ -19,7 +19,7 @@ use super::signal::{Measure, Signal, Statistic};
 const MIN_CORRELATION: f64 = 0.3;
 /// A signal with a lower score is not listed.
 const MIN_SCORE: f64 = 0.2;
-/// The `Shift::surprise` at which a change loses half as much of its score as a change without any surprise.
+/// A change loses up to 70 % of its score for a low `Shift::surprise`. At this surprise, it loses half of that.
 const HALF_SURPRISE: f64 = 3.0;
 /// The weight of a series that is merely new. It fits any step perfectly, and series begin all the time.
 const NEW_WEIGHT: f64 = 0.5;

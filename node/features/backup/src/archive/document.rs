@@ -35,7 +35,7 @@ pub(crate) struct ArchiveState {
     pub(crate) store: String,
     /// The id of that store, which its copies share.
     pub(crate) store_id: u128,
-    /// The backup from which on every backup names all items. `None` if there are no items.
+    /// This backup and all later ones list every item in their manifests. `None` if there are no items.
     pub(crate) named_by: Option<BackupId>,
     pub(crate) lost: Vec<Lost>,
     /// The store's key, wrapped by `store.key_file`. It is kept here because the store's two headers are its oldest
