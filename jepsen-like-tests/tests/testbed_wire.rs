@@ -26,7 +26,7 @@ pub(crate) fn testbed(test: &str, options: &TestbedOptions) -> Result<Option<Tes
         skip(test, missing);
         return Ok(None);
     }
-    // Nothing listens: `true` only has to exist.
+    // No node is started, so any program that exists will do as the nodes' binary.
     let binary = "/bin/true".into();
     Testbed::prepare(&TestbedOptions {
         binary,

@@ -14,9 +14,9 @@ pub fn instance(host: usize) -> String {
     format!("host-{host:05}.example.com:9100")
 }
 
-/// Opens `count` targets until the process ends, and returns the `host:port` of each.
+/// Starts `count` targets, and returns the `host:port` of each. They run until the process ends.
 ///
-/// Each target turns to the next page once in an `interval`, so that all its scrapers get the same data.
+/// Each target moves to the next page once per `interval`, so that all its scrapers get the same data.
 pub fn serve_pages(pages: &[String], count: usize, interval: Duration) -> Result<Vec<String>> {
     ensure!(!pages.is_empty(), "there are no pages to serve");
     let encodings = pages.iter().map(|page| Ok((page.clone(), gzip(page)?)));

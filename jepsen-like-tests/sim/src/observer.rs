@@ -242,8 +242,8 @@ impl Observer {
         let Some(((_, term), candidate)) = given else {
             return;
         };
-        // A committed vote may name another candidate, because a voter follows the winner of the term whomever it voted
-        // for.
+        // A committed vote may name another candidate: a replica follows the term's winner even if it voted for someone
+        // else.
         let kept = log.vote.is_some_and(|vote| {
             let same = vote.voted_for == *candidate || vote.committed;
             vote.term > *term || (vote.term == *term && same)
@@ -388,7 +388,8 @@ impl Observer {
         }
         self.floor = self.floor.max(Some(at.index));
         self.replicated(|copies| copies.acknowledged(at));
-        // The outcome shows which samples are stored only if all of them are.
+        // If only some samples were stored, the outcome doesn't say which. So only completely stored requests are
+        // tracked.
         if outcome.iter().all(Expected::is_stored) {
             for (series, t, value) in samples {
                 self.acked_samples += 1;
@@ -459,8 +460,8 @@ impl Observer {
         "lost"
     }
 
-    /// Checks a full scan. It must contain everything that was acknowledged and not deleted since. Each of its samples
-    /// must have been sent, except those of sums.
+    /// Checks a full scan. It must contain every acknowledged sample, unless the sample was deleted since or is older
+    /// than `cut_ms`. Each sample in the scan must have been sent, except those of sums.
     pub fn scanned(&mut self, what: &str, all: &Samples) {
         for ((series, t), sent) in &self.sent {
             let Some((acked, at)) = sent.acked.filter(|_| *t >= self.model.cut_ms(*series)) else {

@@ -64,8 +64,8 @@ pub const NODE: &str = "quorate-mutant";
 /// The simulation with planted bugs.
 pub const SIMULATION: &str = "sim-mutant";
 
-/// The path of [`NODE`] or [`SIMULATION`], beside the running program. Only `make` builds them, because any other call
-/// of Cargo would build RocksDB twice.
+/// Returns the path of [`NODE`] or [`SIMULATION`], beside the running program. Fails if `make` has not built it. It is
+/// not built on demand, because a separate Cargo run would compile RocksDB again.
 pub fn program(name: &str) -> Result<PathBuf> {
     let path = quorate_test_support::process::programs_directory()?.join(name);
     anyhow::ensure!(

@@ -36,7 +36,7 @@ pub(super) struct Extra {
     pub(super) max_series: Option<u64>,
     /// The number of responses that lacked a sample that was acknowledged before them.
     pub(super) outdated: u64,
-    /// Whether a node returned to a term before one in which it had voted.
+    /// Whether a node forgot its vote: it voted in a term, and was in an earlier term after a restart.
     pub(super) is_vote_lost: bool,
 }
 
@@ -112,7 +112,8 @@ async fn power_cuts(stage: &Stage) -> Result<()> {
         for id in &ids {
             stage.testbed.disk_fault(*id, DiskFault::None)?;
         }
-        // A node whose committed entries were cut off never gets ready, and the verdict has to be in time.
+        // A node that has lost committed entries never gets ready. The timeout makes the scenario fail promptly in that
+        // case.
         let started = tokio::time::timeout(SETTLE, stage.start(&ids)).await;
         started.context("a node did not come back after the power cut")??;
     }

@@ -46,7 +46,8 @@ impl Names {
         )
     }
 
-    /// Returns the name of the bridge, or of the orchestrator's end of the switch. It is `qb` and the testbed's number.
+    /// Returns the name of the testbed's network interface on the host: `qb` and the testbed's number. The interface is
+    /// the bridge or, if the testbed uses a switch instead, the orchestrator's link to that switch.
     pub(super) fn bridge(&self) -> String {
         format!("qb{:04x}", self.number)
     }

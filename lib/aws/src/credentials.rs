@@ -47,7 +47,7 @@ impl Credentials {
             .filter_map(|line| line.split_once('='))
             .map(|(key, value)| (key.trim().to_ascii_lowercase(), value))
             .collect();
-        // No key contains a blank or a quote, so the value ends at the first blank, and a comment may follow.
+        // No credential contains a blank or a quote. So a value ends at its first blank, and a comment may follow it.
         let value = |name: &str| {
             Some(
                 entries

@@ -109,9 +109,9 @@ fn every_message_is_stored_once_when_its_reader_is_killed() {
         rounds += 1;
     };
     send_round(&mut brokers);
-    // The victim has fetched messages that it can't store yet.
+    // Limit the rate, so that the node that is killed below has fetched messages that it can't store yet.
     limit_rate(&cluster, 0, 1);
-    // The mock keeps only some megabytes.
+    // Send at most 80 more rounds while waiting, because the mock brokers keep only a few megabytes.
     let mut room = 0..80;
     let victim = wait_for("a node that has to wait", || {
         if room.next().is_some() {
@@ -286,7 +286,7 @@ fn logs_in_and_goes_on(mechanism: &str, expires: bool) {
         own_series(cluster.http(0), "quorate_kafka_offset_resets_total")[0] > 0.0,
         expires
     );
-    // The end of a login is no failure, and loses nothing.
+    // When the brokers end the readers' sessions, the node counts no failure and loses no message.
     wait_until("all readers", || {
         own_series(cluster.http(0), "quorate_kafka_lag_messages").len() == PARTITIONS
     });

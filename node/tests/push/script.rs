@@ -47,7 +47,7 @@ impl Script {
     }
 }
 
-/// With these, a write may have 256 KiB after relabelling.
+/// Settings that limit a request to 64 KiB. Relabelling may make a write four times as large, which is 256 KiB.
 pub(crate) const SMALL_REQUESTS: [(&str, &str); 2] = [
     ("QUORATE_WRITE_MAX_REQUEST_BYTES", "64KiB"),
     ("QUORATE_WRITE_MAX_DECOMPRESSED_BYTES", "64KiB"),

@@ -1,4 +1,5 @@
-//! Plays a sequence, checks the rule after each step, and in the end looks for all data with the documented commands.
+//! Plays a sequence of an operator's steps, and checks that no step destroys or locks out the best remaining copy
+//! (REC-1). In the end it looks for all data with the documented commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +48,8 @@ pub(super) struct Operator<'a, S> {
     has_lost_disk: bool,
     /// Whether a second cluster may be mistaken for the earlier one, because it began while the clock was behind.
     has_backdated_accident: bool,
-    /// The clusters that nodes have bootstrapped by accident, each with the hour until which it has to yield.
+    /// The clusters that nodes have bootstrapped by accident, each with the hour until which it must refuse queries in
+    /// favour of the real cluster.
     accidents: BTreeMap<ClusterInstance, i64>,
     hour: i64,
     intended: BTreeSet<ClusterInstance>,
@@ -276,7 +278,7 @@ impl<'a, S: Site> Operator<'a, S> {
     }
 
     fn recover(&mut self, survivors: &[u64]) {
-        // No certificate is valid in the past.
+        // If the clock is behind, correct it first, because by that clock the certificates aren't valid yet.
         self.set_clock(self.clock_error_years.max(0));
         let serving = self.serving();
         let (survivors, lost): (Vec<u64>, Vec<u64>) = self

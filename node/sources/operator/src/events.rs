@@ -1,7 +1,8 @@
 //! Stores the events of Kubernetes as log lines while this node leads the rules group.
 //!
-//! A line depends only on its event, and only missing lines are stored. So a new leader can list all events that
-//! Kubernetes still has, and will store just those that the old leader didn't.
+//! A line depends only on its event, except that a time too far ahead of this node's clock is replaced. Only missing
+//! lines are stored. So a new leader can list all events that Kubernetes still has, and will store just those that the
+//! old leader didn't.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +31,7 @@ const JOB: &str = "kubernetes-events";
 /// How long events are collected before they are written. Each write is costly, because it also reads the stored lines.
 const PAUSE: Duration = Duration::from_secs(1);
 const BACKOFF: Backoff = Backoff::new(PAUSE, RETRY);
-/// The most updates that wait. Beyond that, the watches wait.
+/// The capacity of the queue of updates. While it is full, the watches pause.
 const MAX_UPDATES: usize = 1_024;
 const LINES_PER_WRITE: usize = 500;
 /// The size limits for an event's texts. Anybody who may create events controls these texts.
@@ -39,8 +40,8 @@ const MAX_VALUE_BYTES: usize = 253;
 /// How far an event's own time may lie in the future, or before its creation.
 const MAX_AHEAD: SignedDuration = SignedDuration::from_mins(10);
 const MAX_BEFORE: SignedDuration = SignedDuration::from_hours(24);
-/// An event's resource version, modulo this number, is added to its time as nanoseconds. Events are out of order only
-/// in a second in which the versions pass a multiple of this number.
+/// Events within one second are ordered by their resource versions: the version, modulo this number, is added to the
+/// second as nanoseconds. The order is wrong only if that remainder wraps around during the second.
 const ORDERED_VERSIONS: u64 = 100_000_000;
 
 /// The current problems with watching and storing events.

@@ -57,8 +57,8 @@ pub(crate) struct Watch {
     /// Whether the objects are those that the API server has now. Otherwise they are the last that were known.
     pub is_current: bool,
     error: Option<RequestError>,
-    /// The watch's entry in the discovery health. `None` if no target and no copy depends on the watch, so that its
-    /// failure moves no targets to other nodes.
+    /// The watch's entry in the discovery health. `None` if the watch only feeds the metrics about the states of Nodes
+    /// and pods, so that its failure moves no targets to other nodes.
     health: Option<ProviderHealth>,
     _task: AbortOnDropHandle<()>,
 }
@@ -214,7 +214,8 @@ impl Store {
                 watch.has_responded |= is_forbidden;
                 watch.is_current = false;
                 watch.error = Some(error);
-                // This watch only provides states. No alert reports its failure, so its stale states must not be kept.
+                // This watch only feeds the metrics about the states of Nodes and pods. No alert reports its failure,
+                // so its objects are dropped rather than left to go stale.
                 if is_forbidden && watch.health.is_none() {
                     watch.is_listed = false;
                     self.replace(scope, Vec::new());

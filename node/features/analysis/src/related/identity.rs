@@ -279,8 +279,8 @@ pub(super) fn are_in_different_scopes(one: &Labels, other: &Labels) -> bool {
     })
 }
 
-/// Whether a series is about a pod or a workload. The other lines of the Kubernetes Node say little about such an
-/// object.
+/// Whether a series is about a pod or a workload. Records of such a series are not looked up by host, because most
+/// lines of a Kubernetes Node are about other objects.
 pub(super) fn is_of_kubernetes_object(labels: &Labels) -> bool {
     [POD, WORKLOAD]
         .iter()

@@ -42,7 +42,7 @@ fn revisions(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Revisions>
     Ok(Some(Revisions::OneOf(revisions)))
 }
 
-/// Adds the revision of the object in a response, if it has one.
+/// Sets the `ETag` header of a response to `revision`. Does nothing if `revision` is `None`.
 pub fn with_etag(mut response: Response, revision: Option<u64>) -> Response {
     if let Some(tag) = revision.and_then(|revision| format!("\"{revision}\"").parse().ok()) {
         response.headers_mut().insert(ETAG, tag);

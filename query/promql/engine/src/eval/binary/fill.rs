@@ -21,7 +21,7 @@ use crate::eval::sparse::SparseSet;
 use crate::eval::vector::{Columns as _, Ready, Vector, duplicate_labels};
 use crate::value::EvalError;
 
-/// Evaluates the whole join at once, because it is known which samples lack a partner only after both sides are read.
+/// Evaluates the whole join at once, because both sides must be read to know which samples lack a partner.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q BinaryExpr,
@@ -106,7 +106,7 @@ pub(super) fn evaluate<'q>(
 }
 
 /// The match groups of both sides. The groups of the "one" side come first. For each group, this records the steps at
-/// which one of its "many" series had a sample.
+/// which a sample of its "many" series was paired, with a sample of the "one" side or with a fill value.
 struct Groups<'q> {
     met: Vec<SparseSet>,
     of_many_alone: HashMap<Labels, usize>,
