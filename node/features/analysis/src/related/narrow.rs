@@ -6,7 +6,7 @@ use quorate_records_api::warnings::list_warning;
 use quorate_series::Labels;
 
 use super::identity::{
-    Aspect, HOST, IDENTITIES, Identity, is_of_kubernetes_object, is_same_host, stated_host_name,
+    Aspect, HOST, IDENTITIES, Identity, is_of_kubernetes_object, is_same_host, stated_host_name, without_port,
 };
 use super::signals::{Condition, Signal};
 
@@ -138,6 +138,10 @@ impl<'a, S: Signal> Narrowing<'a, S> {
             }
         }
         if let Some(warning) = list_warning(&stored) {
+            let without_ports = Vec::from_iter(hosts.iter().map(|host| without_port(host)));
+            if self.add_equal(name, &without_ports).await? {
+                return Ok(true);
+            }
             self.unlisted_host = Some(format!(
                 "the host is not among the values of {name}, but {warning}; choose a shorter time range"
             ));

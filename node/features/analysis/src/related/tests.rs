@@ -179,7 +179,7 @@ async fn a_host_beyond_the_listed_ones_is_not_reported_as_silent() {
             .unwrap()
             .is_some()
     );
-    let unlisted = labels("host=web-20");
+    let unlisted = labels("host=WEB-20");
     let error = Narrowing::new(&streams, &unlisted).identify().await.unwrap_err();
     assert!(
         error.message.contains("not among the values of host"),
@@ -191,12 +191,18 @@ async fn a_host_beyond_the_listed_ones_is_not_reported_as_silent() {
 async fn a_service_is_found_although_it_has_more_hosts_than_are_listed() {
     let stream = |number| labels(&format!("service_name=shop host=web-{number}"));
     let streams = Streams((10..=10 + MAX_VALUES).map(stream).collect());
-    let series = labels("job=shop instance=10.0.0.1:80");
-    let mut narrowing = Narrowing::new(&streams, &series);
-
-    narrowing.identify().await.unwrap();
-
-    assert_eq!(Lines::selector(&narrowing.conditions), r#"{service_name="shop"}"#);
+    for (series, selector) in [
+        ("job=shop instance=10.0.0.1:80", r#"{service_name="shop"}"#),
+        (
+            "job=shop instance=web-20:80",
+            r#"{service_name="shop", host="web-20"}"#,
+        ),
+    ] {
+        let labels = labels(series);
+        let mut narrowing = Narrowing::new(&streams, &labels);
+        narrowing.identify().await.unwrap();
+        assert_eq!(Lines::selector(&narrowing.conditions), selector, "{series}");
+    }
 }
 
 #[test]
