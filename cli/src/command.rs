@@ -69,7 +69,7 @@ pub enum Command {
     Archive(crate::archive::ArchiveCommand),
     /// Manage scrape configurations, and list targets.
     Scrape(crate::scrape::ScrapeArgs),
-    /// Relabel, drop or aggregate pushed samples and log lines.
+    /// Change pushed samples and log lines before they are stored.
     Cleaning(crate::cleaning::CleaningArgs),
     /// Send host metrics, scraped targets and logs through an on-disk buffer.
     Agent(crate::agent::AgentArgs),

@@ -95,7 +95,7 @@ fn permission_warning(dir: &Path, existing: &Path, error: Errno) -> String {
     } else {
         "create it for the node's user"
     };
-    format!("data_dir {shown} doesn't exist, and this user can't create it: {error}; {advice}")
+    format!("data_dir {shown}: this user can neither find it nor create it: {error}; {advice}")
 }
 
 fn kafka(config: &KafkaConfig) -> anyhow::Result<()> {
