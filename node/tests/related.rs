@@ -111,3 +111,76 @@ fn a_series_leads_to_the_lines_and_spans_of_its_instance_or_its_host() {
         400
     );
 }
+
+#[test]
+fn a_pod_is_found_in_metadata_and_by_the_labels_of_each_sender() {
+    let cluster = Cluster::temporary(1, &[]);
+    let time_ns = ((now_ms() - 10_000) * 1_000_000).to_string();
+    let streams = [
+        (
+            "agent",
+            json!({"service_name": "app", "namespace": "shop", "pod": "cart-0", "workload": "cart"}),
+            json!({}),
+        ),
+        (
+            "sdk",
+            json!({"service_name": "cart", "k8s_namespace_name": "shop", "k8s_pod_name": "cart-0"}),
+            json!({}),
+        ),
+        (
+            "test",
+            json!({"service_name": "cart", "k8s_namespace_name": "test", "k8s_pod_name": "cart-0"}),
+            json!({}),
+        ),
+        (
+            "mail-0",
+            json!({"service_name": "mail", "namespace": "post"}),
+            json!({"pod": "mail-0"}),
+        ),
+        (
+            "mail-1",
+            json!({"service_name": "mail", "namespace": "post"}),
+            json!({"pod": "mail-1"}),
+        ),
+        (
+            "bank",
+            json!({"service_name": "bank", "namespace": "bank", "pod": "bank-0"}),
+            json!({}),
+        ),
+    ];
+    let streams = streams
+        .map(|(text, labels, metadata)| json!({"stream": labels, "values": [[time_ns, text, metadata]]}));
+    let headers = [("Content-Type", "application/json")];
+    let body = json!({"streams": streams}).to_string();
+    assert_eq!(post(cluster.http(0), "/loki/api/v1/push", &headers, body).0, 204);
+    let query_of = |series: &str| -> Option<String> {
+        let found = data(cluster.http(0), "/api/v1/analysis/related", &[("series", series)]);
+        assert_eq!(found.get("warnings"), None, "{series}");
+        found["lines"].as_str().map(str::to_owned)
+    };
+
+    for (series, texts) in [
+        (r#"{namespace="shop", pod="cart-0"}"#, &["agent", "sdk"][..]),
+        (r#"{namespace="shop", deployment="cart"}"#, &["agent", "sdk"]),
+        (r#"{namespace="test", pod="cart-0"}"#, &["test"]),
+        (r#"{namespace="post", pod="mail-1"}"#, &["mail-1"]),
+        (r#"{job="mail", namespace="post", pod="mail-0"}"#, &["mail-0"]),
+        (
+            r#"{job="kubelet", namespace="post", persistentvolumeclaim="data"}"#,
+            &["mail-0", "mail-1"],
+        ),
+    ] {
+        let query = query_of(series).unwrap_or_else(|| panic!("{series}"));
+        let lines = data(cluster.http(0), "/loki/api/v1/query_range", &[("query", &query)]);
+        let streams = lines["result"].as_array().unwrap().iter();
+        let mut found = Vec::from_iter(streams.map(|stream| stream["values"][0][1].as_str().unwrap()));
+        found.sort_unstable();
+        assert_eq!(found, texts, "{series}: {query}");
+    }
+    assert_eq!(query_of(r#"{job="mail", namespace="post", pod="mail-9"}"#), None);
+    assert_eq!(query_of(r#"{namespace="shop", pod="mail-0"}"#), None);
+    assert_eq!(
+        query_of(r#"{namespace="bank", pod="bank-0"}"#).as_deref(),
+        Some(r#"{pod="bank-0", namespace="bank"}"#)
+    );
+}

@@ -17,7 +17,7 @@ pub(super) struct Aspect {
 
 // Without `honor_labels`, the labels `exported_*` describe the object that an exporter reports on, and the plain labels
 // describe the exporter itself.
-const POD: Aspect = Aspect {
+pub(super) const POD: Aspect = Aspect {
     series_labels: &["exported_pod", "pod", "k8s_pod_name", "pod_name"],
     stream_labels: &["pod", "k8s_pod_name", "kubernetes_pod_name"],
     resource_attributes: &["k8s.pod.name"],
@@ -39,7 +39,7 @@ const CONTAINER: Aspect = Aspect {
     stream_labels: &["container", "k8s_container_name", "container_name"],
     resource_attributes: &["k8s.container.name", "container.name"],
 };
-const WORKLOAD: Aspect = Aspect {
+pub(super) const WORKLOAD: Aspect = Aspect {
     series_labels: &[
         "workload",
         "deployment",
@@ -84,6 +84,8 @@ const INSTANCE: Aspect = Aspect {
     stream_labels: &["service_instance_id", "instance"],
     resource_attributes: &["service.instance.id"],
 };
+/// The number of series labels of [`HOST`], from the first on, in which a program states its own host name.
+const LABELS_OF_STATED_HOST: usize = 3;
 pub(super) const HOST: Aspect = Aspect {
     series_labels: &[
         "host",
@@ -188,7 +190,8 @@ pub(super) fn of_subject(labels: &Labels) -> Labels {
     }
     let job = labels.get("job").unwrap_or_default();
     let is_of_host = EXPORTERS_OF_HOSTS.contains(&job);
-    let is_of_object = EXPORTERS_OF_OBJECTS.contains(&job);
+    let is_of_volume = job == "kubelet" && labels.get("persistentvolumeclaim").is_some();
+    let is_of_object = EXPORTERS_OF_OBJECTS.contains(&job) || is_of_volume;
     if is_of_host || is_of_object {
         kept.del("job").del("service");
     }
@@ -264,9 +267,8 @@ pub(crate) fn instance(labels: &Labels) -> Option<String> {
 /// The other labels of [`HOST`] don't allow that conclusion. An `instance` is often an id or an address, and a program
 /// in a container doesn't know the name of its `node`.
 pub(super) fn stated_host_name(labels: &Labels) -> Option<&str> {
-    ["host", "hostname", "host_name"]
-        .iter()
-        .find_map(|name| labels.get(name))
+    let names = &HOST.series_labels[..LABELS_OF_STATED_HOST];
+    names.iter().find_map(|name| labels.get(name))
 }
 
 /// Whether two series name different clusters or environments.

@@ -1,7 +1,7 @@
 //! Finds the lines and spans that belong to a series or an alert.
 
-mod host_metadata;
 pub(crate) mod identity;
+mod metadata;
 mod narrow;
 mod signals;
 #[cfg(test)]
@@ -21,10 +21,10 @@ use quorate_records_api::{LineApi, NS_PER_MS, TraceApi};
 use quorate_series::quote::quote;
 use quorate_series::{Labels, LabelsBuilder, MatchOp};
 
-use identity::{HOST, SCOPES, without_port};
+use identity::{Aspect, HOST, IDENTITIES, POD, SCOPES, WORKLOAD, without_port};
 use narrow::Narrowing;
 pub(crate) use signals::Scan;
-use signals::{Lines, OPERATIONS, Spans};
+use signals::{Condition, Lines, OPERATIONS, Spans};
 
 /// The labels that describe an alert, and not where it comes from.
 const LABELS_OF_ALERTS: [&str; 2] = ["alertname", "severity"];
@@ -127,15 +127,10 @@ impl Relater {
         let lines = Lines::open(&*self.lines, scan).await?;
         let mut narrowing = Narrowing::new(&lines, labels);
         let named_by = narrowing.identify().await?;
-        let may_be_of_host = named_by.map_or(!identity::is_of_kubernetes_object(labels), |aspect| {
-            *aspect == HOST
-        });
-        if may_be_of_host {
-            // This search reads all streams. If it times out, the streams that were found by a label are still useful.
-            let found = host_metadata::all_of_host(&lines, labels, &narrowing.conditions).await;
-            if let Some(query) = or_warning(found, "The hosts in the metadata of log lines", warnings) {
-                return Ok(Some(query));
-            }
+        // This search reads all streams. If it times out, the streams that were found by a label are still useful.
+        let found = by_label_filters(&lines, labels, named_by, &narrowing.conditions).await;
+        if let Some(query) = or_warning(found, "The metadata of log lines", warnings) {
+            return Ok(Some(query));
         }
         if named_by.is_none() {
             // A label such as `cluster` alone would select the lines of everything but the service that the series names.
@@ -154,11 +149,11 @@ impl Relater {
         if narrowing.conditions.is_empty() {
             return Ok(None);
         }
-        // The host name of a program in a pod is the pod's name, whereas a series of the pod may name its Node.
-        if identity::is_of_kubernetes_object(labels) {
+        // A workload is the fallback for a pod without lines, so the lines of its other pods are wanted.
+        if named_by == Some(&WORKLOAD) {
             return Ok(Some(lines.query(&narrowing.conditions)));
         }
-        host_metadata::without_other_hosts(&lines, labels, &narrowing.conditions).await
+        metadata::without_others(&lines, labels, &narrowing.conditions).await
     }
 
     async fn spans_of(&self, scan: Scan<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
@@ -175,6 +170,31 @@ impl Relater {
         }
         Ok(Some(Spans::filter(&narrowing.conditions)))
     }
+}
+
+/// Returns a query with label filters, if it finds more or better lines than the stream selector `of_streams`, which
+/// was found for the aspect `named_by`.
+async fn by_label_filters(
+    lines: &Lines<'_>,
+    labels: &Labels,
+    named_by: Option<&Aspect>,
+    of_streams: &[Condition],
+) -> Result<Option<String>, ApiError> {
+    for identity in &IDENTITIES {
+        let has_streams = named_by == Some(identity.name);
+        let of_streams = if has_streams { of_streams } else { &[] };
+        let found = match *identity.name {
+            POD | WORKLOAD => metadata::all_of_object(lines, labels, identity, of_streams).await?,
+            HOST if !identity::is_of_kubernetes_object(labels) => {
+                metadata::all_of_host(lines, labels, of_streams).await?
+            }
+            _ => None,
+        };
+        if found.is_some() || has_streams {
+            return Ok(found);
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the `nodename` of the machine that a series comes from. `reports` are the `node_uname_info` series with the
@@ -195,7 +215,7 @@ fn only_host_name<'a>(labels: &Labels, mut reports: Vec<&'a Labels>) -> Option<&
 fn or_warning<T>(found: Result<Option<T>, ApiError>, what: &str, warnings: &mut Vec<String>) -> Option<T> {
     found.unwrap_or_else(|error| {
         if error.code != ErrorCode::Disabled {
-            warnings.push(format!("{what} were not searched: {}", error.message));
+            warnings.push(format!("{what} could not be searched: {}", error.message));
         }
         None
     })

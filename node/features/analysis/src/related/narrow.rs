@@ -117,7 +117,7 @@ impl<'a, S: Signal> Narrowing<'a, S> {
             return Ok(false);
         }
         for value in values {
-            self.conditions.push(Condition::equal(name, value));
+            self.conditions.push(Condition::one_of(name, &[value]));
             if self.signal.has(&self.conditions).await? {
                 return Ok(true);
             }

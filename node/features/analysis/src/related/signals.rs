@@ -20,30 +20,37 @@ pub(super) struct Condition {
 }
 
 impl Condition {
-    pub(super) fn equal(name: &str, value: &str) -> Condition {
+    pub(super) fn one_of(name: &str, values: &[&str]) -> Condition {
         Condition {
             name: name.to_owned(),
-            values: vec![value.to_owned()],
+            values: values.iter().copied().map(str::to_owned).collect(),
         }
     }
 
     pub(super) fn exists(name: &str) -> Condition {
-        Condition {
-            name: name.to_owned(),
-            values: Vec::new(),
-        }
+        Condition::one_of(name, &[])
     }
 
     /// The condition as LogQL and TraceQL write it.
     pub(super) fn written(&self) -> String {
-        if self.values.is_empty() {
-            return format!("{}=~\".+\"", self.name);
-        }
-        if let [only] = &self.values[..] {
-            return format!("{}={}", self.name, quote(only.as_bytes()));
-        }
-        let alternatives = Vec::from_iter(self.values.iter().map(|value| regex_syntax::escape(value)));
-        format!("{}=~{}", self.name, quote(alternatives.join("|").as_bytes()))
+        self.with_operators("=", "=~")
+    }
+
+    /// The opposite of the condition, as LogQL writes it.
+    pub(super) fn negated(&self) -> String {
+        self.with_operators("!=", "!~")
+    }
+
+    fn with_operators(&self, for_text: &str, for_pattern: &str) -> String {
+        let (operator, operand) = match &self.values[..] {
+            [] => (for_pattern, ".+".to_owned()),
+            [only] => (for_text, only.clone()),
+            several => {
+                let alternatives = Vec::from_iter(several.iter().map(|value| regex_syntax::escape(value)));
+                (for_pattern, alternatives.join("|"))
+            }
+        };
+        format!("{}{operator}{}", self.name, quote(operand.as_bytes()))
     }
 }
 

@@ -1,13 +1,20 @@
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use quorate_api::ApiError;
-use quorate_records_api::Listed;
+use quorate_api::{ApiError, Caller, ReadOptions};
+use quorate_attribute::Text;
+use quorate_fakes::Fake;
+use quorate_fakes::lines::{FakeLines, entry};
+use quorate_fakes::traces::FakeTraces;
+use quorate_proto::ErrorCode;
+use quorate_records_api::{LineApi, LinePage, LineSearch, LineSelection, Listed, Reply};
 use quorate_series::Labels;
 
-use super::identity::{Aspect, SCOPES, instance, is_same_host, of_subject, services};
+use super::identity::{Aspect, SCOPES, instance, is_same_host, names_something, of_subject, services};
 use super::narrow::Narrowing;
 use super::signals::{Condition, Lines, Signal};
-use super::{fixed_labels, only_host_name};
+use super::{Relater, Scan, fixed_labels, only_host_name, window_of};
 
 fn labels(text: &str) -> Labels {
     Labels::from_pairs(text.split(' ').filter_map(|pair| pair.split_once('='))).unwrap()
@@ -203,6 +210,77 @@ async fn a_service_is_found_although_it_has_more_hosts_than_are_listed() {
         narrowing.identify().await.unwrap();
         assert_eq!(Lines::selector(&narrowing.conditions), selector, "{series}");
     }
+}
+
+#[test]
+fn a_volume_is_not_about_the_kubelet_that_reports_it() {
+    let series = labels("job=kubelet namespace=shop persistentvolumeclaim=data");
+    assert!(!names_something(&of_subject(&series)));
+}
+
+/// Lines whose searches time out if they have a label filter.
+struct SlowMetadata(FakeLines);
+
+impl LineApi for SlowMetadata {
+    fn search<'a>(
+        &'a self,
+        caller: &'a Caller,
+        search: LineSearch,
+        read: ReadOptions,
+    ) -> Reply<'a, LinePage> {
+        if search.query.contains("} | ") {
+            return Box::pin(async { Err(ApiError::new(ErrorCode::Timeout, "too slow")) });
+        }
+        self.0.search(caller, search, read)
+    }
+
+    fn label_names<'a>(
+        &'a self,
+        caller: &'a Caller,
+        selection: LineSelection,
+        read: ReadOptions,
+    ) -> Reply<'a, Listed<Text>> {
+        self.0.label_names(caller, selection, read)
+    }
+}
+
+#[tokio::test]
+async fn searches_that_time_out_are_warnings_beside_what_was_found() {
+    let lines = FakeLines::default();
+    lines.entries.lock().push(entry(1_000_000, "cart", "served"));
+    let relater = Relater {
+        query: Arc::new(Fake::default()),
+        lines: Arc::new(SlowMetadata(lines)),
+        traces: Arc::new(FakeTraces {
+            is_incomplete: true,
+            ..FakeTraces::default()
+        }),
+    };
+    let caller = Caller {
+        tenant: "default".into(),
+        deadline: Instant::now() + Duration::from_secs(60),
+    };
+    let scan = Scan {
+        caller: &caller,
+        window: window_of(0, 10_000),
+        read: ReadOptions::default(),
+    };
+
+    let related = relater.find(scan, &labels("deployment=cart")).await;
+
+    assert_eq!(related.lines.as_deref(), Some(r#"{service_name="cart"}"#));
+    assert_eq!(related.spans, None);
+    let [of_lines, of_spans] = &related.warnings[..] else {
+        panic!("{:?}", related.warnings);
+    };
+    assert_eq!(
+        of_lines,
+        "The metadata of log lines could not be searched: too slow"
+    );
+    assert!(
+        of_spans.starts_with("Spans could not be searched: "),
+        "{of_spans}"
+    );
 }
 
 #[test]
