@@ -52,6 +52,8 @@ fn the_first_whole_word_counts() {
         ("10:00:00\u{a0}ERROR\u{a0}could not load user info", "error"),
         ("7:M 05 Mar 2024 14:07:09.250 # no memory", "warn"),
         ("7:C 05 Mar 2024 14:07:09.250 * saved without error", "info"),
+        ("PANIC! no info", "fatal"),
+        ("Level: ERROR Message: a", "error"),
         ("", "unknown"),
     ]);
 }
@@ -71,6 +73,33 @@ fn a_part_of_a_word_a_name_or_a_path_is_no_level() {
         "I am here",
     ];
     expect_levels(&texts.map(|text| (text, "unknown")));
+}
+
+#[test]
+fn a_shouted_word_or_the_value_of_a_setting_is_no_level() {
+    let texts = [
+        "DON'T PANIC!",
+        "DID IT FAIL?",
+        "Log Level: DEBUG",
+        "Setting default log level to WARN",
+        "logging level set to error",
+    ];
+    expect_levels(&texts.map(|text| (text, "unknown")));
+}
+
+#[test]
+fn a_symbol_or_a_number_in_a_header_counts() {
+    expect_levels(&[
+        ("7:M 05 Mar 14:07:09.250 # no info", "warn"),
+        ("<30>1 2024-03-05T14:07:09Z vpn charon - - - System error", "info"),
+        ("<3>out of memory", "error"),
+        ("<14>level=warn msg=a", "warn"),
+        ("<192>a", "unknown"),
+        ("<>a", "unknown"),
+        ("Mar  5 14:07:09 fw %ASA-4-106023: Deny tcp, no error", "warn"),
+        ("52: %LINK-3-UPDOWN: Interface 1 is down", "error"),
+        ("GET /a%C3-4-B HTTP/1.1", "unknown"),
+    ]);
 }
 
 #[test]
@@ -106,6 +135,9 @@ fn a_field_in_the_text_comes_before_the_words_of_its_message() {
         (r#"{"msg":"an error","level":"WARN+2"}"#, "warn"),
         (r#"{"msg":"an error","level":"\u001b[32minfo\u001b[39m"}"#, "info"),
         (r#"{"PRIORITY":"3"}"#, "error"),
+        (r#"{"level":3,"short_message":"no info"}"#, "error"),
+        (r#"{"short_message":"an error","level":6}"#, "info"),
+        (r#"{"level":3,"msg":"a"}"#, "unknown"),
         (
             r#"{"message":"error","log":{"origin":{"level":"info"},"level":"warn"}}"#,
             "warn",

@@ -1,6 +1,7 @@
 //! Finds the level of a line. All ingestion protocols share these tables.
 
 mod fields;
+mod headers;
 mod names;
 mod text;
 mod words;

@@ -4,8 +4,9 @@ use quorate_line::logfmt::Pairs;
 use quorate_line::quoted;
 
 use super::fields::{Best, LevelField};
-use super::names::Level;
-use super::words;
+use super::names::{self, Level};
+use super::{headers, words};
+use crate::push::scan;
 
 /// The fields of JSON in which Docker, shippers and Loki's `pack` wrap the line of a program.
 const WRAPPING_FIELDS: [&[u8]; 3] = [b"log", b"message", b"_entry"];
@@ -16,6 +17,10 @@ struct Fields<'a> {
     best: Best,
     /// The level that the format implies if no field has one.
     implied: Option<Level>,
+    /// Whether the line is GELF, whose `level` is a severity of syslog. Other loggers use the same numbers otherwise.
+    is_gelf: bool,
+    /// The number in the field `level`.
+    level_number: Option<u64>,
     /// The content of the first of the [`WRAPPING_FIELDS`], with its escapes.
     wrapped: Option<&'a [u8]>,
 }
@@ -24,17 +29,21 @@ pub(in crate::lines) fn of_text(text: &str) -> Level {
     let mut fields = Fields::default();
     of_format(text, &mut fields)
         .or_else(|| of_wrapped(fields.wrapped?))
+        .or_else(|| headers::of_priority(text.as_bytes()))
         .or_else(|| Some(words::first(text.as_bytes())?.level))
         .unwrap_or(Level::Unknown)
 }
 
-/// The level of a line of JSON, of logfmt or of Redis.
+/// The level of a line of JSON or of logfmt, or of one with a known header.
 #[inline]
 fn of_format<'a>(text: &'a str, fields: &mut Fields<'a>) -> Option<Level> {
     let bytes = text.as_bytes();
     if let [b'{', content @ .., b'}'] = bytes.trim_ascii() {
         in_json(content, fields);
-    } else if let Some(level) = of_redis(bytes) {
+        if fields.is_gelf {
+            fields.implied = fields.level_number.and_then(names::of_severity);
+        }
+    } else if let Some(level) = headers::level(bytes) {
         return Some(level);
     } else if let Some(equals) = first_field(bytes) {
         // In `INFO setting level=debug`, the field is a part of the message.
@@ -51,23 +60,6 @@ fn of_wrapped(content: &[u8]) -> Option<Level> {
     let mut buffer = Vec::new();
     let text = str::from_utf8(quoted::unescaped(content, &mut buffer)).ok()?;
     of_format(text.trim_ascii_end(), &mut Fields::default())
-}
-
-/// Returns the level of a Redis line. Redis writes a process id, a role, the time and a symbol for the level: `7:M 05
-/// Mar 2024 14:07:09.250 # text`.
-#[inline]
-fn of_redis(text: &[u8]) -> Option<Level> {
-    const TIME_BYTES: usize = "05 Mar 2024 14:07:09.250".len();
-    let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
-    let [b':', b'M' | b'S' | b'C' | b'X', b' ', rest @ ..] = &text[digits..] else {
-        return None;
-    };
-    match rest.get(TIME_BYTES..TIME_BYTES + 3)? {
-        b" . " | b" - " => Some(Level::Debug),
-        b" * " => Some(Level::Info),
-        b" # " => Some(Level::Warn),
-        _ => None,
-    }
 }
 
 /// Returns the offset of the first `=`. If that is inside a header's brackets, as in `[req=7]`, the first `=` after the
@@ -107,7 +99,13 @@ fn in_json<'a>(mut rest: &'a [u8], fields: &mut Fields<'a>) -> Option<()> {
                 } else if is_in_level && name == b"name" {
                     best.offer(LevelField::named(b"level_name")?, scalar(rest)?);
                 } else if let Some(field) = LevelField::named(name) {
-                    best.offer(field, scalar(rest)?);
+                    let value = scalar(rest)?;
+                    best.offer(field, value);
+                    if name == b"level" {
+                        fields.level_number = scan::digits(value);
+                    }
+                } else if name == b"short_message" {
+                    fields.is_gelf = true;
                 } else if name == b"@t" {
                     // Serilog's compact format leaves out the level `Information`.
                     fields.implied = Some(Level::Info);

@@ -5,6 +5,15 @@ use super::names::{self, Level};
 const ESCAPE: u8 = 0x1b;
 /// The beginnings of an ANSI colour code: raw, escaped in JSON, and escaped by rsyslog.
 const COLOUR_STARTS: [&[u8]; 3] = [b"\x1b[", b"\\u001b[", b"#033["];
+/// The phrases after which a word is the value of a setting, as in `Setting log level to ERROR`.
+const SETTING_PHRASES: [&[u8]; 6] = [
+    b"log level",
+    b"logging level",
+    b"level to",
+    b"level set to",
+    b"level changed to",
+    b"level is",
+];
 
 pub(super) struct Found {
     pub(super) level: Level,
@@ -105,10 +114,13 @@ impl Place<'_> {
         // Here the word is the name of a field, or the HTTP method TRACE.
         if matches!(self.after, [b'=', ..] | [b'"', b':', ..])
             || self.word == b"TRACE" && self.after.starts_with(b" /")
+            || self.is_value_of_setting()
         {
             return None;
         }
-        let is_capitals = self.word.iter().all(u8::is_ascii_uppercase);
+        // In `DON'T PANIC!`, the capitals are those of a sentence.
+        let ends_sentence = !self.is_first && matches!(self.after, [b'!' | b'?', ..]);
+        let is_capitals = self.word.iter().all(u8::is_ascii_uppercase) && !ends_sentence;
         // In `[trace:4bf9]`, the word names a field.
         let is_first = self.is_first && !self.before.ends_with(b"[");
         let is_prefix = is_first && matches!(self.after, [b':' | b'\t' | ESCAPE, ..]);
@@ -117,6 +129,16 @@ impl Place<'_> {
         counts.then_some(Found {
             level: word.level,
             is_marked,
+        })
+    }
+
+    /// Whether the word follows one of the [`SETTING_PHRASES`], with or without a colon.
+    fn is_value_of_setting(&self) -> bool {
+        let before = self.before.trim_ascii_end();
+        let before = before.strip_suffix(b":").unwrap_or(before);
+        SETTING_PHRASES.iter().any(|phrase| {
+            let start = before.len().saturating_sub(phrase.len());
+            before[start..].eq_ignore_ascii_case(phrase)
         })
     }
 

@@ -12,9 +12,15 @@ impl Backwards<'_> {
     /// Parses the date at the end of the text. Returns `None` if there is no date, and `Some(None)` if it is ambiguous.
     #[inline]
     pub(super) fn date(&mut self) -> Option<Option<Date>> {
-        self.byte(b"T :_-")?;
+        let before_time = self.byte(b"T :_-")?;
         // MariaDB pads the hour with a space.
         self.byte(b", ");
+        if before_time == b' '
+            && let Some(month) = self.month()
+        {
+            self.byte(b" ")?;
+            return Some(Some((0, month as i8, self.number(1, 2)? as i8)));
+        }
         let length = self.0.len();
         let last = self.number(1, 8)?;
         let (year, month, day) = match length - self.0.len() {
@@ -30,6 +36,8 @@ impl Backwards<'_> {
                 None => return Some(None),
             },
             1 | 2 => match self.byte(b" -/.")? {
+                // In `May 10:03:19`, the number before the colon is an hour.
+                b' ' if before_time == b':' => return None,
                 b' ' => {
                     self.byte(b" ");
                     (0, self.month()?, last)

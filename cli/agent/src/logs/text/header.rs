@@ -98,7 +98,7 @@ fn is_header_word(word: &[u8]) -> bool {
 }
 
 /// Skips a Docker Compose service prefix such as `web-1 | `.
-fn without_service(before: &[u8]) -> &[u8] {
+pub(super) fn without_service(before: &[u8]) -> &[u8] {
     let name = before.iter().take_while(|byte| **byte != b' ').count();
     let rest = before[name..].trim_ascii_start();
     rest.strip_prefix(b"| ").unwrap_or(before)

@@ -8,7 +8,7 @@ use quorate_ingest::lines::calendar::{self, fraction};
 use quorate_ingest::lines::guessed::{Guess, MAX_AHEAD_NS};
 
 use super::backwards::{Backwards, Date};
-use super::header::{TIME_KEYS, WEAK_TIME_KEYS, is_place_of_time};
+use super::header::{TIME_KEYS, WEAK_TIME_KEYS, is_place_of_time, without_service};
 use super::nesting::Nesting;
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -69,9 +69,13 @@ impl<'a> Times<'a> {
         if line.first() == Some(&b'{') {
             return self.in_json(line);
         }
+        if let json @ [b'{', ..] = without_service(line) {
+            return self.in_json(json);
+        }
         let line = &line[..line.len().min(EXAMINED_BYTES)];
         if let Some(found) = unix_time_in(line).and_then(|text| number(text).ok()) {
-            return Ok(found);
+            // If a date follows, the number is an id, such as that of a thread.
+            return self.written(line).or(Ok(found));
         }
         if line.is_ascii() {
             return self.written(line);
@@ -291,11 +295,20 @@ fn unix_time_in(line: &[u8]) -> Option<&[u8]> {
     if line.starts_with(b"type=") || line.starts_with(b"node=") {
         return Some(&line[memchr::memmem::find(line, AUDIT)? + AUDIT.len()..]);
     }
-    match line {
-        [b'1', ..] if matches!(line.get(10), Some(b'.' | b':')) => Some(line),
-        [b'[', time @ ..] if time.starts_with(b"1") && time.get(10) == Some(&b']') => Some(time),
-        _ => None,
-    }
+    let bracketed = line.strip_prefix(b"[");
+    let time = bracketed.unwrap_or(line);
+    let (seconds, after) = split_number(time);
+    let has_form = match after {
+        [b']', ..] => bracketed.is_some(),
+        [b':', b' ', ..] => bracketed.is_none(),
+        [b'.', rest @ ..] => matches!(
+            split_number(rest),
+            ([_, ..], [b' ' | b'\t' | b':' | b',' | b']', ..])
+        ),
+        _ => false,
+    };
+    let is_time = has_form && seconds.len() == 10 && seconds.starts_with(b"1");
+    is_time.then_some(time)
 }
 
 /// Parses a Unix time in seconds, milliseconds, microseconds or nanoseconds. The time must be after 2001.
@@ -422,6 +435,8 @@ mod tests {
             "20240305 14:07:09 a",
             "1709644029: a",
             "[1709644029] a",
+            "05 Mar 14:07:09 - a",
+            "[1554112800] 2024-03-05 14:07:09 a",
             "I240305 14:07:09 1 a",
             "2024-03-05  8:07:09-05:00 0 [Note] a",
             "\x1b[36mtime\x1b[0m=2024-03-05T13:07:09Z a",
@@ -455,6 +470,8 @@ mod tests {
             "Tue Mar  5 14:07:09 2024 us=250000 a",
             "2024-03-05 14:07:09 us=250000 a",
             "1:M 05 Mar 2024 14:07:09.250 * a",
+            "1:M 05 Mar 14:07:09.250 * a",
+            r#"caddy  | {"level":"info","ts":1709644029.25}"#,
             "1709644029.250 12 TCP_MISS",
             "type=LOGIN msg=audit(1709644029.250:7): a",
             r#"{"level":30,"time":1709644029250,"msg":"a"}"#,
@@ -514,6 +531,10 @@ mod tests {
             r#"GET "/a [01/Apr/2019:10:00:00 +0000]""#,
             r#"{"order":{"time":"2019-04-01T10:00:00Z"}}"#,
             "type=order id=(1554112800)",
+            "Mar 14:07:09 has no day",
+            "1554112800.pdf was sent",
+            "1554112800.1.pdf was sent",
+            "1554112800:bob signed in",
             "- 1554112800 2019.04.01 #8# Apr 1 10:00:00 a",
         ] {
             assert_eq!(find(line, "2024-06-01T00:00Z"), Err(NoTime::Missing), "{line}");
