@@ -124,7 +124,7 @@ fn a_pod_is_found_in_metadata_and_by_the_labels_of_each_sender() {
         ),
         (
             "sdk",
-            json!({"service_name": "cart", "k8s_namespace_name": "shop", "k8s_pod_name": "cart-0"}),
+            json!({"service_name": "cart", "k8s_namespace_name": "shop", "k8s_pod_name": "cart-0", "k8s_deployment_name": "cart"}),
             json!({}),
         ),
         (
@@ -139,8 +139,13 @@ fn a_pod_is_found_in_metadata_and_by_the_labels_of_each_sender() {
         ),
         (
             "mail-1",
-            json!({"service_name": "mail", "namespace": "post"}),
+            json!({"service_name": "mail", "namespace": "post", "container": "app"}),
             json!({"pod": "mail-1"}),
+        ),
+        (
+            "no pod",
+            json!({"service_name": "cart", "host": "db-1"}),
+            json!({}),
         ),
         (
             "bank",
@@ -164,6 +169,10 @@ fn a_pod_is_found_in_metadata_and_by_the_labels_of_each_sender() {
         (r#"{namespace="shop", deployment="cart"}"#, &["agent", "sdk"]),
         (r#"{namespace="test", pod="cart-0"}"#, &["test"]),
         (r#"{namespace="post", pod="mail-1"}"#, &["mail-1"]),
+        (
+            r#"{namespace="post", pod="mail-1", container="silent"}"#,
+            &["mail-1"],
+        ),
         (r#"{job="mail", namespace="post", pod="mail-0"}"#, &["mail-0"]),
         (
             r#"{job="kubelet", namespace="post", persistentvolumeclaim="data"}"#,

@@ -138,7 +138,7 @@ pub(super) struct Identity {
 }
 
 /// The identities in the order in which they are tried. The first one that has lines or spans is used.
-pub(super) const IDENTITIES: [Identity; 5] = [
+static IDENTITIES: [Identity; 5] = [
     Identity {
         name: &POD,
         scopes: SCOPES,
@@ -197,6 +197,9 @@ pub(super) fn of_subject(labels: &Labels) -> Labels {
     }
     if is_of_host {
         kept.del("name");
+    }
+    if is_of_volume {
+        kept.del("instance").del("node");
     }
     let pod = labels.get("pod");
     let is_pod_of_exporter = is_of_host || is_of_object && pod.is_some_and(|pod| pod.contains(job));
@@ -281,8 +284,15 @@ pub(super) fn are_in_different_scopes(one: &Labels, other: &Labels) -> bool {
     })
 }
 
-/// Whether a series is about a pod or a workload. Records of such a series are not looked up by host, because most
-/// lines of a Kubernetes Node are about other objects.
+/// Returns the identities to try for a series, in order. Those of a pod or a workload lack the host, because most lines
+/// of a Kubernetes Node are about other objects.
+pub(super) fn identities_of(labels: &Labels) -> Vec<&'static Identity> {
+    let skips_host = is_of_kubernetes_object(labels);
+    let is_tried = |identity: &&Identity| !skips_host || *identity.name != HOST;
+    IDENTITIES.iter().filter(is_tried).collect()
+}
+
+/// Whether a series is about a pod or a workload.
 pub(super) fn is_of_kubernetes_object(labels: &Labels) -> bool {
     [POD, WORKLOAD]
         .iter()

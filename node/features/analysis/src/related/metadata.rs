@@ -1,14 +1,14 @@
 //! Finds the lines that no single stream selector finds, with label filters.
 //!
 //! A line may name its host or its pod only in structured metadata, and two senders may use different labels for one
-//! pod. The searches here read all streams, so their queries are used only if they change the result.
+//! pod. A query with label filters is slower than a selector, so it is returned only if it changes the result.
 
 use quorate_api::ApiError;
 use quorate_series::Labels;
 use quorate_series::quote::quote;
 
 use super::identity::{
-    HOST, Identity, POD, SCOPES_OF_HOST, is_of_kubernetes_object, pattern_of_host, stated_host_name,
+    Aspect, HOST, Identity, POD, SCOPES_OF_HOST, is_of_kubernetes_object, pattern_of_host, stated_host_name,
 };
 use super::narrow::Narrowing;
 use super::signals::{Condition, Lines, Signal as _};
@@ -28,9 +28,8 @@ pub(super) async fn all_of_host(
     let pattern = quote(patterns.join("|").as_bytes());
     let mut filter = format!("host_name=~{pattern} or k8s_node_name=~{pattern}");
 
-    let all_streams = [Condition::exists("service_name")];
     let of_host = lines.passing(&filter);
-    if !of_host.has(&all_streams).await? {
+    if !of_host.has(&all_streams()).await? {
         return Ok(None);
     }
     let mut narrowing = Narrowing::new(&of_host, labels);
@@ -45,7 +44,7 @@ pub(super) async fn all_of_host(
     if !of_streams.is_empty() {
         filter = format!("{filter} or ({})", all_of(of_streams));
     }
-    Ok(Some(lines.passing(&filter).query(&all_streams)))
+    Ok(Some(lines.passing(&filter).query(&all_streams())))
 }
 
 /// Returns a query for all lines of the series' pod or workload, whichever label or metadata names it. Returns `None`
@@ -60,28 +59,48 @@ pub(super) async fn all_of_object(
     if values.is_empty() {
         return Ok(None);
     }
-    let names = identity.name.stream_labels.iter();
+    // Programs outside Kubernetes have a `service_name` too, and have no namespace that would exclude them.
+    let names = identity
+        .name
+        .stream_labels
+        .iter()
+        .filter(|name| **name != "service_name");
     let alternatives = Vec::from_iter(names.map(|name| Condition::one_of(name, &values).written()));
-    let mut filter = format!("({})", alternatives.join(" or "));
-    for aspect in identity.scopes.iter().chain(identity.parts) {
-        let values = aspect.values_in(labels);
-        if !values.is_empty() {
-            let same_or_none = [&values[..], &[""]].concat();
-            let names = aspect.stream_labels.iter();
-            let conditions = Vec::from_iter(names.map(|name| Condition::one_of(name, &same_or_none)));
-            filter = format!("{filter} and {}", all_of(&conditions));
+    let of_object = format!("({})", alternatives.join(" or "));
+    let in_scopes = of_object + &same_or_none(labels, identity.scopes);
+    let in_parts = in_scopes.clone() + &same_or_none(labels, identity.parts);
+
+    let has_further_lines = async |filter: &str| {
+        let further = lines.passing(filter).outside(of_streams.first());
+        further.has(&all_streams()).await
+    };
+    if !has_further_lines(&in_scopes).await? {
+        return Ok(None);
+    }
+    let filter = match (has_further_lines(&in_parts).await?, of_streams) {
+        (true, []) => in_parts,
+        (true, _) => format!("({in_parts}) or ({})", all_of(of_streams)),
+        (false, []) => in_scopes,
+        (false, _) => return Ok(None),
+    };
+    Ok(Some(lines.passing(&filter).query(&all_streams())))
+}
+
+/// Returns the continuation of a label filter that excludes the lines which differ from the series in one of `aspects`.
+fn same_or_none(labels: &Labels, aspects: &[&Aspect]) -> String {
+    let mut filter = String::new();
+    for aspect in aspects {
+        let mut values = aspect.values_in(labels);
+        if values.is_empty() {
+            continue;
+        }
+        values.push("");
+        for name in aspect.stream_labels {
+            filter.push_str(" and ");
+            filter.push_str(&Condition::one_of(name, &values).written());
         }
     }
-
-    let all_streams = [Condition::exists("service_name")];
-    let mut of_further_lines = filter.clone();
-    if !of_streams.is_empty() {
-        let negations = Vec::from_iter(of_streams.iter().map(Condition::negated));
-        of_further_lines = format!("({}) and {filter}", negations.join(" or "));
-        filter = format!("({filter}) or ({})", all_of(of_streams));
-    }
-    let has_further_lines = lines.passing(&of_further_lines).has(&all_streams).await?;
-    Ok(has_further_lines.then(|| lines.passing(&filter).query(&all_streams)))
+    filter
 }
 
 /// Returns the query for the streams that meet `conditions`. It leaves out lines whose metadata names a pod or a host
@@ -93,19 +112,24 @@ pub(super) async fn without_others(
 ) -> Result<Option<String>, ApiError> {
     let (names, pattern) = match (POD.values_in(labels).first(), stated_host_name(labels)) {
         (Some(pod), _) => (POD.stream_labels, regex_syntax::escape(pod)),
-        // The host name of a program in a pod is the pod's name, whereas a series of its workload may name a Node.
+        // A workload's host is ignored: its series may name a Node, but its programs report their pods as their hosts.
         (None, Some(host)) if !is_of_kubernetes_object(labels) => (&["host_name"][..], pattern_of_host(host)),
         _ => return Ok(Some(lines.query(conditions))),
     };
-    let same_or_none = quote(format!("({pattern})?").as_bytes());
+    let allowed = quote(format!("({pattern})?").as_bytes());
     let compared =
-        |operator: &str| Vec::from_iter(names.iter().map(|name| format!("{name}{operator}{same_or_none}")));
+        |operator: &str| Vec::from_iter(names.iter().map(|name| format!("{name}{operator}{allowed}")));
     let of_others = lines.passing(&compared("!~").join(" or "));
     if !of_others.has(conditions).await? {
         return Ok(Some(lines.query(conditions)));
     }
     let own = lines.passing(&compared("=~").join(" and "));
     Ok(own.has(conditions).await?.then(|| own.query(conditions)))
+}
+
+/// The conditions that every stream meets.
+fn all_streams() -> [Condition; 1] {
+    [Condition::exists("service_name")]
 }
 
 /// The label filter that requires all conditions.

@@ -21,7 +21,7 @@ use quorate_records_api::{LineApi, NS_PER_MS, TraceApi};
 use quorate_series::quote::quote;
 use quorate_series::{Labels, LabelsBuilder, MatchOp};
 
-use identity::{Aspect, HOST, IDENTITIES, POD, SCOPES, WORKLOAD, without_port};
+use identity::{Aspect, HOST, POD, SCOPES, WORKLOAD, identities_of, without_port};
 use narrow::Narrowing;
 pub(crate) use signals::Scan;
 use signals::{Condition, Lines, OPERATIONS, Spans};
@@ -129,6 +129,7 @@ impl Relater {
         let named_by = narrowing.identify().await?;
         // This search reads all streams. If it times out, the streams that were found by a label are still useful.
         let found = by_label_filters(&lines, labels, named_by, &narrowing.conditions).await;
+        let has_failed = found.is_err();
         if let Some(query) = or_warning(found, "The metadata of log lines", warnings) {
             return Ok(Some(query));
         }
@@ -149,8 +150,9 @@ impl Relater {
         if narrowing.conditions.is_empty() {
             return Ok(None);
         }
-        // A workload is the fallback for a pod without lines, so the lines of its other pods are wanted.
-        if named_by == Some(&WORKLOAD) {
+        // The streams of a pod have no lines of others. A workload stands in for a pod without lines, so the lines of its
+        // other pods are wanted.
+        if has_failed || matches!(named_by, Some(&POD | &WORKLOAD)) {
             return Ok(Some(lines.query(&narrowing.conditions)));
         }
         metadata::without_others(&lines, labels, &narrowing.conditions).await
@@ -180,14 +182,12 @@ async fn by_label_filters(
     named_by: Option<&Aspect>,
     of_streams: &[Condition],
 ) -> Result<Option<String>, ApiError> {
-    for identity in &IDENTITIES {
+    for identity in identities_of(labels) {
         let has_streams = named_by == Some(identity.name);
         let of_streams = if has_streams { of_streams } else { &[] };
         let found = match *identity.name {
             POD | WORKLOAD => metadata::all_of_object(lines, labels, identity, of_streams).await?,
-            HOST if !identity::is_of_kubernetes_object(labels) => {
-                metadata::all_of_host(lines, labels, of_streams).await?
-            }
+            HOST => metadata::all_of_host(lines, labels, of_streams).await?,
             _ => None,
         };
         if found.is_some() || has_streams {

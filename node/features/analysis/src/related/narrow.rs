@@ -5,9 +5,7 @@ use quorate_proto::ErrorCode;
 use quorate_records_api::warnings::list_warning;
 use quorate_series::Labels;
 
-use super::identity::{
-    Aspect, HOST, IDENTITIES, Identity, is_of_kubernetes_object, is_same_host, stated_host_name, without_port,
-};
+use super::identity::{Aspect, HOST, Identity, identities_of, is_same_host, stated_host_name, without_port};
 use super::signals::{Condition, Signal};
 
 /// The most names of one host that are used. A host has a short and a long name, and an `instance` has several ports.
@@ -36,10 +34,7 @@ impl<'a, S: Signal> Narrowing<'a, S> {
     /// Adds the conditions of the first identity that has records, and returns the aspect that names it. If no identity
     /// has records but the list of hosts was incomplete, this fails, because records may have been missed.
     pub(super) async fn identify(&mut self) -> Result<Option<&'static Aspect>, ApiError> {
-        for identity in &IDENTITIES {
-            if *identity.name == HOST && is_of_kubernetes_object(self.labels) {
-                continue;
-            }
+        for identity in identities_of(self.labels) {
             if self.add_identity(identity).await? {
                 return Ok(Some(identity.name));
             }
@@ -138,8 +133,9 @@ impl<'a, S: Signal> Narrowing<'a, S> {
             }
         }
         if let Some(warning) = list_warning(&stored) {
-            let without_ports = Vec::from_iter(hosts.iter().map(|host| without_port(host)));
-            if self.add_equal(name, &without_ports).await? {
+            let mut exact = Vec::from_iter(hosts.iter().flat_map(|host| [*host, without_port(host)]));
+            exact.dedup();
+            if self.add_equal(name, &exact).await? {
                 return Ok(true);
             }
             self.unlisted_host = Some(format!(

@@ -37,7 +37,7 @@ impl Condition {
     }
 
     /// The opposite of the condition, as LogQL writes it.
-    pub(super) fn negated(&self) -> String {
+    fn negated(&self) -> String {
         self.with_operators("!=", "!~")
     }
 
@@ -84,6 +84,8 @@ pub(super) struct Lines<'a> {
     scan: Scan<'a>,
     /// The labels that any stream has. Knowing them saves a request for each other label.
     labels: Listed<String>,
+    /// A condition that the streams must not meet.
+    excluded: Option<Condition>,
     /// The LogQL stages that a line must pass for [`Signal::has`].
     stages: String,
 }
@@ -99,6 +101,7 @@ impl<'a> Lines<'a> {
             api,
             scan,
             labels: texts_of(&listed),
+            excluded: None,
             stages: String::new(),
         })
     }
@@ -111,9 +114,19 @@ impl<'a> Lines<'a> {
         }
     }
 
+    /// The lines outside the streams that meet a condition, if one is given.
+    pub(super) fn outside(self, condition: Option<&Condition>) -> Lines<'a> {
+        Lines {
+            excluded: condition.cloned(),
+            ..self
+        }
+    }
+
     /// Returns the query for these lines, restricted to the streams that meet all conditions.
     pub(super) fn query(&self, conditions: &[Condition]) -> String {
-        Lines::selector(conditions) + &self.stages
+        let excluded = self.excluded.iter().map(Condition::negated);
+        let matchers = Vec::from_iter(conditions.iter().map(Condition::written).chain(excluded));
+        format!("{{{}}}{}", matchers.join(", "), self.stages)
     }
 
     pub(super) fn selector(conditions: &[Condition]) -> String {

@@ -214,7 +214,8 @@ async fn a_service_is_found_although_it_has_more_hosts_than_are_listed() {
 
 #[test]
 fn a_volume_is_not_about_the_kubelet_that_reports_it() {
-    let series = labels("job=kubelet namespace=shop persistentvolumeclaim=data");
+    let series =
+        labels("job=kubelet instance=10.0.0.1:10250 node=a namespace=shop persistentvolumeclaim=data");
     assert!(!names_something(&of_subject(&series)));
 }
 
@@ -266,7 +267,7 @@ async fn searches_that_time_out_are_warnings_beside_what_was_found() {
         read: ReadOptions::default(),
     };
 
-    let related = relater.find(scan, &labels("deployment=cart")).await;
+    let related = relater.find(scan, &labels("job=cart pod=cart-0")).await;
 
     assert_eq!(related.lines.as_deref(), Some(r#"{service_name="cart"}"#));
     assert_eq!(related.spans, None);
