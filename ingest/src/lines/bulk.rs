@@ -294,7 +294,7 @@ impl<'a> Reader<'a> {
         pipeline: Option<Text>,
         builder: &mut Builder,
     ) -> Result<bool, PushError> {
-        let object = Json::read(document.as_bytes()).ok().filter(|it| it.is_object());
+        let object = Json::read_leniently(document).filter(|it| it.is_object());
         json_lines::find_all(object, &mut self.buffer, &mut self.wanted)?;
         let wanted = &self.wanted;
         // Skip objects: in the Elastic Common Schema, `log`, `host`, `service` and `container` are objects.

@@ -94,24 +94,31 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
         buffer: Vec::new(),
     };
     let is_object = |json: &Json<'_>| json.is_object();
-    match Json::read(body.as_bytes()) {
+    match single_value(body) {
         // One object may be spread over several lines.
-        Ok(object) if object.is_object() => reader.line(body.trim_end_matches(['\r', '\n']), Some(object)),
+        Some(object) if object.is_object() => reader.line(body.trim_end_matches(['\r', '\n']), Some(object)),
         // Fluent Bit, Logstash and Vector send a list by default or on request.
-        Ok(list) if list.is_list() && list.raw()[1..].trim_start().starts_with(['{', ']']) => {
+        Some(list) if list.is_list() && list.raw()[1..].trim_start().starts_with(['{', ']']) => {
             list.items(|item| reader.line(item.raw(), Some(item).filter(is_object)))
         }
         _ => lines_of(body)
             .filter(|line| !line.trim_ascii().is_empty())
             .try_for_each(|line| {
                 let may_be_object = line.trim_ascii_start().starts_with('{');
-                reader.line(
-                    line,
-                    may_be_object.then(|| Json::read(line.as_bytes()).ok()).flatten(),
-                )
+                reader.line(line, may_be_object.then(|| Json::read_leniently(line)).flatten())
             }),
     }
     .map_err(of_request)
+}
+
+/// Reads a body that is one JSON value as a whole. A body with an object on each line is not worth a repair.
+fn single_value(body: &str) -> Option<Json<'_>> {
+    let first_line = body.trim_ascii_start().lines().next()?.trim_ascii_end();
+    match first_line.as_bytes() {
+        [b'{', .., b'}'] => Json::read(body.as_bytes()).ok(),
+        [b'{' | b'[', ..] => Json::read_leniently(body),
+        _ => None,
+    }
 }
 
 /// Splits a body into lines. Lone carriage returns end lines only if the body has no newline and has one between two

@@ -16,6 +16,7 @@ mod level;
 mod loki;
 mod loki_json;
 mod otlp;
+mod prefixes;
 pub mod syslog;
 mod time;
 

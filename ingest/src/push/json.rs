@@ -7,6 +7,7 @@ use serde::Deserializer as _;
 use serde::de::{Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::json_repair::repaired;
 use super::labels::LabelSet;
 use super::scan;
 use super::sink::{PushError, Sink};
@@ -15,11 +16,18 @@ use crate::DecodeError;
 /// How deep a decoder follows objects and lists.
 pub(super) const MAX_DEPTH: usize = 32;
 
-/// The raw text of one valid JSON value. A missing value is represented as `null`.
+/// The raw text of one JSON value. A missing value is represented as `null`.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Json<'a>(&'a str);
+pub(crate) struct Json<'a> {
+    raw: &'a str,
+    /// Whether the text may be valid only after it is [`repaired`].
+    may_need_repair: bool,
+}
 
-const NULL: Json<'static> = Json("null");
+const NULL: Json<'static> = Json {
+    raw: "null",
+    may_need_repair: false,
+};
 
 impl<'a> Json<'a> {
     pub(crate) fn parse(body: &'a [u8]) -> Result<Json<'a>, DecodeError> {
@@ -31,12 +39,28 @@ impl<'a> Json<'a> {
     }
 
     pub(crate) fn of(value: &'a RawValue) -> Json<'a> {
-        Json(value.get())
+        Json {
+            raw: value.get(),
+            may_need_repair: false,
+        }
+    }
+
+    /// Reads the record of a logger, which may have `NaN`, `Infinity`, trailing commas, or NUL at its end.
+    pub(crate) fn read_leniently(text: &'a str) -> Option<Json<'a>> {
+        let text = text.trim_end_matches('\0');
+        if let Ok(valid) = Json::read(text.as_bytes()) {
+            return Some(valid);
+        }
+        Json::read(&repaired(text.as_bytes())?).ok()?;
+        Some(Json {
+            raw: text.trim_ascii(),
+            may_need_repair: true,
+        })
     }
 
     /// The value as it is written.
     pub(crate) fn raw(self) -> &'a str {
-        self.0
+        self.raw
     }
 
     /// Returns the content of a string, an empty slice for `null`, and the raw text of any other value. Invalid escapes
@@ -46,7 +70,7 @@ impl<'a> Json<'a> {
     where
         'a: 'b,
     {
-        match self.0.as_bytes() {
+        match self.raw.as_bytes() {
             [b'"', content @ .., b'"'] => quorate_line::quoted::unescaped(content, buffer),
             b"null" => b"",
             other => other,
@@ -54,34 +78,34 @@ impl<'a> Json<'a> {
     }
 
     pub(crate) fn is_null(self) -> bool {
-        self.0 == "null"
+        self.raw == "null"
     }
 
     pub(crate) fn is_object(self) -> bool {
-        self.0.starts_with('{')
+        self.raw.starts_with('{')
     }
 
     pub(crate) fn is_list(self) -> bool {
-        self.0.starts_with('[')
+        self.raw.starts_with('[')
     }
 
     pub(crate) fn is_string(self) -> bool {
-        self.0.starts_with('"')
+        self.raw.starts_with('"')
     }
 
     /// Returns the content of a string, or the raw text of a number or boolean.
     pub(crate) fn text(self) -> Option<Cow<'a, str>> {
-        match self.0.as_bytes() {
+        match self.raw.as_bytes() {
             [b'{' | b'[' | b'n', ..] => None,
-            [b'"', inner @ .., b'"'] if !inner.contains(&b'\\') => Some(self.0[1..=inner.len()].into()),
-            [b'"', ..] => serde_json::from_str::<String>(self.0).ok().map(Cow::Owned),
-            _ => Some(self.0.into()),
+            [b'"', inner @ .., b'"'] if !inner.contains(&b'\\') => Some(self.raw[1..=inner.len()].into()),
+            [b'"', ..] => serde_json::from_str::<String>(self.raw).ok().map(Cow::Owned),
+            _ => Some(self.raw.into()),
         }
     }
 
     /// The bytes of a string that [`Json::text`] refuses because it has half of a surrogate pair. They are not UTF-8.
     pub(crate) fn broken_text(self) -> Option<Vec<u8>> {
-        let mut parser = serde_json::Deserializer::from_str(self.0);
+        let mut parser = serde_json::Deserializer::from_str(self.raw);
         parser.deserialize_bytes(StringBytes).ok()
     }
 
@@ -164,7 +188,7 @@ impl<'a> Json<'a> {
         let mut each = |item: Json<'a>| {
             number += 1;
             let outcome = read(sink, item);
-            Ok(sink.settle(outcome, ("item", number, item.0.as_bytes()))?)
+            Ok(sink.settle(outcome, ("item", number, item.raw.as_bytes()))?)
         };
         if self.is_list() {
             self.items(each)
@@ -179,12 +203,34 @@ impl<'a> Json<'a> {
         if self.is_null() {
             return Ok(());
         }
+        if self.may_need_repair
+            && let Some(copy) = repaired(self.raw.as_bytes())
+        {
+            return self.walk_repaired(&copy, each);
+        }
         let mut walk = Walk {
             each,
             error: "it is not JSON".into(),
         };
-        let walked = serde_json::Deserializer::from_str(self.0).deserialize_any(&mut walk);
+        let walked = serde_json::Deserializer::from_str(self.raw).deserialize_any(&mut walk);
         walked.map_err(|_| walk.error)
+    }
+
+    /// Walks the repaired `copy` of the text, but visits the original values at the same positions.
+    #[cold]
+    fn walk_repaired(self, copy: &[u8], each: Each<'_, 'a>) -> Result<(), PushError> {
+        let original = |value: Json<'_>| {
+            if value.is_null() {
+                return NULL;
+            }
+            let start = value.raw.as_ptr().addr() - copy.as_ptr().addr();
+            Json {
+                raw: &self.raw[start..start + value.raw.len()],
+                may_need_repair: true,
+            }
+        };
+        let valid = Json::read(copy).map_err(|_| "it is not JSON")?;
+        valid.walk(&mut |name, value| each(original(name), original(value)))
     }
 }
 
@@ -272,7 +318,7 @@ struct Walk<'f, 'a> {
 
 impl<'a> Walk<'_, 'a> {
     fn visit(&mut self, name: Json<'a>, value: &'a RawValue) -> Result<(), &'static str> {
-        (self.each)(name, Json(value.get())).map_err(|error| {
+        (self.each)(name, Json::of(value)).map_err(|error| {
             self.error = error;
             "stopped"
         })
@@ -295,7 +341,7 @@ impl<'a> Visitor<'a> for &mut Walk<'_, 'a> {
 
     fn visit_map<A: MapAccess<'a>>(self, mut fields: A) -> Result<(), A::Error> {
         while let Some((name, value)) = fields.next_entry::<&RawValue, _>()? {
-            self.visit(Json(name.get()), value).map_err(A::Error::custom)?;
+            self.visit(Json::of(name), value).map_err(A::Error::custom)?;
         }
         Ok(())
     }

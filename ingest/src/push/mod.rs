@@ -11,6 +11,7 @@ mod graphite;
 mod import;
 mod influx;
 pub(crate) mod json;
+mod json_repair;
 mod labels;
 mod opentsdb;
 pub mod otlp;

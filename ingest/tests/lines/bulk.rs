@@ -28,6 +28,15 @@ fn described(line: &Line) -> String {
 }
 
 #[test]
+fn a_document_with_nan_keeps_its_time_and_its_fields() {
+    let document = r#"{"@timestamp":"2023-11-14T22:13:20Z","message":"m","v":NaN}"#;
+    let decoded = bulk("", format!("{{\"index\":{{}}}}\n{document}")).unwrap();
+    let line = &decoded.lines.lines[0];
+    assert_eq!((line.time_ns, &*line.text), (1_700_000_000_000_000_000, "m"));
+    assert_eq!(find(&line.metadata, "v"), Some("NaN"));
+}
+
+#[test]
 fn fields_whose_names_become_equal_all_stay() {
     let document = r#"{"message":"m","a-b":1,"a":{"b":2},"a_b_2":3,"a_b":4}"#;
     let decoded = bulk("", format!("{{\"index\":{{}}}}\n{document}")).unwrap();

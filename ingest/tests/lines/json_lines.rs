@@ -117,3 +117,24 @@ fn parameters_are_checked_and_are_a_part_of_the_fingerprint() {
     );
     assert!(of("extra_label==a").is_err());
 }
+
+#[test]
+fn the_mistakes_of_loggers_cost_no_time_and_no_field() {
+    let objects = [
+        r#"{"ts":1700000000,"msg":"NaN, }","v":NaN}"#,
+        r#"{"ts":1700000000,"a":{"b":[1,-Infinity,],},"msg":"b",}"#,
+    ];
+    for body in [
+        objects.join("\n"),
+        objects.join("\0\n"),
+        format!("[{},\n]", objects.join(",")),
+    ] {
+        let lines = import("message=msg", &body).unwrap().lines;
+        let found = Vec::from_iter(lines.iter().map(|line| (line.time_ns, &*line.text)));
+        let time_ns = 1_700_000_000_000_000_000;
+        assert_eq!(found, [(time_ns, "NaN, }"), (time_ns, "b")], "{body}");
+        assert_eq!(find(&lines[0].metadata, "v"), Some("NaN"));
+        assert_eq!(find(&lines[1].metadata, "a_b"), Some("[1,-Infinity,]"));
+    }
+    assert_eq!(import("", objects[0]).unwrap().lines[0].text, objects[0]);
+}

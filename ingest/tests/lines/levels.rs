@@ -53,6 +53,7 @@ fn the_first_whole_word_counts() {
         ("7:M 05 Mar 2024 14:07:09.250 # no memory", "warn"),
         ("7:C 05 Mar 2024 14:07:09.250 * saved without error", "info"),
         ("PANIC! no info", "fatal"),
+        ("Backlog level: CRITICAL", "critical"),
         ("Level: ERROR Message: a", "error"),
         ("", "unknown"),
     ]);
@@ -93,11 +94,14 @@ fn a_symbol_or_a_number_in_a_header_counts() {
         ("7:M 05 Mar 14:07:09.250 # no info", "warn"),
         ("<30>1 2024-03-05T14:07:09Z vpn charon - - - System error", "info"),
         ("<3>out of memory", "error"),
-        ("<14>level=warn msg=a", "warn"),
+        ("<12>an ERROR with code=5", "warn"),
         ("<192>a", "unknown"),
         ("<>a", "unknown"),
         ("Mar  5 14:07:09 fw %ASA-4-106023: Deny tcp, no error", "warn"),
         ("52: %LINK-3-UPDOWN: Interface 1 is down", "error"),
+        ("bgp[7]: %ROUTING-BGP-5-ADJCHANGE : error", "info"),
+        (r#"level=info msg="forwarded %LINK-3-UPDOWN: a""#, "info"),
+        ("INFO parsed %SYS-2-MALLOCFAIL: a", "info"),
         ("GET /a%C3-4-B HTTP/1.1", "unknown"),
     ]);
 }

@@ -17,7 +17,7 @@ struct Fields<'a> {
     best: Best,
     /// The level that the format implies if no field has one.
     implied: Option<Level>,
-    /// Whether the line is GELF, whose `level` is a severity of syslog. Other loggers use the same numbers otherwise.
+    /// Whether the line is GELF, whose `level` is a severity of syslog. In other formats, those numbers differ.
     is_gelf: bool,
     /// The number in the field `level`.
     level_number: Option<u64>,
@@ -29,7 +29,6 @@ pub(in crate::lines) fn of_text(text: &str) -> Level {
     let mut fields = Fields::default();
     of_format(text, &mut fields)
         .or_else(|| of_wrapped(fields.wrapped?))
-        .or_else(|| headers::of_priority(text.as_bytes()))
         .or_else(|| Some(words::first(text.as_bytes())?.level))
         .unwrap_or(Level::Unknown)
 }

@@ -1,19 +1,15 @@
 //! Finds the first word of a text that names a level.
 
+use super::headers;
 use super::names::{self, Level};
 
 const ESCAPE: u8 = 0x1b;
 /// The beginnings of an ANSI colour code: raw, escaped in JSON, and escaped by rsyslog.
 const COLOUR_STARTS: [&[u8]; 3] = [b"\x1b[", b"\\u001b[", b"#033["];
-/// The phrases after which a word is the value of a setting, as in `Setting log level to ERROR`.
-const SETTING_PHRASES: [&[u8]; 6] = [
-    b"log level",
-    b"logging level",
-    b"level to",
-    b"level set to",
-    b"level changed to",
-    b"level is",
-];
+/// The names of a logger's own setting.
+const SETTINGS: [&[u8]; 2] = [b"log level", b"logging level"];
+/// What may stand between the name of a setting and its value.
+const SETTING_LINKS: [&[u8]; 6] = [b"", b":", b" to", b" is", b" set to", b" changed to"];
 
 pub(super) struct Found {
     pub(super) level: Level,
@@ -41,6 +37,14 @@ pub(super) fn first(text: &[u8]) -> Option<Found> {
     let mut at = 0;
     let mut is_first = true;
     while let rest @ [byte, ..] = &text[at..] {
+        if *byte == b'%'
+            && let Some(level) = headers::of_cisco(rest)
+        {
+            return Some(Found {
+                level,
+                is_marked: true,
+            });
+        }
         if !is_in_word(*byte) {
             at += separator_length(&text[..at], rest);
             continue;
@@ -132,13 +136,14 @@ impl Place<'_> {
         })
     }
 
-    /// Whether the word follows one of the [`SETTING_PHRASES`], with or without a colon.
+    /// Whether the word is the value of one of the [`SETTINGS`], as in `Setting log level to ERROR`.
     fn is_value_of_setting(&self) -> bool {
         let before = self.before.trim_ascii_end();
-        let before = before.strip_suffix(b":").unwrap_or(before);
-        SETTING_PHRASES.iter().any(|phrase| {
-            let start = before.len().saturating_sub(phrase.len());
-            before[start..].eq_ignore_ascii_case(phrase)
+        let unlinked = SETTING_LINKS.iter().filter_map(|link| before.strip_suffix(*link));
+        let mut candidates = unlinked.flat_map(|text| SETTINGS.map(|name| (text, name)));
+        candidates.any(|(text, name)| {
+            let (earlier, last) = text.split_at(text.len().saturating_sub(name.len()));
+            last.eq_ignore_ascii_case(name) && !earlier.last().is_some_and(|byte| is_in_word(*byte))
         })
     }
 

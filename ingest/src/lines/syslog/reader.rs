@@ -4,13 +4,14 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::IpAddr;
 
-use super::message::{Message, number, without_bom};
+use super::message::{Message, without_bom};
 use super::times::{Times, Zone};
 use super::{rfc3164, rfc5424};
 use crate::DecodeError;
 use crate::lines::builder::{Builder, Source};
 use crate::lines::decoded::{DecodedLines, LineContext};
 use crate::lines::level::{self, LEVELS, SEVERITIES};
+use crate::lines::prefixes::split_priority;
 
 /// The names of the facilities, indexed by their numbers.
 const FACILITIES: [&str; 24] = [
@@ -136,9 +137,9 @@ fn read(frames: &[Frame<'_>], times: &Times<'_>, builder: &mut Builder) -> Resul
 
 /// Returns the priority, which is less than 192, and the other parts.
 fn parse<'a>(whole: &'a [u8], times: &Times<'_>) -> (Option<usize>, Message<'a>) {
-    let (priority, rest) = match whole.strip_prefix(b"<").and_then(|rest| number(rest, 3)) {
-        Some((priority @ 0..192, [b'>', rest @ ..])) => (Some(priority as usize), rest),
-        _ => (None, whole),
+    let (priority, rest) = match split_priority(whole) {
+        Some((priority, rest)) => (Some(priority as usize), rest),
+        None => (None, whole),
     };
     let message = match rest.strip_prefix(b"1 ") {
         Some(rest) => rfc5424::parse(rest, times).unwrap_or_else(|| Message::of_text(whole)),

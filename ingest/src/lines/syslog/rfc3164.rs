@@ -2,6 +2,7 @@
 
 use super::message::{Message, split_while, without_bom, word};
 use super::times::Times;
+use crate::lines::prefixes::mnemonic;
 use crate::lines::time::Time;
 
 /// The longest host name of DNS. It also bounds the other parts of the header.
@@ -162,12 +163,4 @@ fn tag(message: &mut Message<'_>) {
         message.procid = procid;
         message.text = after_separator(rest);
     }
-}
-
-/// Returns the kind of a Cisco message, such as `LINK-3-UPDOWN` in `%LINK-3-UPDOWN: Interface…`.
-fn mnemonic(text: &[u8]) -> Option<&[u8]> {
-    let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
-    let (name, rest) = split_while(text.strip_prefix(b"%")?, is_allowed);
-    (rest.trim_ascii_start().starts_with(b":") && name.contains(&b'-') && name.len() <= MAX_NAME_BYTES)
-        .then_some(name)
 }

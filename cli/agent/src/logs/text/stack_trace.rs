@@ -1,6 +1,7 @@
 //! Recognizes the lines that continue a stack trace of Java, Python, Go, Node.js, .NET, Ruby or Rust.
 
 use memchr::memmem;
+use quorate_ingest::lines::{colour_length, without_colours};
 
 /// The kind of line that the text joined so far ends with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,6 +51,7 @@ impl Trace {
     /// Returns the state after the first line of a text.
     #[inline]
     pub(super) fn after_first(line: &[u8]) -> Trace {
+        let line = uncoloured(line);
         match line.first() {
             Some(b'T') if line.starts_with(TRACEBACK) => Trace::Python,
             Some(b' ') if line.trim_ascii_start().starts_with(EXCEPTION_GROUP) => Trace::Frames,
@@ -69,6 +71,7 @@ impl Trace {
     /// Returns the state after `line`, or `None` if the line begins a new text. `line` must not be blank.
     #[inline]
     pub(super) fn after(self, line: &[u8]) -> Option<Trace> {
+        let line = uncoloured(line);
         match (self, *line.first()?) {
             (Trace::Header, _) => Some(Trace::Frames),
             // Nearly all ordinary lines begin with a time or are JSON.
@@ -105,6 +108,22 @@ impl Trace {
         };
         (continues || starts_with_any(line, &UNINDENTED) || is_ruby_frame(line)).then_some(Trace::Frames)
     }
+}
+
+/// Returns the text of a line that has one colour as a whole. Other lines stay as they are, because a coloured level
+/// at their start could be mistaken for an exception or an indented frame.
+#[inline]
+fn uncoloured(line: &[u8]) -> &[u8] {
+    let mut rest = line;
+    while let Some(length) = colour_length(rest) {
+        rest = &rest[length..];
+    }
+    if rest.len() == line.len() {
+        return line;
+    }
+    let text = without_colours(rest);
+    let is_whole = !text.is_empty() && without_colours(&rest[text.len()..]).is_empty();
+    if is_whole { text } else { line }
 }
 
 fn starts_with_any(line: &[u8], starts: &[&[u8]]) -> bool {

@@ -96,6 +96,13 @@ fn what_is_no_text_is_recognized() {
 }
 
 #[test]
+fn a_coloured_stack_trace_is_joined_but_not_the_next_line_with_a_coloured_level() {
+    let trace = "ERROR a\n\x1b[31mjava.lang.Error: b\x1b[0m\n\x1b[31m\tat a.B.c(B.java:1)\x1b[0m";
+    let next = "\x1b[32m INFO\x1b[0m c";
+    assert_eq!(texts(format!("{trace}\n{next}\n").as_bytes(), &[]), [trace, next]);
+}
+
+#[test]
 fn a_first_line_pattern_joins_up_to_the_limit() {
     let reading = Reading {
         multiline: Multiline::FirstLine(Box::new(quorate_series::regex::Search::new(r"^\d").unwrap())),

@@ -69,13 +69,22 @@ impl<'a> Times<'a> {
         if line.first() == Some(&b'{') {
             return self.in_json(line);
         }
-        if let json @ [b'{', ..] = without_service(line) {
-            return self.in_json(json);
+        match (self.in_text(line), without_service(line)) {
+            (Err(NoTime::Missing), json @ [b'{', ..]) => self.in_json(json),
+            (found, _) => found,
         }
+    }
+
+    /// Finds the time near the start of a line that isn't JSON.
+    #[inline]
+    fn in_text(&mut self, line: &[u8]) -> Result<Guess, NoTime> {
         let line = &line[..line.len().min(EXAMINED_BYTES)];
         if let Some(found) = unix_time_in(line).and_then(|text| number(text).ok()) {
-            // If a date follows, the number is an id, such as that of a thread.
-            return self.written(line).or(Ok(found));
+            // A number in brackets before a date is an id, such as that of a thread.
+            return match self.written(line) {
+                Err(NoTime::Missing) => Ok(found),
+                written => written,
+            };
         }
         if line.is_ascii() {
             return self.written(line);
@@ -295,6 +304,9 @@ fn unix_time_in(line: &[u8]) -> Option<&[u8]> {
     if line.starts_with(b"type=") || line.starts_with(b"node=") {
         return Some(&line[memchr::memmem::find(line, AUDIT)? + AUDIT.len()..]);
     }
+    if mantissa_of(line).is_some() {
+        return Some(line);
+    }
     let bracketed = line.strip_prefix(b"[");
     let time = bracketed.unwrap_or(line);
     let (seconds, after) = split_number(time);
@@ -311,8 +323,21 @@ fn unix_time_in(line: &[u8]) -> Option<&[u8]> {
     is_time.then_some(time)
 }
 
+/// Returns the digits after the point, if the text begins with Unix seconds as zap writes them: `1.70964402925e+09`.
+#[inline]
+fn mantissa_of(text: &[u8]) -> Option<&[u8]> {
+    let (digits, after) = split_number(text.strip_prefix(b"1.")?);
+    after.starts_with(b"e+09").then_some(digits)
+}
+
 /// Parses a Unix time in seconds, milliseconds, microseconds or nanoseconds. The time must be after 2001.
 fn number(text: &[u8]) -> Result<Guess, NoTime> {
+    if let Some(mantissa) = mantissa_of(text) {
+        let mut nanoseconds = *b"1000000000000000000";
+        let length = mantissa.len().min(nanoseconds.len() - 1);
+        nanoseconds[1..=length].copy_from_slice(&mantissa[..length]);
+        return number(&nanoseconds);
+    }
     let (digits, _) = split_number(text);
     if !matches!(digits.len(), 10 | 13 | 16 | 19) {
         return Err(NoTime::Missing);
@@ -436,6 +461,7 @@ mod tests {
             "1709644029: a",
             "[1709644029] a",
             "05 Mar 14:07:09 - a",
+            r#"2024-03-05T13:07:09Z | {"date":"2019-04-01 10:00:00"}"#,
             "[1554112800] 2024-03-05 14:07:09 a",
             "I240305 14:07:09 1 a",
             "2024-03-05  8:07:09-05:00 0 [Note] a",
@@ -473,6 +499,8 @@ mod tests {
             "1:M 05 Mar 14:07:09.250 * a",
             r#"caddy  | {"level":"info","ts":1709644029.25}"#,
             "1709644029.250 12 TCP_MISS",
+            "1.70964402925e+09\tINFO\ta",
+            r#"{"ts":1.70964402925e+09}"#,
             "type=LOGIN msg=audit(1709644029.250:7): a",
             r#"{"level":30,"time":1709644029250,"msg":"a"}"#,
             r#"{"ts":1709644029.25,"time":1500000000}"#,
@@ -505,6 +533,7 @@ mod tests {
         for (line, why) in [
             ("03/05/2024 14:07:09 a", NoTime::Ambiguous),
             ("24/03/05 14:07:09 a", NoTime::Ambiguous),
+            ("[1554112800] 03/05/2024 14:07:09 a", NoTime::Ambiguous),
             ("the certificate expired at 2019-01-01 00:00:00", NoTime::Missing),
             ("msg=a until=2019-01-01T00:00:00Z", NoTime::Missing),
             ("2024-03-05 05:07:09.123 PST [12] LOG: a", NoTime::OtherZone),
