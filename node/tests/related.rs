@@ -148,6 +148,21 @@ fn a_pod_is_found_in_metadata_and_by_the_labels_of_each_sender() {
             json!({}),
         ),
         (
+            "web",
+            json!({"app": "site", "namespace": "site", "pod": "web-6d8f7b9c5d-x7k2p"}),
+            json!({}),
+        ),
+        (
+            "worker",
+            json!({"app": "site", "namespace": "site", "pod": "web-worker-7c9d8f6b4-q2w4z"}),
+            json!({}),
+        ),
+        (
+            "site's sdk",
+            json!({"service_name": "site", "k8s_namespace_name": "site"}),
+            json!({}),
+        ),
+        (
             "bank",
             json!({"service_name": "bank", "namespace": "bank", "pod": "bank-0"}),
             json!({}),
@@ -167,6 +182,15 @@ fn a_pod_is_found_in_metadata_and_by_the_labels_of_each_sender() {
     for (series, texts) in [
         (r#"{namespace="shop", pod="cart-0"}"#, &["agent", "sdk"][..]),
         (r#"{namespace="shop", deployment="cart"}"#, &["agent", "sdk"]),
+        (
+            r#"{namespace="shop", pod="cart-0", container="silent"}"#,
+            &["agent", "sdk"],
+        ),
+        (r#"{namespace="site", deployment="web"}"#, &["web"]),
+        (
+            r#"{namespace="site", job="site"}"#,
+            &["site's sdk", "web", "worker"],
+        ),
         (r#"{namespace="test", pod="cart-0"}"#, &["test"]),
         (r#"{namespace="post", pod="mail-1"}"#, &["mail-1"]),
         (
@@ -192,4 +216,32 @@ fn a_pod_is_found_in_metadata_and_by_the_labels_of_each_sender() {
         query_of(r#"{namespace="bank", pod="bank-0"}"#).as_deref(),
         Some(r#"{pod="bank-0", namespace="bank"}"#)
     );
+}
+
+#[test]
+fn lines_that_may_be_of_other_pods_or_hosts_come_with_a_warning() {
+    let cluster = Cluster::temporary(1, &[]);
+    let path = "/api/v1/import/logs?extra_label=service_name=nginx&extra_label=host=web-1";
+    assert_eq!(post(cluster.http(0), path, &[], "served").0, 204);
+
+    for (series, warnings) in [
+        (r#"{job="nginx", instance="web-1:9113"}"#, json!(null)),
+        (
+            r#"{job="nginx", instance="web-3:9113"}"#,
+            json!(["No log stream names web-3:9113, so the lines may come from other hosts."]),
+        ),
+        (
+            r#"{job="nginx", pod="nginx-0"}"#,
+            json!(["No log line names the pod nginx-0, so the lines may come from other pods."]),
+        ),
+    ] {
+        let end = (now_ms() / 1_000 + 60).to_string();
+        let found = data(
+            cluster.http(0),
+            "/api/v1/analysis/related",
+            &[("series", series), ("end", &end)],
+        );
+        assert!(found["lines"].is_string(), "{series}");
+        assert_eq!(found["warnings"], warnings, "{series}");
+    }
 }

@@ -57,6 +57,19 @@ test('the search field takes words, phrases and exclusions, and no syntax', () =
   assert.equal(logql.withSearch('{a="b"} | decolorize', 'a'), '{a="b"} | decolorize |~ "(?i)a"');
 });
 
+test('a pasted option is no exclusion, and a pasted phrase loses its quotes', () => {
+  assert.equal(
+    logql.withSearch('{a="b"}', '--fail “c d” "id",'),
+    '{a="b"} |= anywhere("--fail") |= anywhere("c d") |= anywhere("id")',
+  );
+  assert.deepEqual(logql.exclusionsIn('code -1 --fail "-2" -'), ['-1']);
+});
+
+test('a filter of metadata is added only once', () => {
+  const once = logql.withMetadataFilter('{a="b"} | json', 'c="d"');
+  assert.equal(logql.withMetadataFilter(once, 'c="d"'), once);
+});
+
 test('the log query is found within a rule', () => {
   for (const [expression, expected] of [
     ['sum by (a) (rate({a="b"} |= ")[" [5m])) > 1', '{a="b"} |= ")["'],

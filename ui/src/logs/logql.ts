@@ -103,7 +103,11 @@ export function withLineFilter(query: string, filter: string): string {
 }
 
 /** Adds a filter of structured metadata. */
-export const withMetadataFilter = (query: string, filter: string) => withEarlyFilter(query, `| ${filter}`);
+export function withMetadataFilter(query: string, filter: string): string {
+  const stage = `| ${filter}`;
+  const isPresent = query.endsWith(` ${stage}`) || query.includes(` ${stage} |`);
+  return isPresent ? query : withEarlyFilter(query, stage);
+}
 
 export interface Matcher {
   name: string;
@@ -169,6 +173,13 @@ export function withFilter(query: string, field: Field, isKept: boolean): string
 /** A trace id is often copied with its name, or as a `traceparent`, but is stored alone. */
 const WRAPPED_TRACE_ID = /^(?:trace_?id[=:]|00-)([0-9a-f]{32})(?:-[0-9a-f]{16}-[0-9a-f]{2})?$/i;
 
+/** Each term has an optional minus, and a phrase or a word. A phrase copied from JSON may have a comma after it. */
+const termsOf = (search: string) => [...search.matchAll(/(-(?!-)|)(?:["“]([^"“”]+)["”],?(?!\S)|(\S+))/g)];
+
+/** The terms of the search field that exclude lines, as they were typed. */
+export const exclusionsIn = (search: string) =>
+  termsOf(search).flatMap(([typed, minus]) => (minus ? [typed] : []));
+
 const ignoringCase = (text: string) => quoted(`(?i)${literal(text)}`);
 
 /**
@@ -176,8 +187,7 @@ const ignoringCase = (text: string) => quoted(`(?i)${literal(text)}`);
  * the text, because a line that a label or an id had hidden would show no reason.
  */
 export function withSearch(query: string, search: string): string {
-  const terms = [...search.matchAll(/(-?)(?:"([^"]+)"(?!\S)|(\S+))/g)];
-  const filters = terms.map(([, minus, phrase, word = '']) => {
+  const filters = termsOf(search).map(([, minus, phrase, word = '']) => {
     const text = phrase ?? word.replace(WRAPPED_TRACE_ID, '$1');
     if (minus) return `!~ ${ignoringCase(text)}`;
     // `anywhere` doesn't see what a stage has made of the text.

@@ -114,6 +114,9 @@ impl Session {
                     missing.extend(unanswered.map(|shard| (*shard, error.message.clone())));
                     found
                 }
+                Err(error) if error.code == ErrorCode::NoQuorum => {
+                    return Err(error.without_majority("samples"));
+                }
                 answered => answered?,
             },
             Level::Bounded(_) | Level::Local => BTreeMap::new(),

@@ -59,7 +59,7 @@ impl TenantLimits {
 
     /// Refuses a read whose time range is too long. `range_ms` is called only if there is a limit.
     pub fn check_range(&self, range_ms: impl FnOnce() -> i64) -> Result<(), ApiError> {
-        self.check_length(range_ms, "give a later start or an earlier end")
+        self.check_length(range_ms, "read a shorter range, or have the limit raised")
     }
 
     /// Like `check_range`, but checks the step of a query that reads whole steps.

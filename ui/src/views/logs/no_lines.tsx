@@ -2,6 +2,7 @@
 
 import { nodeNow } from '../../clock';
 import { Empty, ErrorMessage, Placeholder } from '../../components';
+import { exclusionsIn } from '../../logs/logql';
 import { getLabels } from '../../logs/requests';
 import { useRequest } from '../../query';
 import { useUrlState } from '../../url_state';
@@ -26,6 +27,8 @@ function HowToSend() {
 }
 
 export function NoLines({ isFiltered }: { isFiltered: boolean }) {
+  const search = useUrlState().params.get('search') ?? '';
+  const [exclusion] = exclusionsIn(search);
   const { data, error } = useRequest('labels', (signal) =>
     getLabels({ fromMs: 0, toMs: nodeNow() + 86_400e3 }, undefined, { signal }),
   );
@@ -36,6 +39,12 @@ export function NoLines({ isFiltered }: { isFiltered: boolean }) {
     <Empty>
       <h2>No lines {isFiltered && 'match '}in this time range</h2>
       <p>Choose a longer one{isFiltered && ', or remove a filter'}.</p>
+      {exclusion && (
+        <p>
+          <code>{exclusion}</code> excludes lines. To search for it instead, put it in quotes.
+        </p>
+      )}
+      {/\w=/.test(search) && <p>To find a label or a field of metadata, search for its value alone.</p>}
     </Empty>
   );
 }

@@ -49,7 +49,7 @@ use alert::Sought;
 use doubt::Missing;
 use expression::Quantity;
 use grid::{Grid, MAX_POINTS, seconds};
-use lines::{Clues, OwnLog};
+use lines::{Clues, Namesakes, OwnLog};
 use request::{Request, blocking};
 use scan::{ScanLimits, Selection};
 use score::Scorer;
@@ -235,7 +235,15 @@ impl Diagnoser {
         let mut of_lines = Vec::new();
         let (scanned, counted, related) = try_join3(
             scan::scan(&request, scorer, selection, self.limits, &mut warnings),
-            lines::read(&*self.relater.lines, &request, grid, own_log, &mut of_lines).map(Ok),
+            lines::read(
+                &*self.relater.lines,
+                &request,
+                grid,
+                own_log,
+                Namesakes::of(&of_related),
+                &mut of_lines,
+            )
+            .map(Ok),
             self.related(&request, grid, &of_related, params.finds_related)
                 .map(Ok),
         )

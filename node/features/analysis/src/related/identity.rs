@@ -18,13 +18,26 @@ pub(super) struct Aspect {
 // Without `honor_labels`, the labels `exported_*` describe the object that an exporter reports on, and the plain labels
 // describe the exporter itself.
 pub(super) const POD: Aspect = Aspect {
-    series_labels: &["exported_pod", "pod", "k8s_pod_name", "pod_name"],
-    stream_labels: &["pod", "k8s_pod_name", "kubernetes_pod_name"],
+    series_labels: &[
+        "exported_pod",
+        "pod",
+        "k8s_pod_name",
+        "pod_name",
+        "kubernetes_pod_name",
+    ],
+    stream_labels: &["pod", "k8s_pod_name", "pod_name", "kubernetes_pod_name"],
     resource_attributes: &["k8s.pod.name"],
 };
-const NAMESPACE: Aspect = Aspect {
-    series_labels: &["namespace", "k8s_namespace_name"],
-    stream_labels: &["namespace", "k8s_namespace_name", "kubernetes_namespace_name"],
+const NAMESPACE_LABELS: &[&str] = &[
+    "namespace",
+    "k8s_namespace_name",
+    "namespace_name",
+    "kubernetes_namespace",
+    "kubernetes_namespace_name",
+];
+pub(super) const NAMESPACE: Aspect = Aspect {
+    series_labels: NAMESPACE_LABELS,
+    stream_labels: NAMESPACE_LABELS,
     resource_attributes: &["k8s.namespace.name"],
 };
 const CONTAINER: Aspect = Aspect {
@@ -36,7 +49,12 @@ const CONTAINER: Aspect = Aspect {
         "container_name",
         "name",
     ],
-    stream_labels: &["container", "k8s_container_name", "container_name"],
+    stream_labels: &[
+        "container",
+        "k8s_container_name",
+        "container_name",
+        "kubernetes_container_name",
+    ],
     resource_attributes: &["k8s.container.name", "container.name"],
 };
 pub(super) const WORKLOAD: Aspect = Aspect {
@@ -71,7 +89,7 @@ pub(super) const WORKLOAD: Aspect = Aspect {
 const SERVICE: Aspect = Aspect {
     // The service graph names the service in `server`.
     series_labels: &["service_name", "service", "job", "app", "application", "server"],
-    stream_labels: &["service_name", "job", "service", "app"],
+    stream_labels: &["service_name", "job", "service", "app", "compose_service"],
     resource_attributes: &["service.name"],
 };
 const SERVICE_NAMESPACE: Aspect = Aspect {
@@ -79,7 +97,7 @@ const SERVICE_NAMESPACE: Aspect = Aspect {
     stream_labels: &["service_namespace"],
     resource_attributes: &["service.namespace"],
 };
-const INSTANCE: Aspect = Aspect {
+pub(super) const INSTANCE: Aspect = Aspect {
     series_labels: &["service_instance_id", "instance"],
     stream_labels: &["service_instance_id", "instance"],
     resource_attributes: &["service.instance.id"],
@@ -96,7 +114,14 @@ pub(super) const HOST: Aspect = Aspect {
         "k8s_node_name",
         "instance",
     ],
-    stream_labels: &["host", "hostname", "node", "node_name", "instance"],
+    stream_labels: &[
+        "host",
+        "hostname",
+        "node",
+        "node_name",
+        "kubernetes_host",
+        "instance",
+    ],
     resource_attributes: &["host.name", "k8s.node.name"],
 };
 const CLUSTER: Aspect = Aspect {
@@ -174,9 +199,16 @@ static IDENTITIES: [Identity; 5] = [
 ];
 
 /// The usual names of the jobs whose series describe the machine on which their exporter runs.
-const EXPORTERS_OF_HOSTS: [&str; 4] = ["node", "node-exporter", "node_exporter", "windows"];
+const EXPORTERS_OF_HOSTS: [&str; 6] = [
+    "node",
+    "node-exporter",
+    "node_exporter",
+    "unix",
+    "windows",
+    "windows_exporter",
+];
 /// The usual names of the jobs whose series name the object that they describe.
-const EXPORTERS_OF_OBJECTS: [&str; 3] = ["cadvisor", "kube-state-metrics", "blackbox"];
+const EXPORTERS_OF_OBJECTS: [&str; 4] = ["cadvisor", "docker", "kube-state-metrics", "blackbox"];
 
 /// A CronJob appends a timestamp to the names of its Jobs. This is the minimum number of its digits.
 const MIN_DIGITS_OF_JOB_TIME: usize = 8;
@@ -188,10 +220,12 @@ pub(super) fn of_subject(labels: &Labels) -> Labels {
     for (name, value) in labels.iter().filter(|(name, _)| name.contains('.')) {
         kept.set(&name.replace('.', "_"), value);
     }
-    let job = labels.get("job").unwrap_or_default();
+    let job = without_integration(labels.get("job").unwrap_or_default());
     let is_of_host = EXPORTERS_OF_HOSTS.contains(&job);
     let is_of_volume = job == "kubelet" && labels.get("persistentvolumeclaim").is_some();
-    let is_of_object = EXPORTERS_OF_OBJECTS.contains(&job) || is_of_volume;
+    // The series `up` of such an exporter is about the exporter itself.
+    let is_up = labels.get("__name__") == Some("up") && labels.get("pod").is_some();
+    let is_of_object = EXPORTERS_OF_OBJECTS.contains(&job) && !is_up || is_of_volume;
     if is_of_host || is_of_object {
         kept.del("job").del("service");
     }
@@ -224,6 +258,14 @@ pub(super) fn of_subject(labels: &Labels) -> Labels {
     kept.build()
 }
 
+/// Returns the name of the exporter in a job of Grafana Alloy, such as `integrations/kubernetes/cadvisor`.
+fn without_integration(job: &str) -> &str {
+    match job.rsplit_once('/') {
+        Some((_, exporter)) if job.starts_with("integrations/") => exporter,
+        _ => job,
+    }
+}
+
 impl Aspect {
     /// The values that lines and spans may have for this aspect of a series, the best first.
     pub(super) fn values_in<'a>(&self, labels: &'a Labels) -> Vec<&'a str> {
@@ -249,6 +291,20 @@ fn cron_job_of(job: &str) -> Option<&str> {
     let (name, time) = job.rsplit_once('-')?;
     let is_time = time.len() >= MIN_DIGITS_OF_JOB_TIME && time.parse::<u64>().is_ok();
     is_time.then_some(name)
+}
+
+/// Returns a regular expression for the names that Kubernetes gives to the pods of the series' workload.
+pub(super) fn pattern_of_pods(labels: &Labels) -> Option<String> {
+    // The suffixes that Kubernetes generates have no vowels, which distinguishes them from most words.
+    const SUFFIXES: [(&str, &str); 4] = [
+        ("deployment", "[b-df-hj-np-tv-z2-9]{6,10}-[b-df-hj-np-tv-z2-9]{5}"),
+        ("statefulset", "[0-9]+"),
+        ("daemonset", "[b-df-hj-np-tv-z2-9]{5}"),
+        ("job_name", "[b-df-hj-np-tv-z2-9]{5}"),
+    ];
+    SUFFIXES
+        .iter()
+        .find_map(|(label, suffix)| Some(format!("{}-{suffix}", regex_syntax::escape(labels.get(label)?))))
 }
 
 /// The values that the `service_name` of the lines of a series may have, the best first.

@@ -4,14 +4,16 @@
 //! pod. A query with label filters is slower than a selector, so it is returned only if it changes the result.
 
 use quorate_api::ApiError;
+use quorate_line::SERVICE_NAME;
 use quorate_series::Labels;
 use quorate_series::quote::quote;
 
 use super::identity::{
-    Aspect, HOST, Identity, POD, SCOPES_OF_HOST, is_of_kubernetes_object, pattern_of_host, stated_host_name,
+    Aspect, HOST, Identity, NAMESPACE, POD, SCOPES, SCOPES_OF_HOST, WORKLOAD, is_of_kubernetes_object,
+    of_subject, pattern_of_host, pattern_of_pods, stated_host_name,
 };
 use super::narrow::Narrowing;
-use super::signals::{Condition, Lines, Signal as _};
+use super::signals::{Condition, Lines, Signal as _, has_condition_on};
 
 /// Returns a query for all lines of the series' host, or `None` if no line has that host in its metadata. The query
 /// also covers the streams that have the host as a label, which `of_streams` selects.
@@ -26,7 +28,7 @@ pub(super) async fn all_of_host(
     }
     let patterns = Vec::from_iter(hosts.iter().map(|host| format!("({})", pattern_of_host(host))));
     let pattern = quote(patterns.join("|").as_bytes());
-    let mut filter = format!("host_name=~{pattern} or k8s_node_name=~{pattern}");
+    let mut filter = format!("host_name=~{pattern} or hostname=~{pattern} or k8s_node_name=~{pattern}");
 
     let of_host = lines.passing(&filter);
     if !of_host.has(&all_streams()).await? {
@@ -64,11 +66,20 @@ pub(super) async fn all_of_object(
         .name
         .stream_labels
         .iter()
-        .filter(|name| **name != "service_name");
-    let alternatives = Vec::from_iter(names.map(|name| Condition::one_of(name, &values).written()));
-    let of_object = format!("({})", alternatives.join(" or "));
-    let in_scopes = of_object + &same_or_none(labels, identity.scopes);
-    let in_parts = in_scopes.clone() + &same_or_none(labels, identity.parts);
+        .filter(|name| **name != SERVICE_NAME);
+    let mut alternatives = Vec::from_iter(names.map(|name| Condition::one_of(name, &values).written()));
+    if let Some(pattern) = pattern_of_pods(labels).filter(|_| *identity.name == WORKLOAD) {
+        let pattern = quote(pattern.as_bytes());
+        alternatives.extend(POD.stream_labels.iter().map(|name| format!("{name}=~{pattern}")));
+    }
+    let mut terms = vec![format!("({})", alternatives.join(" or "))];
+    terms.extend(same_or_none(labels, identity.scopes));
+    let in_scopes = terms.join(" and ");
+    terms.extend(same_or_none(labels, identity.parts));
+    let in_parts = terms.join(" and ");
+    // A selector that was found by `service_name` may cover several workloads, so it is only the fallback.
+    let is_by_service = of_streams.first().is_some_and(|first| first.name == SERVICE_NAME);
+    let of_streams = if is_by_service { &[] } else { of_streams };
 
     let has_further_lines = async |filter: &str| {
         let further = lines.passing(filter).outside(of_streams.first());
@@ -77,30 +88,74 @@ pub(super) async fn all_of_object(
     if !has_further_lines(&in_scopes).await? {
         return Ok(None);
     }
-    let filter = match (has_further_lines(&in_parts).await?, of_streams) {
-        (true, []) => in_parts,
-        (true, _) => format!("({in_parts}) or ({})", all_of(of_streams)),
-        (false, []) => in_scopes,
-        (false, _) => return Ok(None),
+    let mut filter = if has_further_lines(&in_parts).await? {
+        in_parts
+    } else if identity
+        .parts
+        .iter()
+        .any(|part| has_condition_on(part, of_streams))
+    {
+        return Ok(None);
+    } else {
+        in_scopes
     };
+    if !of_streams.is_empty() {
+        filter = format!("({filter}) or ({})", all_of(of_streams));
+    }
     Ok(Some(lines.passing(&filter).query(&all_streams())))
 }
 
-/// Returns the continuation of a label filter that excludes the lines which differ from the series in one of `aspects`.
-fn same_or_none(labels: &Labels, aspects: &[&Aspect]) -> String {
-    let mut filter = String::new();
+/// Returns a query for the streams of `of_streams` and for those that differ only in the name of their label for the
+/// namespace, or `None` if there are no such streams.
+pub(super) async fn under_all_namespace_labels(
+    lines: &Lines<'_>,
+    of_streams: &[Condition],
+) -> Result<Option<String>, ApiError> {
+    let is_of_namespace = |condition: &Condition| NAMESPACE.stream_labels.contains(&&*condition.name);
+    let (of_namespace, others): (Vec<Condition>, Vec<Condition>) =
+        of_streams.iter().cloned().partition(is_of_namespace);
+    let ([found], [_, ..]) = (&of_namespace[..], &others[..]) else {
+        return Ok(None);
+    };
+    let mut alternatives = vec![found.written()];
+    let further = lines.clone().outside(Some(found));
+    for name in lines
+        .names(&NAMESPACE)
+        .into_iter()
+        .filter(|name| *name != found.name)
+    {
+        let renamed = Condition {
+            name: name.to_owned(),
+            values: found.values.clone(),
+        };
+        let written = renamed.written();
+        if further.has(&[&others[..], &[renamed]].concat()).await? {
+            alternatives.push(written);
+        }
+    }
+    Ok((alternatives.len() > 1).then(|| lines.passing(&alternatives.join(" or ")).query(&others)))
+}
+
+/// Returns the label filters that exclude the lines which differ from the series in one of `aspects`.
+fn same_or_none(labels: &Labels, aspects: &[&Aspect]) -> Vec<String> {
+    let mut filters = Vec::new();
     for aspect in aspects {
         let mut values = aspect.values_in(labels);
         if values.is_empty() {
             continue;
         }
         values.push("");
-        for name in aspect.stream_labels {
-            filter.push_str(" and ");
-            filter.push_str(&Condition::one_of(name, &values).written());
-        }
+        let names = aspect.stream_labels.iter();
+        filters.extend(names.map(|name| Condition::one_of(name, &values).written()));
     }
-    filter
+    filters
+}
+
+/// Returns the label filter that excludes the lines of other namespaces, clusters and environments than those of a
+/// series, or `None` if the series names none.
+pub(crate) fn filter_of_scopes(labels: &Labels) -> Option<String> {
+    let filters = same_or_none(&of_subject(labels), SCOPES);
+    (!filters.is_empty()).then(|| filters.join(" and "))
 }
 
 /// Returns the query for the streams that meet `conditions`. It leaves out lines whose metadata names a pod or a host
@@ -113,7 +168,9 @@ pub(super) async fn without_others(
     let (names, pattern) = match (POD.values_in(labels).first(), stated_host_name(labels)) {
         (Some(pod), _) => (POD.stream_labels, regex_syntax::escape(pod)),
         // A workload's host is ignored: its series may name a Node, but its programs report their pods as their hosts.
-        (None, Some(host)) if !is_of_kubernetes_object(labels) => (&["host_name"][..], pattern_of_host(host)),
+        (None, Some(host)) if !is_of_kubernetes_object(labels) => {
+            (&["host_name", "hostname"][..], pattern_of_host(host))
+        }
         _ => return Ok(Some(lines.query(conditions))),
     };
     let allowed = quote(format!("({pattern})?").as_bytes());
@@ -129,7 +186,7 @@ pub(super) async fn without_others(
 
 /// The conditions that every stream meets.
 fn all_streams() -> [Condition; 1] {
-    [Condition::exists("service_name")]
+    [Condition::exists(SERVICE_NAME)]
 }
 
 /// The label filter that requires all conditions.

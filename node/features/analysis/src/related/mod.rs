@@ -21,10 +21,11 @@ use quorate_records_api::{LineApi, NS_PER_MS, TraceApi};
 use quorate_series::quote::quote;
 use quorate_series::{Labels, LabelsBuilder, MatchOp};
 
-use identity::{Aspect, HOST, POD, SCOPES, WORKLOAD, identities_of, without_port};
+use identity::{Aspect, HOST, INSTANCE, POD, SCOPES, WORKLOAD, identities_of, without_port};
+pub(crate) use metadata::filter_of_scopes;
 use narrow::Narrowing;
 pub(crate) use signals::Scan;
-use signals::{Condition, Lines, OPERATIONS, Spans};
+use signals::{Condition, Lines, OPERATIONS, Signal as _, Spans, has_condition_on};
 
 /// The labels that describe an alert, and not where it comes from.
 const LABELS_OF_ALERTS: [&str; 2] = ["alertname", "severity"];
@@ -155,7 +156,11 @@ impl Relater {
         if has_failed || matches!(named_by, Some(&POD | &WORKLOAD)) {
             return Ok(Some(lines.query(&narrowing.conditions)));
         }
-        metadata::without_others(&lines, labels, &narrowing.conditions).await
+        let query = metadata::without_others(&lines, labels, &narrowing.conditions).await?;
+        if query.is_some() {
+            warnings.extend(width_warning(&lines, labels, &narrowing.conditions).await?);
+        }
+        Ok(query)
     }
 
     async fn spans_of(&self, scan: Scan<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
@@ -188,10 +193,43 @@ async fn by_label_filters(
         let found = match *identity.name {
             POD | WORKLOAD => metadata::all_of_object(lines, labels, identity, of_streams).await?,
             HOST => metadata::all_of_host(lines, labels, of_streams).await?,
-            _ => None,
+            _ => metadata::under_all_namespace_labels(lines, of_streams).await?,
         };
         if found.is_some() || has_streams {
             return Ok(found);
+        }
+    }
+    Ok(None)
+}
+
+/// Returns a warning if the streams that meet `conditions` may be those of other pods or hosts than the series'.
+async fn width_warning(
+    lines: &Lines<'_>,
+    labels: &Labels,
+    conditions: &[Condition],
+) -> Result<Option<String>, ApiError> {
+    if [&POD, &INSTANCE, &HOST]
+        .iter()
+        .any(|aspect| has_condition_on(aspect, conditions))
+    {
+        return Ok(None);
+    }
+    if let Some(pod) = POD.values_in(labels).first() {
+        return Ok(Some(format!(
+            "No log line names the pod {pod}, so the lines may come from other pods."
+        )));
+    }
+    let Some(host) = HOST.values_in(labels).first().copied() else {
+        return Ok(None);
+    };
+    for name in lines.names(&HOST) {
+        if lines
+            .has(&[conditions, &[Condition::exists(name)]].concat())
+            .await?
+        {
+            return Ok(Some(format!(
+                "No log stream names {host}, so the lines may come from other hosts."
+            )));
         }
     }
     Ok(None)

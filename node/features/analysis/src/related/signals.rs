@@ -54,6 +54,13 @@ impl Condition {
     }
 }
 
+/// Whether one of the conditions is on a stream label of `aspect`.
+pub(super) fn has_condition_on(aspect: &Aspect, conditions: &[Condition]) -> bool {
+    conditions
+        .iter()
+        .any(|condition| aspect.stream_labels.contains(&&*condition.name))
+}
+
 /// Who reads, and in which time range.
 #[derive(Clone, Copy)]
 pub(crate) struct Scan<'a> {

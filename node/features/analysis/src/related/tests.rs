@@ -66,6 +66,8 @@ async fn a_series_finds_its_own_streams_or_none() {
         "service_name=nginx host=web-1.example.com",
         "service_name=nginx host=10",
         "service_name=node host=web-9",
+        "service_name=integrations/node_exporter instance=web-8",
+        "service_name=main namespace_name=monitoring pod_name=kube-state-metrics-1",
         "service_name=app namespace=shop pod=cart-0 container=app workload=cart",
         "service_name=dump namespace=shop pod=backup-289-x container=dump workload=backup",
         "service_name=mail k8s_namespace_name=post k8s_pod_name=mail-0 env=staging",
@@ -117,6 +119,15 @@ async fn a_series_finds_its_own_streams_or_none() {
             "job=kube-state-metrics instance=worker:8080 pod=kube-state-metrics-0 node=web-1",
             web_1,
         ),
+        ("job=integrations/node_exporter instance=web-1", web_1),
+        (
+            "app=api kubernetes_namespace=shop kubernetes_pod_name=cart-0",
+            cart,
+        ),
+        (
+            "__name__=up job=kube-state-metrics namespace=monitoring pod=kube-state-metrics-1",
+            r#"{pod_name="kube-state-metrics-1", namespace_name="monitoring"}"#,
+        ),
         ("job=nginx exported_job=checkout", r#"{service_name="checkout"}"#),
         (
             "namespace=shop pod=cart-0 exported_namespace=post ingress=mail",
@@ -131,6 +142,7 @@ async fn a_series_finds_its_own_streams_or_none() {
         // The only candidates are those of another service, host, namespace, pod or environment.
         ("job=billing instance=1", "{}"),
         ("job=prod/checkout", "{}"),
+        ("job=integrations/node_exporter instance=silent", "{}"),
         ("job=nginx service_name=quiet", "{}"),
         ("job=node instance=10.0.0.8:9100", "{}"),
         ("namespace=prod pod=cart-0", "{}"),

@@ -6,6 +6,7 @@
 mod candidate;
 mod group;
 mod level;
+mod namesakes;
 mod own_log;
 mod read;
 mod rise;
@@ -17,6 +18,7 @@ use quorate_series::quote::quote;
 use super::grid::{Grid, seconds};
 use candidate::Candidate;
 pub(super) use candidate::Clues;
+pub(super) use namesakes::Namesakes;
 pub(super) use own_log::OwnLog;
 pub(super) use read::{Counted, read};
 use rise::History;
@@ -51,14 +53,14 @@ pub(super) fn rank(
         let similar_pattern = |one: &Candidate<'_>| SimilarPattern {
             pattern: one.pattern.pattern.clone(),
             service: one.service.to_owned(),
-            query: query(one.pattern),
+            query: query(one.pattern, &counted.namesakes),
             after: one.rise.after,
         };
         Some(PatternChange {
             pattern: pattern.pattern.clone(),
             service: group[0].service.to_owned(),
             level: pattern.level.to_string(),
-            query: query(pattern),
+            query: query(pattern, &counted.namesakes),
             example: pattern.example.clone(),
             before: rise.before,
             after: rise.after,
@@ -81,7 +83,7 @@ pub(super) fn rank(
     }
 }
 
-fn query(pattern: &LinePattern) -> String {
+fn query(pattern: &LinePattern, namesakes: &Namesakes) -> String {
     let selector = match pattern.services.first() {
         Some(service) => format!("{{service_name={}}}", quote(service.as_bytes())),
         None => own_log::ALL_STREAMS.to_owned(),
@@ -90,5 +92,6 @@ fn query(pattern: &LinePattern) -> String {
         "" => String::new(),
         level => format!(" | detected_level={}", quote(level.as_bytes())),
     };
-    format!("{selector} {}{level}", pattern.filter())
+    let in_scopes = namesakes.stage_for(rise::service_of(pattern));
+    format!("{selector} {}{level}{in_scopes}", pattern.filter())
 }

@@ -13,6 +13,7 @@ use quorate_series::quote::quote;
 use quorate_sorting::Order as _;
 
 use super::level::is_serious;
+use super::namesakes::Namesakes;
 use super::own_log::OwnLog;
 use crate::diagnose::grid::Grid;
 use crate::diagnose::request::Request;
@@ -34,6 +35,8 @@ pub(in crate::diagnose) struct Counted {
     pub(super) start_ms: i64,
     /// The counted patterns. Each belongs to one service.
     pub(super) patterns: Vec<LinePattern>,
+    /// The services whose lines were left out.
+    pub(super) namesakes: Namesakes,
 }
 
 /// The number of lines of a service and level.
@@ -50,6 +53,7 @@ pub(in crate::diagnose) async fn read(
     request: &Request,
     grid: Grid,
     own_log: OwnLog,
+    namesakes: Namesakes,
     warnings: &mut Vec<String>,
 ) -> Option<Counted> {
     let caller = request.caller_for_records();
@@ -59,7 +63,8 @@ pub(in crate::diagnose) async fn read(
         lines,
         (request, &caller),
         grid,
-        own_log.streams(),
+        own_log,
+        namesakes,
         max_lines,
         warnings,
     );
@@ -79,10 +84,12 @@ async fn count(
     lines: &dyn LineApi,
     (request, caller): (&Request, &Caller),
     grid: Grid,
-    streams: &str,
+    own_log: OwnLog,
+    namesakes: Namesakes,
     max_lines: f64,
     warnings: &mut Vec<String>,
 ) -> Result<Option<Counted>, ApiError> {
+    let streams = &format!("{}{}", own_log.streams(), namesakes.stage());
     let end_ms = grid.end_ms();
     let own_steps = grid.len as i64;
     // Step 0 must not begin before 1970.
@@ -123,7 +130,11 @@ async fn count(
         warnings.push(what.to_owned());
     }
     let patterns = found.patterns;
-    Ok(Some(Counted { start_ms, patterns }))
+    Ok(Some(Counted {
+        start_ms,
+        patterns,
+        namesakes,
+    }))
 }
 
 fn total(volumes: &[Volume]) -> f64 {

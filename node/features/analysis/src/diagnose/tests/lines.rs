@@ -272,3 +272,37 @@ async fn of_two_incidents_the_answer_has_the_line_of_the_service_whose_series_ch
         );
     }
 }
+
+#[tokio::test]
+async fn a_service_of_the_same_name_in_another_namespace_is_left_out() {
+    let mut world = shop();
+    for (stream, text) in [
+        ("service_name=api,namespace=prod", "the queue is full"),
+        ("service_name=api,namespace=stage", "the password is wrong"),
+        ("service_name=db,namespace=data", "a table is locked"),
+    ] {
+        let time_ms = (ONSET_MS + 1_000) as u64;
+        world
+            .lines
+            .lines
+            .push(line(stream, "detected_level=error", time_ms, text));
+    }
+    world.gauge(r#"queue{job="api", namespace="prod"}"#, 0.0, |_| 1.0);
+    let subject = Subject::Query {
+        query: r#"queue{job="api", namespace="prod"}"#.to_owned(),
+        time_ms: ONSET_MS,
+    };
+
+    let diagnosis = world.ask(params(subject)).await.unwrap();
+
+    let mut found = Vec::new();
+    for pattern in patterns(&diagnosis) {
+        let similar = pattern.similar.iter().map(|similar| &similar.query);
+        for query in similar.chain([&pattern.query]) {
+            let lines = entries(&parse_lines(query, false).unwrap(), &world.lines.lines);
+            found.extend(lines.into_iter().map(|entry| entry.text));
+        }
+    }
+    found.sort();
+    assert_eq!(found, ["a table is locked", "the queue is full"]);
+}
