@@ -215,7 +215,7 @@ pub(super) fn decode(
 /// Whether a document was cut off: it is an incomplete object, and the body ends with it and without a line ending.
 fn is_cut_off(document: &str, body: &str) -> bool {
     let is_last = document.as_bytes().as_ptr_range().end == body.as_bytes().as_ptr_range().end;
-    is_last && document.starts_with('{') && Json::read(document.as_bytes()).is_err()
+    is_last && document.starts_with('{') && Json::read_leniently(document).is_none()
 }
 
 /// Parses an action line into the action and its index, id and pipeline. Like Elasticsearch 8, this ignores further

@@ -225,6 +225,7 @@ fn a_line_of_a_backlog_is_marked_if_its_own_time_is_not_read() {
         "270101 203615 148 INFO a",
         "R02 2027-01-01-15.42.50.675872 a",
         "20270101203615 a",
+        &("\"a field\",".repeat(30) + "\"2027-01-01 10:00:00\""),
     ] {
         let lines = [unread, known, "its second line", unread, "its second line"];
         let borrowed = Unread(Some(known_ns));

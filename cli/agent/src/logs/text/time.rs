@@ -13,7 +13,7 @@ use super::nesting::Nesting;
 
 const SECOND_NS: u64 = 1_000_000_000;
 /// In a line that isn't JSON, a time must begin within this many bytes.
-pub(super) const SEARCHED_BYTES: usize = 128;
+const SEARCHED_BYTES: usize = 128;
 /// `SEARCHED_BYTES`, plus room for the rest of a time that begins at its end.
 const EXAMINED_BYTES: usize = SEARCHED_BYTES + 48;
 /// How far a line's time may be ahead of the machine's.
@@ -27,6 +27,17 @@ const ZONES: [&[u8]; 28] = [
     b"PST", b"PDT", b"MST", b"MDT", b"CST", b"CDT", b"EST", b"EDT", b"AKST", b"AKDT", b"HST", b"WET",
     b"WEST", b"BST", b"CET", b"CEST", b"EET", b"EEST", b"MSK", b"IST", b"HKT", b"JST", b"KST", b"AWST",
     b"AEST", b"AEDT", b"NZST", b"NZDT",
+];
+/// The first parts of the names of zones, such as `Europe/Paris`, which PHP writes after a time.
+const REGIONS: [&[u8]; 8] = [
+    b"Africa",
+    b"America",
+    b"Asia",
+    b"Atlantic",
+    b"Australia",
+    b"Europe",
+    b"Indian",
+    b"Pacific",
 ];
 /// The prefixes with which MongoDB and loguru nest the time of a line in an object, up to the closing quote of the
 /// inner key.
@@ -225,10 +236,14 @@ impl<'a> Times<'a> {
         let [b' ', rest @ ..] = after_time else {
             return false;
         };
-        let name = &rest[..rest
+        let length = rest
             .iter()
             .take_while(|byte| byte.is_ascii_alphanumeric())
-            .count()];
+            .count();
+        let name = &rest[..length];
+        if rest.get(length) == Some(&b'/') && REGIONS.contains(&name) {
+            return self.has_other_offset(rest, seconds);
+        }
         // Around a daylight saving change, the abbreviations of both standard and summer time match the configured
         // zone.
         let is_own = |seconds| {
@@ -239,6 +254,21 @@ impl<'a> Times<'a> {
             && ZONES.contains(&name)
             && !is_own(seconds)
             && !is_own(seconds - 3_600)
+    }
+
+    /// Whether `text` begins with the name of a zone, such as `Europe/Paris`, whose offset at the Unix time `seconds`
+    /// differs from that of the configured zone.
+    #[cold]
+    fn has_other_offset(&self, text: &[u8], seconds: i64) -> bool {
+        let is_in_name = |byte: &&u8| byte.is_ascii_alphabetic() || b"/_-".contains(byte);
+        let name = &text[..text.iter().take_while(is_in_name).count()];
+        let named = str::from_utf8(name)
+            .ok()
+            .and_then(|name| TimeZone::get(name).ok());
+        match (named, Timestamp::from_second(seconds)) {
+            (Some(named), Ok(time)) => named.to_offset(time) != self.zone.to_offset(time),
+            _ => true,
+        }
     }
 
     #[inline]
@@ -486,6 +516,7 @@ mod tests {
             "05.03.2024 14:07:09 a",
             "2024-03-05 14:07:09 CET [12] LOG: a",
             "2024-03-05 14:07:09 POST /",
+            "[05-Mar-2024 14:07:09 Europe/Paris] a",
             "level=info ts=2024-03-05T13:07:09Z msg=a",
             "time=\"2024-03-05T14:07:09+01:00\" level=info",
         ];
@@ -537,6 +568,7 @@ mod tests {
             ("the certificate expired at 2019-01-01 00:00:00", NoTime::Missing),
             ("msg=a until=2019-01-01T00:00:00Z", NoTime::Missing),
             ("2024-03-05 05:07:09.123 PST [12] LOG: a", NoTime::OtherZone),
+            ("[05-Mar-2024 05:07:09 America/Los_Angeles] a", NoTime::OtherZone),
             ("2024-02-30 14:07:09 a", NoTime::Missing),
             ("2024-03-05T14:2024-03-05T14:07:09Z a", NoTime::Missing),
             ("2024-03-05T14:07:2024-03-05T14:07:09Z a", NoTime::Missing),

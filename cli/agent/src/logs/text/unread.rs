@@ -2,7 +2,10 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use super::time::{SEARCHED_BYTES, split_number};
+use super::time::split_number;
+
+/// How much of a line is searched. This exceeds what the parser searches, because a row of CSV may have its time far back.
+const SEARCHED_BYTES: usize = 2_048;
 
 /// Whether the start of a line has a time of day, a Unix time, or a date and time without separators.
 pub(super) fn seems_to_have_time(line: &[u8]) -> bool {

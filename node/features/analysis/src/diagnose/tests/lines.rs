@@ -9,7 +9,7 @@ use quorate_logql::parse_lines;
 use quorate_logql_checks::{entries, line};
 use quorate_proto::ErrorCode;
 
-use super::world::{ONSET_MS, World, caller, params};
+use super::world::{ONSET_MS, World, caller, params, step};
 use crate::diagnose::summary::summary;
 
 /// The whole time range, in seconds relative to the onset.
@@ -287,7 +287,7 @@ async fn a_service_of_the_same_name_in_another_namespace_is_left_out() {
             .lines
             .push(line(stream, "detected_level=error", time_ms, text));
     }
-    world.gauge(r#"queue{job="api", namespace="prod"}"#, 0.0, |_| 1.0);
+    world.gauge(r#"queue{job="api", namespace="prod"}"#, 0.01, step(1.0, 9.0));
     let subject = Subject::Query {
         query: r#"queue{job="api", namespace="prod"}"#.to_owned(),
         time_ms: ONSET_MS,
