@@ -93,22 +93,30 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
         sources: Sources::default(),
         buffer: Vec::new(),
     };
-    let is_object = |json: &Json<'_>| json.is_object();
-    match single_value(body) {
-        // One object may be spread over several lines.
-        Some(object) if object.is_object() => reader.line(body.trim_end_matches(['\r', '\n']), Some(object)),
-        // Fluent Bit, Logstash and Vector send a list by default or on request.
-        Some(list) if list.is_list() && list.raw()[1..].trim_start().starts_with(['{', ']']) => {
-            list.items(|item| reader.line(item.raw(), Some(item).filter(is_object)))
-        }
-        _ => lines_of(body)
-            .filter(|line| !line.trim_ascii().is_empty())
-            .try_for_each(|line| {
-                let may_be_object = line.trim_ascii_start().starts_with('{');
-                reader.line(line, may_be_object.then(|| Json::read_leniently(line)).flatten())
-            }),
+    // One value may be spread over several lines.
+    if let Some(records) = single_value(body) {
+        let text = body.trim_end_matches(['\r', '\n']);
+        return reader.records(text, records).map_err(of_request);
     }
-    .map_err(of_request)
+    // Files that were concatenated may each begin with a byte order mark.
+    let lines = lines_of(body).map(|line| line.trim_start_matches('\u{feff}'));
+    for line in lines.filter(|line| !line.trim_ascii().is_empty()) {
+        // Among lines of text, `[]` is more likely a line than an empty batch.
+        let outcome = match records_in(line).filter(|_| line.contains('{')) {
+            Some(records) => reader.records(line, records),
+            None => reader.line(line, None),
+        };
+        outcome.map_err(of_request)?;
+    }
+    Ok(())
+}
+
+/// Reads a text that is an object, or a list of objects as Fluent Bit, Logstash and Vector send it.
+fn records_in(text: &str) -> Option<Json<'_>> {
+    let start = text.trim_ascii_start();
+    let is_list = |items: &str| items.trim_ascii_start().starts_with(['{', ']']);
+    let has_form = start.starts_with('{') || start.strip_prefix('[').is_some_and(is_list);
+    has_form.then(|| Json::read_leniently(text)).flatten()
 }
 
 /// Reads a body that is one JSON value as a whole. A body with an object on each line is not worth a repair.
@@ -116,8 +124,7 @@ fn single_value(body: &str) -> Option<Json<'_>> {
     let first_line = body.trim_ascii_start().lines().next()?.trim_ascii_end();
     match first_line.as_bytes() {
         [b'{', .., b'}'] => Json::read(body.as_bytes()).ok(),
-        [b'{' | b'[', ..] => Json::read_leniently(body),
-        _ => None,
+        _ => records_in(body),
     }
 }
 
@@ -174,6 +181,14 @@ struct Reader<'a, 'b> {
 }
 
 impl<'a> Reader<'a, '_> {
+    /// Adds a line for an object, whose text is `text`, or for each item of a list.
+    fn records(&mut self, text: &'a str, records: Json<'a>) -> Result<(), PushError> {
+        if records.is_object() {
+            return self.line(text, Some(records));
+        }
+        records.items(|item| self.line(item.raw(), Some(item).filter(|item| item.is_object())))
+    }
+
     fn line(&mut self, line: &'a str, object: Option<Json<'a>>) -> Result<(), PushError> {
         find_all(object, &mut self.buffer, &mut self.wanted)?;
         let (times, rest) = self.wanted.split_at(self.options.time.len());

@@ -183,6 +183,7 @@ fn labels_come_before_metadata_and_that_before_the_text() {
         (json!({}), json!({"level": "B", "severity_number": "1"}), "trace"),
         (json!({}), json!({"level": ""}), "error"),
         (json!({}), json!({"level": "WARN+2"}), "warn"),
+        (json!({}), json!({"level": "40.0"}), "warn"),
         (json!({}), json!({"level": "\x1b[32minfo\x1b[39m"}), "info"),
         (
             json!({}),

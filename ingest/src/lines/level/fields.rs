@@ -94,7 +94,8 @@ impl Best {
 #[inline]
 fn ranked_level(field: LevelField, value: &[u8]) -> Option<(usize, Level)> {
     let rank = field.rank;
-    let Some(number) = scan::digits(value) else {
+    // Tools that keep all numbers as floats write `50.0`.
+    let Some(number) = scan::digits(value.strip_suffix(b".0").unwrap_or(value)) else {
         let undecorated = || of_name(without_distance(without_colours(value).trim_ascii()));
         return Some((rank, of_name(value).or_else(undecorated)?));
     };
