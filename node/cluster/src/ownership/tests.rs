@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate_raft_log::MemDisk;
+use quorate_raft_log::{GroupConfig, MemDisk};
 use quorate_ring::{Ring, ShardWeight};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -45,10 +45,23 @@ impl Node {
 
     /// Opens a replica. Only the first of `voters` starts the group.
     async fn open(&self, group: GroupId, replica: u64, voters: &[u64]) -> Group {
-        let mut config = quorate_raft_log::GroupConfig::default();
-        if replica == voters[0] {
-            config = config.with_initial_voters(voters);
-        }
+        self.open_with(group, replica, voters, &GroupConfig::default())
+            .await
+    }
+
+    /// Like `open`, but a replica that doesn't start the group has the configuration `of_others`.
+    async fn open_with(
+        &self,
+        group: GroupId,
+        replica: u64,
+        voters: &[u64],
+        of_others: &GroupConfig,
+    ) -> Group {
+        let config = if replica == voters[0] {
+            GroupConfig::default().with_initial_voters(voters)
+        } else {
+            of_others.clone()
+        };
         let opened = self.log.open_group(group, replica, Arc::new(NoState), config);
         opened.await.unwrap()
     }
@@ -65,12 +78,17 @@ impl Node {
 
 /// Nodes 1 to `count`, each with a replica of the shard.
 async fn form(network: &Arc<TestNetwork>, count: u64) -> Vec<Node> {
+    form_with(network, count, &GroupConfig::default()).await
+}
+
+/// Like `form`, but all replicas except the first have the configuration `of_others`.
+async fn form_with(network: &Arc<TestNetwork>, count: u64, of_others: &GroupConfig) -> Vec<Node> {
     let ids = Vec::from_iter(1..=count);
     let nodes = Vec::from_iter(ids.iter().map(|id| Node::start(network, *id)));
     let mut groups = Vec::new();
     for (node, id) in nodes.iter().zip(&ids) {
         node.set_view(&test_cluster());
-        groups.push(node.open(SHARD, *id, &ids).await);
+        groups.push(node.open_with(SHARD, *id, &ids, of_others).await);
     }
     // A leader needs only a majority, so a test could cut it off before the last replica has any entry.
     for group in &groups {
@@ -99,9 +117,17 @@ async fn a_leader_that_is_cut_off_releases_its_keys_and_another_gets_them_in_a_l
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_majority_comes_back_owns_its_keys_again() {
-    // Of two replicas neither can be elected alone, so Raft's role and term stay the same throughout.
+    // The follower doesn't campaign during the test, so Raft's role and term stay the same throughout.
+    let timeout_ms = TIMEOUT.as_millis() as u64;
+    let patient = GroupConfig {
+        election_timeout_min_ms: timeout_ms,
+        election_timeout_max_ms: timeout_ms + 1_000,
+        quorum_timeout_ms: 3 * timeout_ms,
+        append_ack_timeout_ms: 3 * timeout_ms,
+        ..GroupConfig::default()
+    };
     let network = Arc::<TestNetwork>::default();
-    let nodes = form(&network, 2).await;
+    let nodes = form_with(&network, 2, &patient).await;
     let (id, term) = owner(&nodes, 1..=2).await;
     let leader = &nodes[id as usize - 1];
     let follower = 3 - id;
