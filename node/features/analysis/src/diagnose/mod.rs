@@ -210,17 +210,9 @@ impl Diagnoser {
             }
         };
         warnings.extend(doubt.iter().map(|doubt| doubt.message.clone()));
-        let mut of_related = LabelsBuilder::new();
-        let of_alert = alert_labels.iter().map(|labels| &labels.all);
-        for (name, value) in subject
-            .iter()
-            .map(|subject| &subject.fixed)
-            .chain(of_alert)
-            .flatten()
-        {
-            of_related.set(name, value);
-        }
-        let of_related = of_related.build();
+        let of_subject = subject.iter().map(|subject| &subject.fixed);
+        let of_related = merged(of_subject.chain(alert_labels.iter().map(|labels| &labels.all)));
+        let namesakes = Namesakes::of(&of_related);
         let near = subject
             .as_ref()
             .map(|subject| subject.fixed.clone())
@@ -240,7 +232,7 @@ impl Diagnoser {
                 &request,
                 grid,
                 own_log,
-                Namesakes::of(&of_related),
+                namesakes,
                 &mut of_lines,
             )
             .map(Ok),
@@ -409,6 +401,15 @@ async fn candidate_sets(tenant: &str, matches: Vec<String>) -> Result<Vec<Vec<Ma
         )
     };
     parsing::parse_matches(tenant, matches).await.map_err(invalid)
+}
+
+/// Returns the labels of all sets. A later set overrides an earlier one.
+fn merged<'a>(sets: impl Iterator<Item = &'a Labels>) -> Labels {
+    let mut all = LabelsBuilder::new();
+    for (name, value) in sets.flatten() {
+        all.set(name, value);
+    }
+    all.build()
 }
 
 /// Returns the grid for a diagnosis without a subject. By default, it covers 160 sample intervals before `time_ms`, but
