@@ -96,6 +96,7 @@ fn a_series_leads_to_the_lines_and_spans_of_its_instance_or_its_host() {
         (r#"{job="node", instance="web-1", env="test"}"#, &[]),
         (r#"{node="machine-of-web-2.example.com"}"#, &["2"]),
         (r#"{job="cart", host="web-1"}"#, &["1"]),
+        (r#"{job="cart", instance="web-1:80"}"#, &["1"]),
         (r#"{job="cart", host="web-9"}"#, &[]),
         (r#"{env="test"}"#, &[]),
     ] {
@@ -163,6 +164,16 @@ fn a_pod_is_found_in_metadata_and_by_the_labels_of_each_sender() {
             json!({}),
         ),
         (
+            "first run",
+            json!({"k8s_cronjob_name": "dump", "k8s_job_name": "dump-29000100"}),
+            json!({}),
+        ),
+        (
+            "second run",
+            json!({"k8s_cronjob_name": "dump", "k8s_job_name": "dump-29000160"}),
+            json!({}),
+        ),
+        (
             "bank",
             json!({"service_name": "bank", "namespace": "bank", "pod": "bank-0"}),
             json!({}),
@@ -187,6 +198,9 @@ fn a_pod_is_found_in_metadata_and_by_the_labels_of_each_sender() {
             &["agent", "sdk"],
         ),
         (r#"{namespace="site", deployment="web"}"#, &["web"]),
+        (r#"{namespace="site", horizontalpodautoscaler="web"}"#, &["web"]),
+        (r#"{job_name="dump-29000100"}"#, &["first run"]),
+        (r#"{cronjob="dump"}"#, &["first run", "second run"]),
         (
             r#"{namespace="site", job="site"}"#,
             &["site's sdk", "web", "worker"],
@@ -228,7 +242,7 @@ fn lines_that_may_be_of_other_pods_or_hosts_come_with_a_warning() {
         (r#"{job="nginx", instance="web-1:9113"}"#, json!(null)),
         (
             r#"{job="nginx", instance="web-3:9113"}"#,
-            json!(["No log stream names web-3:9113, so the lines may come from other hosts."]),
+            json!(["No log line names web-3:9113, so the lines may come from other hosts."]),
         ),
         (
             r#"{job="nginx", pod="nginx-0"}"#,

@@ -73,16 +73,16 @@ pub(super) const WORKLOAD: Aspect = Aspect {
         "k8s_deployment_name",
         "k8s_statefulset_name",
         "k8s_daemonset_name",
-        "k8s_cronjob_name",
         "k8s_job_name",
+        "k8s_cronjob_name",
         "service_name",
     ],
     resource_attributes: &[
         "k8s.deployment.name",
         "k8s.statefulset.name",
         "k8s.daemonset.name",
-        "k8s.cronjob.name",
         "k8s.job.name",
+        "k8s.cronjob.name",
         "service.name",
     ],
 };
@@ -230,7 +230,7 @@ pub(super) fn of_subject(labels: &Labels) -> Labels {
         kept.del("job").del("service");
     }
     if is_of_host {
-        kept.del("name");
+        kept.del("name").del("workload");
     }
     if is_of_volume {
         kept.del("instance").del("node");
@@ -296,15 +296,20 @@ fn cron_job_of(job: &str) -> Option<&str> {
 /// Returns a regular expression for the names that Kubernetes gives to the pods of the series' workload.
 pub(super) fn pattern_of_pods(labels: &Labels) -> Option<String> {
     // The suffixes that Kubernetes generates have no vowels, which distinguishes them from most words.
-    const SUFFIXES: [(&str, &str); 4] = [
-        ("deployment", "[b-df-hj-np-tv-z2-9]{6,10}-[b-df-hj-np-tv-z2-9]{5}"),
-        ("statefulset", "[0-9]+"),
-        ("daemonset", "[b-df-hj-np-tv-z2-9]{5}"),
-        ("job_name", "[b-df-hj-np-tv-z2-9]{5}"),
-    ];
-    SUFFIXES
+    const GENERATED: &str = "[b-df-hj-np-tv-z2-9]";
+    let (label, name) = WORKLOAD
+        .series_labels
         .iter()
-        .find_map(|(label, suffix)| Some(format!("{}-{suffix}", regex_syntax::escape(labels.get(label)?))))
+        .find_map(|label| Some((*label, labels.get(label)?)))?;
+    let of_deployment = format!("{GENERATED}{{6,10}}-{GENERATED}{{5}}");
+    let suffix = match label {
+        "deployment" | "k8s_deployment_name" => of_deployment,
+        "statefulset" => "[0-9]+".to_owned(),
+        "daemonset" | "job_name" => format!("{GENERATED}{{5}}"),
+        "cronjob" => format!("[0-9]+-{GENERATED}{{5}}"),
+        _ => format!("({of_deployment}|[0-9]+|{GENERATED}{{5}})"),
+    };
+    Some(format!("{}-{suffix}", regex_syntax::escape(name)))
 }
 
 /// The values that the `service_name` of the lines of a series may have, the best first.

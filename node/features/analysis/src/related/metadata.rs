@@ -15,6 +15,9 @@ use super::identity::{
 use super::narrow::Narrowing;
 use super::signals::{Condition, Lines, Signal as _, has_condition_on};
 
+/// The metadata in which a program states its own host name.
+const HOST_METADATA: [&str; 2] = ["host_name", "hostname"];
+
 /// Returns a query for all lines of the series' host, or `None` if no line has that host in its metadata. The query
 /// also covers the streams that have the host as a label, which `of_streams` selects.
 pub(super) async fn all_of_host(
@@ -57,17 +60,17 @@ pub(super) async fn all_of_object(
     identity: &Identity,
     of_streams: &[Condition],
 ) -> Result<Option<String>, ApiError> {
-    let values = identity.name.values_in(labels);
-    if values.is_empty() {
+    // Further values are fallbacks, such as the CronJob of a Job.
+    let Some(&value) = identity.name.values_in(labels).first() else {
         return Ok(None);
-    }
+    };
     // Programs outside Kubernetes have a `service_name` too, and have no namespace that would exclude them.
     let names = identity
         .name
         .stream_labels
         .iter()
         .filter(|name| **name != SERVICE_NAME);
-    let mut alternatives = Vec::from_iter(names.map(|name| Condition::one_of(name, &values).written()));
+    let mut alternatives = Vec::from_iter(names.map(|name| Condition::one_of(name, &[value]).written()));
     if let Some(pattern) = pattern_of_pods(labels).filter(|_| *identity.name == WORKLOAD) {
         let pattern = quote(pattern.as_bytes());
         alternatives.extend(POD.stream_labels.iter().map(|name| format!("{name}=~{pattern}")));
@@ -165,13 +168,17 @@ pub(super) async fn without_others(
     labels: &Labels,
     conditions: &[Condition],
 ) -> Result<Option<String>, ApiError> {
-    let (names, pattern) = match (POD.values_in(labels).first(), stated_host_name(labels)) {
-        (Some(pod), _) => (POD.stream_labels, regex_syntax::escape(pod)),
-        // A workload's host is ignored: its series may name a Node, but its programs report their pods as their hosts.
-        (None, Some(host)) if !is_of_kubernetes_object(labels) => {
-            (&["host_name", "hostname"][..], pattern_of_host(host))
-        }
-        _ => return Ok(Some(lines.query(conditions))),
+    let (names, pattern) = if let Some(pod) = POD.values_in(labels).first() {
+        (POD.stream_labels, regex_syntax::escape(pod))
+    } else if is_of_kubernetes_object(labels) {
+        // The series of a workload may name a Node, but its programs report their pods as their hosts.
+        return Ok(Some(lines.query(conditions)));
+    } else if let Some(host) = stated_host_name(labels) {
+        (&HOST_METADATA[..], pattern_of_host(host))
+    } else if let Some(host) = host_in_metadata(lines, labels, conditions).await? {
+        (&HOST_METADATA[..], pattern_of_host(host))
+    } else {
+        return Ok(Some(lines.query(conditions)));
     };
     let allowed = quote(format!("({pattern})?").as_bytes());
     let compared =
@@ -182,6 +189,31 @@ pub(super) async fn without_others(
     }
     let own = lines.passing(&compared("=~").join(" and "));
     Ok(own.has(conditions).await?.then(|| own.query(conditions)))
+}
+
+/// Returns the first possible host name of a series that a line of the streams `conditions` has in its metadata.
+pub(super) async fn host_in_metadata<'a>(
+    lines: &Lines<'_>,
+    labels: &'a Labels,
+    conditions: &[Condition],
+) -> Result<Option<&'a str>, ApiError> {
+    for host in HOST.values_in(labels) {
+        if has_host_in_metadata(lines, &pattern_of_host(host), conditions).await? {
+            return Ok(Some(host));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether a line of the streams `conditions` has a host name in its metadata that matches `pattern`.
+pub(super) async fn has_host_in_metadata(
+    lines: &Lines<'_>,
+    pattern: &str,
+    conditions: &[Condition],
+) -> Result<bool, ApiError> {
+    let pattern = quote(pattern.as_bytes());
+    let alternatives = HOST_METADATA.map(|name| format!("{name}=~{pattern}"));
+    lines.passing(&alternatives.join(" or ")).has(conditions).await
 }
 
 /// The conditions that every stream meets.

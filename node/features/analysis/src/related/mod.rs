@@ -222,17 +222,18 @@ async fn width_warning(
     let Some(host) = HOST.values_in(labels).first().copied() else {
         return Ok(None);
     };
-    for name in lines.names(&HOST) {
-        if lines
-            .has(&[conditions, &[Condition::exists(name)]].concat())
-            .await?
-        {
-            return Ok(Some(format!(
-                "No log stream names {host}, so the lines may come from other hosts."
-            )));
-        }
+    if metadata::host_in_metadata(lines, labels, conditions)
+        .await?
+        .is_some()
+    {
+        return Ok(None);
     }
-    Ok(None)
+    let mut has_hosts = metadata::has_host_in_metadata(lines, ".+", conditions).await?;
+    for name in lines.names(&HOST) {
+        let with_label = [conditions, &[Condition::exists(name)]].concat();
+        has_hosts = has_hosts || lines.has(&with_label).await?;
+    }
+    Ok(has_hosts.then(|| format!("No log line names {host}, so the lines may come from other hosts.")))
 }
 
 /// Returns the `nodename` of the machine that a series comes from. `reports` are the `node_uname_info` series with the

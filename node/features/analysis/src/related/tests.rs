@@ -119,7 +119,10 @@ async fn a_series_finds_its_own_streams_or_none() {
             "job=kube-state-metrics instance=worker:8080 pod=kube-state-metrics-0 node=web-1",
             web_1,
         ),
-        ("job=integrations/node_exporter instance=web-1", web_1),
+        (
+            "job=integrations/node_exporter instance=web-1 workload=DaemonSet/exporter",
+            web_1,
+        ),
         (
             "app=api kubernetes_namespace=shop kubernetes_pod_name=cart-0",
             cart,
