@@ -55,6 +55,19 @@ async function activeAlerts() {
 }
 
 /**
+ * Waits until the fault's span and line of a trace are stored. Each service exports on a timer of its own, so one of
+ * the newest traces can be listed while it has only the storefront's spans.
+ * @param {string} id
+ * @param {import('./shop.mjs').Fault} fault
+ */
+async function causeArrived(id, fault) {
+  const span = `{ trace:id = "${id}" && name = "${fault.span}" }`;
+  await until(`the span ${fault.span} of trace ${id}`, async () => (await traces(span)).length > 0);
+  const line = `|= "${fault.line}" | trace_id="${id.padStart(32, '0')}"`;
+  await until(`the causing line of trace ${id}`, async () => (await linesWith(line)).length > 0);
+}
+
+/**
  * Opens a link of a notification, and clicks on to a failed trace and to the causing line. Nothing is typed.
  * @param {string} link
  * @param {import('./shop.mjs').Fault} fault
@@ -65,19 +78,18 @@ async function followToCause(link, fault, width) {
   const linkNamed = (name) => page.getByRole('link', { name, exact: true }).first();
   await page.goto(link);
   await settled(page);
+  let failedTraces;
   if (link.includes('/graph')) {
     await page.locator('main').getByRole('link', { name: 'Traces', exact: true }).click();
-    await page
-      .getByRole('row')
-      .filter({ has: page.locator('.sign.bad') })
-      .getByRole('link')
-      .first()
-      .click();
+    failedTraces = page.getByRole('row').filter({ has: page.locator('.sign.bad') });
   } else {
     await page.getByRole('region', { name: 'Newest error lines' }).getByRole('listitem').first().waitFor();
-    const failed = page.getByRole('region', { name: 'Newest failed traces' });
-    await failed.getByRole('listitem').last().getByRole('link').click();
+    failedTraces = page.getByRole('region', { name: 'Newest failed traces' }).getByRole('listitem');
   }
+  await failedTraces.getByRole('link').first().click();
+  await page.waitForURL((url) => url.searchParams.has('trace'));
+  await causeArrived(new URL(page.url()).searchParams.get('trace'), fault);
+  await page.reload();
   await page.getByText(fault.span).first().waitFor();
   await linkNamed('Lines of this trace').click();
   await page.getByText(fault.line).first().waitFor();
