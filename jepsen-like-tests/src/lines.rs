@@ -67,8 +67,19 @@ pub fn line(trace: TraceKey, index: u8) -> Line {
         labels: [("service_name", service), ("writer", trace.writer.to_string())],
         metadata: (ORDER, format!("n° {}", trace.round)),
         time_ns: (time_before_s(trace.round) + 1) * 1_000_000_000 + 1_001 * u64::from(part_of(index) + 1),
-        text: format!("level=info trace={} line={index} msg=\"paid in €\"", trace.id()),
+        text: format!(
+            "level=info trace={} line={index} user={} msg=\"paid in €\"",
+            trace.id(),
+            user_of(trace, index)
+        ),
     }
+}
+
+/// Returns an address that differs from line to line, so that row groups store it as a string.
+fn user_of(trace: TraceKey, index: u8) -> String {
+    let digits = format!("{}{}{}{index}", trace.round, trace.writer, trace.position);
+    let name = String::from_iter(digits.bytes().map(|digit| char::from(digit - b'0' + b'k')));
+    format!("{name}@bücher.example")
 }
 
 /// The trace and the index that a text names.

@@ -8,15 +8,14 @@ use quorate_packing::ints::IntsEncoder;
 use quorate_series::varint::{put_i64, put_u64, zigzag};
 
 use crate::columns::{Arrival, Encoded};
-use crate::dictionary::{Dictionary, DictionaryBuilder, Interner};
+use crate::dictionary::{DictionaryBuilder, Interner};
 use crate::error::Result;
 use crate::field::STREAM;
-use crate::page::Sections;
 use crate::rows::{Numbers, Rows};
 use crate::signal::{IdColumn, Signal};
 use crate::streams::put_stream;
 use crate::table::{NO_REFERENCE, OTHER_REFERENCE, Table};
-use crate::text::{Templates, Texts, Variables, encode_by_row, split};
+use crate::text::{GroupTexts, Texts, encode_by_row, split};
 use crate::values;
 
 /// The approximate size of the numbers of a row.
@@ -83,23 +82,6 @@ fn put_shape<'a>(item: &'a mut Vec<u8>, columns: &mut Vec<u32>) -> &'a [u8] {
     put_u64(item, columns.len() as u64);
     columns.drain(..).for_each(|column| put_u64(item, column.into()));
     item
-}
-
-/// The texts of a table that was finished for a row group.
-pub(crate) struct GroupTexts {
-    templates: Templates,
-    variables: Variables,
-    /// Where the planes begin in the piece of the variables.
-    pub(crate) plane_starts: Vec<usize>,
-}
-
-impl GroupTexts {
-    pub(crate) fn texts(&self) -> Texts<'_> {
-        Texts {
-            templates: &self.templates,
-            variables: &self.variables,
-        }
-    }
 }
 
 /// Builds a table row by row. Before a row is ended, it must be given its stream, an item for every other property, and
@@ -226,11 +208,7 @@ impl TableBuilder {
                 .push_copy(known, || from.get(code));
         }
         if let Some((texts, codes)) = texts {
-            let from = &texts.templates.dictionary;
-            let variables = texts.variables.of_row(row);
-            let known = &mut codes[from.codes[row] as usize];
-            self.bytes += self.templates.push_copy(known, || from.of_row(row)) + size_of_val(variables);
-            self.variables.extend_from_slice(variables);
+            self.copy_text(*texts, codes, row);
         }
         let known = &mut shapes[rows.shapes[row] as usize];
         self.bytes += self.properties[self.signal.shape_column()].push_copy(known, || {
@@ -240,6 +218,22 @@ impl TableBuilder {
             put_shape(&mut self.item, &mut self.shape)
         });
         self.push_numbers(rows.numbers(row), rows.ids.iter().map(|ids| ids[row]));
+    }
+
+    /// Copies the text of a row. `codes` caches the builder's code for each template of `texts`.
+    fn copy_text(&mut self, texts: Texts<'_>, codes: &mut [Option<u32>], row: usize) {
+        let from = &texts.templates.dictionary;
+        let code = from.codes[row];
+        if texts.templates.has_strings(code) {
+            // Each row group chooses its own strings, so this one needs the text as it arrived.
+            return self.push_text(texts.get(row, &mut Vec::new()));
+        }
+        let variables = texts.variables.of_row(row);
+        self.bytes += self
+            .templates
+            .push_copy(&mut codes[code as usize], || from.get(code));
+        self.bytes += size_of_val(variables);
+        self.variables.extend_from_slice(variables);
     }
 
     /// Sets a property of the next row to the item that `put` writes.
@@ -300,26 +294,14 @@ impl TableBuilder {
     }
 
     /// Encodes the table for a row group, in which the variables are stored by column.
-    pub(crate) fn finish_row_group(mut self) -> (Encoded, Option<GroupTexts>) {
+    pub(crate) fn finish_row_group(mut self, may_have_strings: bool) -> (Encoded, Option<GroupTexts>) {
         if !self.signal.has_text {
             return (self.encode(None), None);
         }
-        let [codes, items] = self.templates.finish(&mut IntsEncoder::new());
-        let templates = Dictionary::decode(&codes, items.clone().into()).and_then(Templates::new);
-        let templates = templates.expect("these templates were split from texts, or checked");
-        let variables = Variables::new(&templates, std::mem::take(&mut self.variables));
-        let variables = variables.expect("each slot has a variable, and a row group ends early enough");
+        let variables = std::mem::take(&mut self.variables);
         let times_ns = Vec::from_iter(self.numbers.iter().map(|row| row.start_ns));
-        let Sections { bytes, starts } = variables.encode_by_column(&templates, &times_ns);
-        let texts = GroupTexts {
-            templates,
-            variables,
-            plane_starts: starts,
-        };
-        (
-            self.encode(Some([[codes, items], [Vec::new(), bytes]])),
-            Some(texts),
-        )
+        let texts = GroupTexts::new(&self.templates, variables, &times_ns, may_have_strings);
+        (self.encode(Some(texts.pieces())), Some(texts))
     }
 
     /// Encodes all columns. `texts` has the pieces of the templates and of the variables.

@@ -32,6 +32,10 @@ fn spread(hash: u32) -> u64 {
 }
 
 impl Interner {
+    pub(crate) fn len(&self) -> usize {
+        self.ends.len()
+    }
+
     pub(crate) fn get(&self, code: u32) -> &[u8] {
         item(&self.bytes, &self.ends, code)
     }
@@ -75,6 +79,11 @@ pub(crate) struct DictionaryBuilder {
 }
 
 impl DictionaryBuilder {
+    /// Returns the number of distinct items.
+    pub(crate) fn distinct(&self) -> usize {
+        self.items.len()
+    }
+
     /// Adds a row, and returns by about how many bytes the column grew.
     pub(crate) fn push(&mut self, item: &[u8]) -> usize {
         let known = self.items.ends.len();

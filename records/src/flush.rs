@@ -93,7 +93,7 @@ impl Store {
         for part in parts {
             tenants.entry(&part.tenant).or_default().push(part);
         }
-        let mut writer = BlockWriter::create(&self.directory)?;
+        let mut writer = BlockWriter::create(&self.directory, self.writes_strings())?;
         let max_records = SORTED_ROW_GROUPS.saturating_mul(self.options.row_group_records as u64);
         for (tenant, parts) in tenants {
             let mut from = 0;

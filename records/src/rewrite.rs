@@ -132,7 +132,7 @@ impl Rewriter<'_> {
         }
         let inherit = |input: &Input| Inherited::new(input.open.file.clone(), input.open.block.summary.index);
         let mut inherited: Vec<Inherited> = inputs.iter().map(inherit).collect();
-        let mut writer = BlockWriter::create(&self.store.directory)?;
+        let mut writer = BlockWriter::create(&self.store.directory, self.store.writes_strings())?;
         for mut members in tenants.values().map(Vec::as_slice) {
             while !members.is_empty() {
                 StoreError::unless(self.stop)?;

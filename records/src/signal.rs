@@ -142,7 +142,7 @@ impl Signal {
     }
 
     /// Returns the number of the column with the variables of the texts. A column is stored as two pieces. A part has
-    /// the variables in the first piece, and a row group in the second.
+    /// the variables in the first piece. A row group has them in the second, and its strings in the first.
     pub(crate) fn variable_column(&self) -> usize {
         self.template_column() + 1
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -158,6 +158,7 @@ pub struct Store {
     pub(crate) options: Options,
     max_block_bytes: AtomicU64,
     sort_bytes: AtomicU64,
+    writes_strings: AtomicBool,
     /// The state in memory. This lock is never held during I/O.
     pub(crate) state: Mutex<State>,
     /// Held while the manifest is replaced.
@@ -189,6 +190,7 @@ impl Store {
             directory,
             max_block_bytes: AtomicU64::new(options.max_block_bytes),
             sort_bytes: AtomicU64::new(MAX_SORT_BYTES),
+            writes_strings: AtomicBool::new(false),
             options,
             state: Mutex::new(State::load(manifest)?),
             committing: Mutex::default(),
@@ -218,6 +220,17 @@ impl Store {
 
     pub(crate) fn sort_bytes(&self) -> u64 {
         self.sort_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Says whether the row groups that are written from now on may store the varying strings of their texts in
+    /// dictionaries, which 0.7.0 can't read. A store opens with this off. Replicas may differ in it, because it changes
+    /// neither entries nor checksums.
+    pub fn set_writes_strings(&self, writes_strings: bool) {
+        self.writes_strings.store(writes_strings, Ordering::Relaxed);
+    }
+
+    pub(crate) fn writes_strings(&self) -> bool {
+        self.writes_strings.load(Ordering::Relaxed)
     }
 
     /// Returns the signal whose records the store holds.

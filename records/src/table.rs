@@ -13,7 +13,7 @@ use crate::error::{Result, StoreError};
 use crate::files::OpenFile;
 use crate::page::{list, unpack, whole};
 use crate::signal::{IdColumn, Signal};
-use crate::text::{Templates, Texts, Variables};
+use crate::text::{Strings, Templates, Texts, Variables};
 use crate::values::small;
 
 /// In a column of references, says that the record has no reference.
@@ -160,7 +160,13 @@ impl Table {
         assert!(self.signal.has_text, "{} have no text", self.signal.records);
         self.once(&self.templates, || {
             let dictionary = self.decode_dictionary(self.signal.template_column())?;
-            Ok(dictionary.and_then(Templates::new))
+            let strings = match self.origin {
+                Origin::Memory(_) => Strings::default(),
+                Origin::File(..) => {
+                    self.intact(Strings::decode(&self.piece(self.signal.variable_column(), 0)?))?
+                }
+            };
+            Ok(dictionary.and_then(|dictionary| Templates::new(dictionary, strings)))
         })
     }
 

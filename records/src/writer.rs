@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_attribute::Text;
 
 use crate::block::{BLOCK, Block, Holding, Interval, NO_GAP, OpenBlock, RowGroup, Summary, encode_directory};
-use crate::builder::{GroupTexts, TableBuilder};
+use crate::builder::TableBuilder;
 use crate::dictionary::plane_starts;
 use crate::error::Result;
 use crate::extent::{Extent, Services};
@@ -16,6 +16,7 @@ use crate::page::{Packer, ZSTD_LEVEL, seal};
 use crate::select::{Selection, selected};
 use crate::signal::{Order, Signal};
 use crate::table::Table;
+use crate::text::GroupTexts;
 
 /// If a row group's templates take at most this many bytes, they are compressed at a slower zstd level, because the
 /// cost per row is still small.
@@ -54,7 +55,7 @@ fn pack_beside_texts(
     piece: &[u8],
 ) -> Vec<u8> {
     if column == signal.variable_column() {
-        packer.pack_with(piece, &texts.plane_starts, ZSTD_LEVEL)
+        packer.pack_with(piece, &texts.variable_pieces[which].starts, ZSTD_LEVEL)
     } else if which == 0 && signal.is_dictionary(column) {
         packer.pack_with(piece, &plane_starts(piece), ZSTD_LEVEL)
     } else if column == signal.template_column() && piece.len() <= FEW_TEMPLATE_BYTES {
@@ -68,6 +69,7 @@ pub(crate) struct BlockWriter {
     directory: Arc<Directory>,
     out: NewFile,
     packer: Packer,
+    writes_strings: bool,
     row_groups: Vec<RowGroup>,
     tenants: BTreeMap<Text, Holding>,
     /// The index keys of the row groups that don't inherit their keys from another block.
@@ -75,13 +77,14 @@ pub(crate) struct BlockWriter {
 }
 
 impl BlockWriter {
-    pub(crate) fn create(directory: &Arc<Directory>) -> Result<BlockWriter> {
+    pub(crate) fn create(directory: &Arc<Directory>, writes_strings: bool) -> Result<BlockWriter> {
         let mut out = directory.create()?;
         out.write(&seal(directory.signal.header(BLOCK)))?;
         Ok(BlockWriter {
             directory: directory.clone(),
             out,
             packer: Packer::new(),
+            writes_strings,
             row_groups: Vec::new(),
             tenants: BTreeMap::new(),
             pairs: Vec::new(),
@@ -93,7 +96,7 @@ impl BlockWriter {
     pub(crate) fn add(&mut self, tenant: &Text, builder: TableBuilder, index: bool) -> Result<u32> {
         let signal = self.directory.signal;
         let plain_bytes = builder.bytes;
-        let (encoded, texts) = builder.finish_row_group();
+        let (encoded, texts) = builder.finish_row_group(self.writes_strings);
         let table = Table::in_memory(signal, &encoded.inline().into(), None)?;
         if index {
             let number = self.row_groups.len() as u32;

@@ -746,4 +746,19 @@ pub const TESTED: &[Tested] = &[
         "records/spans/tests/scrub.rs",
         "a_store_that_has_met_damage_says_so_and_sends_no_snapshot",
     ),
+    (
+        "line_index_lacks_strings",
+        "records/lines/tests/strings.rs",
+        "a_word_in_a_string_is_found_by_the_index_and_erased",
+    ),
+    (
+        "line_search_skips_strings",
+        "records/lines/tests/strings.rs",
+        "a_word_in_a_string_is_found_by_the_index_and_erased",
+    ),
+    (
+        "line_strings_before_level",
+        "node/tests/released/mod.rs",
+        "lines_get_strings_only_after_the_upgrade_is_finalized",
+    ),
 ];

@@ -14,7 +14,7 @@
 //! | 5 | version 5 of the meta state, which holds documents; the journal |
 //! | 6 | changes of the rules group that take several entries; its intents without texts; an origin for a cluster that is bootstrapped at it; returns of quota, and version 6 of the meta state, which holds them; learners, moves and the states of nodes, also in that version; the documents of backups, and the command that recovers; dashboards; span groups, their document and their limits; the series and the file of usage |
 //! | 7 | the limits `max_concurrent_queries` and `max_query_range`; the nonce of a notification configuration; restored spans; the catalog of a store, and the documents `schedule` and `held` of backups; the removal time, with its document, the entries of time in shards and span groups, and version 11 of a shard's meta row; parts whose deltas have start times; deletions of spans with a negation; the settings of span metrics, and their checkpoints; requests for TraceQL metrics and for pages of traces; line groups, their document and their limits; the settings `span_groups` and `line_groups`, and version 2 of a signal's placement; the archive, with its document, its limits, its entries, and version 12 of a shard's meta row; versions of dashboards; annotations; schedules, overrides and calendar links; acknowledgements that expire; the documents of sessions |
-//! | 8 | a shard's entry that gives up archived days, and forgets the newest samples that were in them; checkpoints of span metrics that count final states |
+//! | 8 | a shard's entry that gives up archived days, and forgets the newest samples that were in them; checkpoints of span metrics that count final states; row groups of lines with strings |
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
@@ -101,6 +101,8 @@ pub const FORGETTING_DISCARDS: u32 = 8;
 /// From here on, span metrics wait for a span's final state, and the service graph recognizes a peer by more attributes
 /// than `peer.service`.
 pub const FINAL_SPAN_STATES: u32 = 8;
+/// From here on, row groups of lines may store the values of fields that vary in dictionaries.
+pub const LINE_STRINGS: u32 = 8;
 
 /// Fails if this version can't take part in a cluster at `level`.
 pub fn check(level: u32) -> Result<(), String> {

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use quorate_api::ApiError;
 use quorate_cluster::groups::{Replica, flush_blocking};
 use quorate_cluster::level;
+use quorate_fault::mutant;
 use quorate_raft_log::{GroupId, Lane, ReplicaId, run_in_lane};
 use quorate_records::{Command, Store};
 use quorate_replica::purge_after_flush;
@@ -98,6 +99,11 @@ async fn flush(node: &Node) {
         next_tick(CHECK_INTERVAL).await;
         let stores = node.stores();
         flushed.retain(|id, _| stores.iter().any(|(replica, _)| replica.replica() == *id));
+        let view = node.services.view.get();
+        let writes_strings = view.is_some_and(|view| view.level >= level::LINE_STRINGS);
+        for (_, store) in &stores {
+            store.set_writes_strings(writes_strings || mutant!("line_strings_before_level"));
+        }
         let mut records = 0;
         let mut disk_bytes = 0;
         for (replica, store) in stores {

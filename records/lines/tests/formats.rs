@@ -10,6 +10,7 @@ use quorate_line_store::{LINES, line_table, stored_filter, unchanged};
 use quorate_records::{Command, PartOutcome, encode_entry, encode_part};
 
 use crate::replica::{ALL, Replica, TENANT, contains, labels, line, request, texts};
+use crate::strings::requests;
 
 /// Lines with every kind of slot and of column.
 fn examples() -> Vec<Line> {
@@ -65,6 +66,23 @@ fn formats_are_those_of_the_golden_files() {
     assert_eq!(texts(replica.reopen().find(&ALL)), expected);
 }
 
+/// Returns a replica with one block, whose row group has strings.
+fn with_strings() -> Replica {
+    let replica = Replica::new(100);
+    replica.store.set_writes_strings(true);
+    replica.write(&[&requests(60)]);
+    replica.flush();
+    replica
+}
+
+#[test]
+fn a_block_with_strings_is_that_of_its_golden_file() {
+    let replica = with_strings();
+    golden::check("block-strings", &std::fs::read(block_of(&replica)).unwrap());
+    let expected = Vec::from_iter(requests(60).into_iter().map(|line| line.text));
+    assert_eq!(texts(replica.reopen().find(&ALL)), expected);
+}
+
 /// The test repairs the checksum, so that the damage reaches the decoders, as the output of a faulty encoder would.
 #[test]
 fn a_malformed_part_is_refused_or_never_fails_reads_and_flushes() {
@@ -99,7 +117,12 @@ fn a_damaged_block_gives_an_error_or_the_right_lines() {
     let replica = Replica::new(100);
     replica.apply(&Command::Write(vec![part()]));
     replica.flush();
-    let path = block_of(&replica);
+    damage_each_byte(&replica);
+    damage_each_byte(&with_strings());
+}
+
+fn damage_each_byte(replica: &Replica) {
+    let path = block_of(replica);
     let expected = replica.find(&contains("größe"));
     let bytes = std::fs::read(&path).unwrap();
     let mut errors = 0;
@@ -109,7 +132,7 @@ fn a_damaged_block_gives_an_error_or_the_right_lines() {
         std::fs::write(&path, damaged).unwrap();
         match replica.lines().page(
             &contains("größe"),
-            &request(Direction::Forward, 9),
+            &request(Direction::Forward, 99),
             &mut unchanged,
         ) {
             Ok(page) => assert_eq!(

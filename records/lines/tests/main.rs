@@ -7,4 +7,5 @@ mod formats;
 mod reads;
 mod replica;
 mod restore;
+mod strings;
 mod texts;

@@ -20,7 +20,7 @@ fn text() -> impl Strategy<Value = String> {
     prop::collection::vec(PIECE, 0..8).prop_map(|pieces| pieces.concat())
 }
 
-fn lines_of(texts: &[String]) -> Vec<Line> {
+pub(crate) fn lines_of(texts: &[String]) -> Vec<Line> {
     let times = (1..).map(|number: u64| number * 1_234_567_891);
     texts
         .iter()
@@ -29,7 +29,7 @@ fn lines_of(texts: &[String]) -> Vec<Line> {
         .collect()
 }
 
-fn substring(text: &str, from: Index, length: usize) -> String {
+pub(crate) fn substring(text: &str, from: Index, length: usize) -> String {
     let from = from.index(text.chars().count() + 1);
     text.chars().skip(from).take(length).collect()
 }
@@ -90,7 +90,7 @@ proptest! {
 }
 
 /// The parts and row groups that a scan reads.
-fn tables_read(replica: &Replica, filter: &LineFilter) -> usize {
+pub(crate) fn tables_read(replica: &Replica, filter: &LineFilter) -> usize {
     let polls = Arc::new(AtomicUsize::new(0));
     let counted = polls.clone();
     let reader = replica.store.reader(

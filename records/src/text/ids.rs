@@ -74,7 +74,7 @@ fn put_stretches(templates: &Templates, code: u32, out: &mut Vec<Stretch>) {
             next += 1;
         }
         let least = match (first, next - from, end - start - 2) {
-            (Slot::Address | Slot::Clock { .. }, 1, 0) => continue,
+            (Slot::Address | Slot::Clock { .. } | Slot::String, 1, 0) => continue,
             (Slot::Decimal, 1, around) => SHORTER[MIN_ID_BYTES.saturating_sub(around)],
             _ => 0,
         };
@@ -96,6 +96,9 @@ pub(super) fn each_id_of_table(texts: Texts<'_>, mut visit: impl FnMut(&[u8])) {
         each_id(template, |_, id| visit(id));
         put_stretches(templates, code, &mut stretches);
         starts.push(stretches.len());
+    }
+    for string in templates.strings.iter() {
+        each_id(string, |_, id| visit(id));
     }
     let mut text = Vec::new();
     let mut last: (&[u8], &[u64]) = (&[], &[]);

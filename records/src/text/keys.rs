@@ -1,6 +1,6 @@
 //! The index keys of texts, by which any substring can be found. They ignore the case of ASCII letters.
 //!
-//! * A *gram* is four consecutive ASCII letters, or four bytes of non-ASCII characters. Grams that a variable may hold
+//! * A *gram* is four consecutive ASCII letters, or four bytes of non-ASCII characters. Grams that a number may hold
 //!   have no key.
 //! * An [id](super::ids) has a key for the six bytes at every eleventh offset, so any 16 bytes of it include one of
 //!   these pieces.
@@ -10,7 +10,6 @@ use quorate_fault::mutant;
 
 use super::ids::{MIN_ID_BYTES, each_id, each_id_of_table, has_letter};
 use super::variables::Texts;
-use crate::dictionary::Dictionary;
 use crate::keys::{HASH_BITS, Lookup};
 
 const GRAM_BYTES: usize = 4;
@@ -90,15 +89,15 @@ fn each_window(text: &[u8], mut visit: impl FnMut(u32, bool)) {
     }
 }
 
-/// Returns the keys of the grams of some templates, with few duplicates.
-fn gram_keys(templates: &Dictionary) -> Vec<u32> {
+/// Returns the keys of the grams of templates and strings, with few duplicates.
+fn gram_keys<'a>(texts: impl Iterator<Item = &'a [u8]>) -> Vec<u32> {
     const RECENT_BITS: u32 = 11;
     let mut recent = [0; 1 << RECENT_BITS];
     let mut grams = Vec::new();
     let mut count = 0;
-    for template in templates.items() {
-        grams.resize(grams.len().max(count + template.len()), 0);
-        each_window(template, |window, is_gram| {
+    for text in texts {
+        grams.resize(grams.len().max(count + text.len()), 0);
+        each_window(text, |window, is_gram| {
             let gram = window * u32::from(is_gram);
             let last = &mut recent[(gram.wrapping_mul(0x9e37_79b1) >> (32 - RECENT_BITS)) as usize];
             grams[count] = gram;
@@ -131,7 +130,9 @@ fn pieces(id: &[u8]) -> impl Iterator<Item = u32> {
 
 /// Appends the keys of all texts, possibly with duplicates.
 pub(crate) fn put_keys(texts: Texts<'_>, keys: &mut Vec<u32>) {
-    keys.extend(gram_keys(&texts.templates.dictionary));
+    let strings = texts.templates.strings.iter();
+    let strings = strings.filter(|_| !mutant!("line_index_lacks_strings"));
+    keys.extend(gram_keys(texts.templates.dictionary.items().chain(strings)));
     let mut longest = 0;
     let mut longest_with_letter = 0;
     each_id_of_table(texts, |id| {

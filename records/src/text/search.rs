@@ -1,14 +1,17 @@
-//! Tests the texts of a table. A substring is first looked for in the templates, which often decides.
+//! Tests the texts of a table. A substring is first looked for in the templates and the strings, which often decides.
 
 use memchr::memmem::Finder;
 use quorate_attribute::{Test, ValueRef};
+use quorate_fault::mutant;
 
+use super::fields::is_delimiter;
 use super::keys::may_be_variable;
 use super::templates::Templates;
 use super::variables::Texts;
 use crate::error::Result;
 
-/// Returns the pieces of the substring `part` that must be in the template of every text that contains it.
+/// Returns the pieces of the substring `part` that no number can hold. Every text that contains `part` has them in its
+/// template, unless they overlap a string.
 fn literal_pieces(part: &[u8]) -> Vec<&[u8]> {
     let is_separator = |byte: &u8| b"-:.,".contains(byte);
     let mut is_literal = Vec::with_capacity(part.len());
@@ -29,6 +32,53 @@ fn literal_pieces(part: &[u8]) -> Vec<&[u8]> {
     let mut places = 0..;
     let pieces = part.split(|_| !places.next().is_some_and(is_sure));
     pieces.filter(|piece| !piece.is_empty()).collect()
+}
+
+/// What a template says about the texts that have it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Fails,
+    Passes,
+    Undecided,
+}
+
+/// Returns `bytes`, or their copy in lower case in `buffer`.
+fn folded<'a>(bytes: &'a [u8], ignores_case: bool, buffer: &'a mut Vec<u8>) -> &'a [u8] {
+    if !ignores_case {
+        return bytes;
+    }
+    buffer.clear();
+    buffer.extend(bytes.iter().map(u8::to_ascii_lowercase));
+    buffer
+}
+
+/// Judges each template by the substring `part`, which is in lower case if case is ignored.
+fn verdicts(templates: &Templates, part: &[u8], ignores_case: bool) -> Vec<Verdict> {
+    let mut buffer = Vec::new();
+    let pieces = literal_pieces(part);
+    let is_literal = part.is_empty() || pieces == [part];
+    let whole_pieces: Vec<Finder<'_>> = pieces.iter().map(Finder::new).collect();
+    // Only delimiters are next to a string. So a word between them that is in no string has to be in the template.
+    let strings = folded(templates.strings.joined(), ignores_case, &mut buffer);
+    let words = pieces.iter().flat_map(|piece| piece.split(is_delimiter));
+    let mut required_words: Vec<Finder<'_>> = words.map(Finder::new).collect();
+    required_words.retain(|word| word.find(strings).is_none() || mutant!("line_search_skips_strings"));
+    let judge = |(code, template)| {
+        let template = folded(template, ignores_case, &mut buffer);
+        let has_all = |finders: &[Finder<'_>]| finders.iter().all(|finder| finder.find(template).is_some());
+        if has_all(&whole_pieces) {
+            if is_literal {
+                Verdict::Passes
+            } else {
+                Verdict::Undecided
+            }
+        } else if templates.has_strings(code) && has_all(&required_words) {
+            Verdict::Undecided
+        } else {
+            Verdict::Fails
+        }
+    };
+    (0..).zip(templates.dictionary.items()).map(judge).collect()
 }
 
 /// Deselects the rows whose text fails a test. `texts` is called only if the templates alone don't decide.
@@ -52,26 +102,22 @@ pub(crate) fn keep_passing<'a>(
     } else {
         part.to_string()
     };
-    let pieces = literal_pieces(part.as_bytes());
-    let dictionary = &templates.dictionary;
-    let finders: Vec<Finder<'_>> = pieces.iter().map(Finder::new).collect();
-    let has_pieces = Vec::from_iter(dictionary.items().map(|template| {
-        if ignores_case {
-            buffer.clear();
-            buffer.extend(template.iter().map(u8::to_ascii_lowercase));
-            return finders.iter().all(|finder| finder.find(&buffer).is_some());
-        }
-        finders.iter().all(|finder| finder.find(template).is_some())
-    }));
-    for (is_selected, code) in selection.iter_mut().zip(&dictionary.codes) {
-        *is_selected &= has_pieces[*code as usize];
-    }
-    if part.is_empty() || pieces == [part.as_bytes()] || !selection.contains(&true) {
+    let verdicts = verdicts(templates, part.as_bytes(), ignores_case);
+    let verdict = |row: usize| verdicts[templates.dictionary.codes[row] as usize];
+    let mut is_decided = true;
+    keep_rows(selection, |row| {
+        is_decided &= verdict(row) != Verdict::Undecided;
+        verdict(row) != Verdict::Fails
+    });
+    if is_decided {
         return Ok(());
     }
     let texts = texts()?;
     let finder = Finder::new(&part);
     keep_rows(selection, |row| {
+        if verdict(row) == Verdict::Passes {
+            return true;
+        }
         buffer.clear();
         texts.write(row, &mut buffer);
         if ignores_case {

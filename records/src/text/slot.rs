@@ -1,4 +1,5 @@
-//! The kinds of slots, and the text that each makes of a variable. Every variable has a text, so none is malformed.
+//! The kinds of slots, and the text that each makes of a variable. Every variable of a number has a text, so none is
+//! malformed.
 
 /// In a template, this byte followed by the code of a slot stands for a variable. The byte never occurs in UTF-8.
 pub(super) const MARKER: u8 = 0xff;
@@ -47,6 +48,8 @@ pub(super) enum Slot {
     Hex { digits: u8, is_upper: bool },
     /// `HH:MM:SS` with up to nine digits of a fraction, in units of the last digit since midnight.
     Clock { digits: u8, has_comma: bool },
+    /// The number of one of a row group's [strings](super::strings).
+    String,
 }
 
 impl Slot {
@@ -58,6 +61,7 @@ impl Slot {
             Slot::Address => 0x81,
             Slot::UuidStart { is_upper } => 0x82 + u8::from(is_upper),
             Slot::UuidEnd { is_upper } => 0x84 + u8::from(is_upper),
+            Slot::String => 0x86,
             Slot::Clock { digits, has_comma } => 0x8c + 2 * digits + u8::from(has_comma),
             Slot::Hex { digits, is_upper } => 0xa0 + 2 * (digits - 1) + u8::from(is_upper),
         }
@@ -70,6 +74,7 @@ impl Slot {
             0x81 => Slot::Address,
             0x82..=0x83 => Slot::UuidStart { is_upper: is_odd },
             0x84..=0x85 => Slot::UuidEnd { is_upper: is_odd },
+            0x86 => Slot::String,
             0x8c..=0x9f => Slot::Clock {
                 digits: (code - 0x8c) / 2,
                 has_comma: is_odd,
@@ -94,10 +99,11 @@ impl Slot {
         }
     }
 
-    /// Appends the text of a variable.
+    /// Appends the text of a variable that is not a string.
     #[inline]
     pub(super) fn write(self, variable: u64, out: &mut Vec<u8>) {
         match self {
+            Slot::String => unreachable!("the templates write their strings"),
             Slot::Decimal if variable < SHORTER[2] => out.push(b'0' + variable as u8),
             Slot::Decimal if variable < SHORTER[3] => out.extend_from_slice(&pair(variable - SHORTER[2])),
             Slot::Decimal => {

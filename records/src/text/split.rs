@@ -1,7 +1,7 @@
 //! Splits a text into its template and its variables.
 //!
 //! Searches and the index rely on one rule: a letter is in a variable only if all letters next to it are from `a` to `f`, or `x`.
-//! The other choices here affect only the size.
+//! The other choices here affect only the size. Strings are not made here, and have [a rule of their own](super::fields).
 
 use super::slot::{MARKER, MAX_DIGITS, MAX_FRACTION_DIGITS, ONES, POWERS_OF_TEN, SHORTER, Slot};
 

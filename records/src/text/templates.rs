@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::slot::{MARKER, Slot};
 use super::split::length_until;
+use super::strings::{MAX_STRINGS_OF_TEXT, Strings};
 use crate::dictionary::Dictionary;
 
 /// The checked templates of a table.
@@ -13,16 +14,24 @@ pub(crate) struct Templates {
     pub(super) slots: Vec<(u32, Slot)>,
     /// Where the slots of each template begin, and where the last ones end.
     pub(super) slot_starts: Vec<usize>,
+    /// The strings that the slots refer to. A part has none.
+    pub(super) strings: Strings,
 }
 
 impl Templates {
     /// Validates the templates and finds their slots. Returns `None` if a template is malformed.
-    pub(crate) fn new(dictionary: Dictionary) -> Option<Templates> {
+    pub(crate) fn new(dictionary: Dictionary, strings: Strings) -> Option<Templates> {
+        let max_strings = if strings.count() == 0 {
+            0
+        } else {
+            MAX_STRINGS_OF_TEXT
+        };
         let mut slots = Vec::new();
         let mut slot_starts = Vec::with_capacity(dictionary.distinct() + 1);
         for template in dictionary.items() {
             slot_starts.push(slots.len());
             let mut at = 0;
+            let mut string_slots = 0;
             loop {
                 at += length_until(&template[at..], |word| word, |byte| !byte.is_ascii());
                 if template.get(at).is_some_and(|byte| *byte != MARKER) {
@@ -30,12 +39,17 @@ impl Templates {
                     let literal = template[at..].utf8_chunks().next();
                     at += literal.map_or(0, |chunk| chunk.valid().len());
                 }
-                match template[at..] {
+                let slot = match template[at..] {
                     [] => break,
-                    [MARKER, code, ..] => slots.push((u32::try_from(at).ok()?, Slot::of(code)?)),
+                    [MARKER, code, ..] => Slot::of(code)?,
                     _ => return None,
-                }
+                };
+                slots.push((u32::try_from(at).ok()?, slot));
+                string_slots += usize::from(slot == Slot::String);
                 at += 2;
+            }
+            if string_slots > max_strings {
+                return None;
             }
         }
         slot_starts.push(slots.len());
@@ -43,7 +57,24 @@ impl Templates {
             dictionary,
             slots,
             slot_starts,
+            strings,
         })
+    }
+
+    /// Returns the number of rows that have each template.
+    pub(super) fn uses(&self) -> Vec<usize> {
+        let mut uses = vec![0; self.dictionary.distinct()];
+        for code in &self.dictionary.codes {
+            uses[*code as usize] += 1;
+        }
+        uses
+    }
+
+    /// Whether a template has a slot for a string.
+    #[inline]
+    pub(crate) fn has_strings(&self, code: u32) -> bool {
+        let is_string = |(_, slot): &(u32, Slot)| *slot == Slot::String;
+        self.strings.count() > 0 && self.slots[self.slot_numbers(code)].iter().any(is_string)
     }
 
     /// The numbers of a template's slots in `slots`.
@@ -77,7 +108,10 @@ impl Templates {
                 [byte] => out.push(byte),
                 ref literal => out.extend_from_slice(literal),
             }
-            slot.write(*variable, out);
+            match slot {
+                Slot::String => out.extend_from_slice(self.strings.get(*variable as usize)),
+                _ => slot.write(*variable, out),
+            }
             done = at as usize + 2;
         }
         out.extend_from_slice(&template[done..bytes.end]);

@@ -36,20 +36,31 @@ struct Layout {
     variables: usize,
 }
 
+/// Returns the *context* of the slot at the end of `bytes`. Slots with the same context share a column.
+fn context(bytes: &[u8], slot: Slot) -> u128 {
+    let number = |bytes: &[u8]| {
+        bytes
+            .iter()
+            .fold(0, |number, byte| number << 8 | u128::from(*byte))
+    };
+    let last = &bytes[bytes.len().saturating_sub(size_of::<u128>())..];
+    if slot != Slot::String {
+        return number(last);
+    }
+    // Only the name counts for a string, so that a column has all uses of a dictionary, whichever value precedes them.
+    let mut words = last.rsplit(|byte| !byte.is_ascii_alphabetic() && !b"_.".contains(byte));
+    number(words.find(|word| !word.is_empty()).unwrap_or_default()) << 8 | u128::from(slot.code())
+}
+
 impl Layout {
     fn of(templates: &Templates) -> Layout {
-        let mut uses = vec![0; templates.dictionary.distinct()];
-        for code in &templates.dictionary.codes {
-            uses[*code as usize] += 1;
-        }
+        let uses = templates.uses();
         let mut known = HashMap::new();
         let mut starts = Vec::new();
         let mut columns = Vec::with_capacity(templates.slots.len());
         for (code, template) in (0..).zip(templates.dictionary.items()) {
             for &(at, slot) in &templates.slots[templates.slot_numbers(code)] {
-                let end = at as usize + 2;
-                let before = template[end.saturating_sub(size_of::<u128>())..end].iter();
-                let context = before.fold(0u128, |context, byte| context << 8 | u128::from(*byte));
+                let context = context(&template[..at as usize + 2], slot);
                 let column = *known.entry(context).or_insert_with(|| {
                     starts.push((slot, 0));
                     starts.len() as u32 - 1
@@ -153,6 +164,13 @@ impl Variables {
         let mut columns = vec![0; layout.variables];
         let are_errors = layout.ranges().map(|(_, range)| reader.read(&mut columns[range]));
         let are_errors: Vec<bool> = are_errors.collect::<Option<_>>()?;
+        let strings = templates.strings.count() as u64;
+        for (_, range) in layout.ranges().filter(|(slot, _)| *slot == Slot::String) {
+            columns[range]
+                .iter()
+                .all(|number| *number < strings)
+                .then_some(())?;
+        }
         let mut next: Vec<usize> = layout.starts.iter().map(|(_, start)| *start).collect();
         // For each template, the indexes of its variables that are stored as errors of a prediction.
         let mut predicted = Vec::new();
@@ -214,6 +232,6 @@ impl Texts<'_> {
     pub fn get<'a>(&self, row: usize, buffer: &'a mut Vec<u8>) -> &'a str {
         buffer.clear();
         self.write(row, buffer);
-        str::from_utf8(buffer).expect("templates are checked, and variables are ASCII")
+        str::from_utf8(buffer).expect("templates and strings are checked, and other variables are ASCII")
     }
 }

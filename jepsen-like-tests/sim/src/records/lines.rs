@@ -21,10 +21,13 @@ pub(super) struct SimulatedLines;
 fn line(number: u64) -> Line {
     let stream = LineStream::new(vec![(SERVICE_NAME.into(), name_of(number).into())], Vec::new());
     let shade = shade_of(number).map_or("plain", |shade| WORDS[shade as usize]);
+    // The letters make the value vary, so that row groups store it as a string.
+    let digits = number.to_string().into_bytes().into_iter();
+    let letters = String::from_iter(digits.map(|digit| char::from(digit - b'0' + b'k')));
     Line {
         stream: Arc::new(stream),
         time_ns: time_ns_of(number),
-        text: format!("{number} is {shade}ish"),
+        text: format!("{number} is={shade}ish/{letters}"),
         metadata: vec![("order".into(), (number % 11).to_string().into())],
     }
 }

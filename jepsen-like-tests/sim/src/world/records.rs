@@ -33,7 +33,10 @@ pub fn open(signal: &dyn SimulatedSignal, dir: &Path) -> Result<Arc<Store>, Stor
         max_fingerprints: REMEMBERED_PARTS,
         ..Options::default()
     };
-    Store::open(signal.signal(), dir, options)
+    let store = Store::open(signal.signal(), dir, options)?;
+    // Some restarts turn strings off, so that row groups of both formats meet.
+    store.set_writes_strings(applied(&store) % 3 != 1);
+    Ok(store)
 }
 
 /// Returns the index that a store has applied, or 0 if it has applied nothing. Entry 0 is a membership, so the two

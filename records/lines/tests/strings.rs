@@ -1,0 +1,143 @@
+//! Row groups with strings give the same answers as a plain scan, also beside and merged with row groups without.
+
+use proptest::prelude::*;
+use proptest::sample::Index;
+use quorate_attribute::{Test, ValueRef};
+use quorate_line::{Line, LineField, LineFilter};
+use quorate_line_store::{line_table, missing_part};
+use quorate_records::encode_message;
+use xxhash_rust::xxh3::xxh3_128;
+
+use crate::replica::{ALL, Replica, TENANT, contains, texts};
+use crate::texts::{lines_of, substring, tables_read};
+
+/// Pieces of values: words, affixes, numbers, ids, escapes, delimiters, and characters that are not ASCII.
+const PIECE: &str = r#"[a-zA-Z]{1,8}|[g-z]{4,8}|[a-fx]{1,9}|[0-9]{1,12}|[-A-Za-z0-9_]{22}|[0-9a-f]{4,20}|[-a-f]{8,20}|/api/|@b\.org|[-/@?:.,= ]|\\["\\n]|\\u00e4|[äÄ日本\u{1f600}]{1,3}|10\.0\.0\.[0-9]|12:00:0[0-9]|["\\\n]"#;
+
+fn text() -> impl Strategy<Value = String> {
+    let value = || prop::collection::vec(PIECE, 0..4).prop_map(|pieces| pieces.concat());
+    (0..4, value(), value(), 0..300).prop_map(|(format, one, other, number)| match format {
+        0 => format!(r#"{{"level":"info","user":"{one}","n":{number},"path":"{other}"}}"#),
+        1 => format!(r#"{{"user": "{one}", "path": ["{other}","{one}"]}}"#),
+        2 => format!(r#"level=warn path="{other}" n={number} user={one}"#),
+        _ => format!(r#"level=info user=nobody n={number}"#),
+    })
+}
+
+/// Which line a search is taken from, where it begins, its length, and whether it ignores case.
+type Search = (Index, Index, usize, bool);
+
+fn test_of(all: &[String], (which, from, length, ignores_case): &Search) -> Test {
+    let part = substring(which.get::<String>(all), *from, *length);
+    if *ignores_case {
+        Test::ContainsIgnoringCase(part.to_ascii_uppercase().into())
+    } else {
+        Test::Contains(part.into())
+    }
+}
+
+fn filter_of(test: &Test) -> LineFilter {
+    LineFilter::Test(LineField::Text, test.clone())
+}
+
+fn assert_scan_agrees(replica: &Replica, all: &[String], tests: &[Test]) {
+    assert_eq!(texts(replica.find(&ALL)), all);
+    for test in tests {
+        let expected = all.iter().filter(|text| test.passes(ValueRef::Text(text)));
+        let found = texts(replica.find(&filter_of(test)));
+        assert_eq!(found, Vec::from_iter(expected.cloned()), "{test:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn searches_and_deletions_agree_with_a_plain_scan(
+        mut all in prop::collection::vec(text(), 60..120),
+        searches in prop::collection::vec((any::<Index>(), any::<Index>(), 0..30usize, any::<bool>()), 48),
+        row_group_records in 20..130usize,
+        writes_strings in [prop::bool::weighted(0.8); 4],
+    ) {
+        let tests = Vec::from_iter(searches.iter().map(|search| test_of(&all, search)));
+        let replica = Replica::new(row_group_records);
+        let without_strings = Replica::new(row_group_records);
+        let lines = lines_of(&all);
+        for (lines, writes_strings) in lines.chunks(lines.len().div_ceil(3)).zip(writes_strings) {
+            replica.store.set_writes_strings(writes_strings);
+            replica.write(&[lines]);
+            replica.flush();
+            without_strings.write(&[lines]);
+        }
+        assert_scan_agrees(&replica, &all, &tests);
+        replica.store.set_writes_strings(writes_strings[3]);
+        replica.compact();
+        assert_scan_agrees(&replica, &all, &tests);
+        assert_eq!(replica.store.checksum().unwrap(), without_strings.store.checksum().unwrap());
+
+        for test in &tests[..2] {
+            replica.delete(&filter_of(test));
+            all.retain(|text| !test.passes(ValueRef::Text(text)));
+            assert_eq!(texts(replica.find(&ALL)), all, "{test:?}");
+            replica.flush();
+            replica.compact();
+            assert_eq!(replica.store.stats().records, all.len() as u64, "{test:?}");
+        }
+        assert_scan_agrees(&replica, &all, &tests);
+    }
+}
+
+/// Returns random letters that no variable can hold.
+fn word(number: u64) -> String {
+    let bytes = xxh3_128(&number.to_le_bytes()).to_le_bytes();
+    String::from_iter(bytes[..12].iter().map(|byte| char::from(b'g' + byte % 16)))
+}
+
+/// Returns lines with a varying address and path.
+pub(crate) fn requests(count: u64) -> Vec<Line> {
+    let text = |number: u64| {
+        let user = word(number);
+        let path = word(!(number % 50));
+        format!(r#"{{"level":"info","user":"{user}@example.com","n":{number},"path":"/v1/größe/{path}"}}"#)
+    };
+    lines_of(&Vec::from_iter((0..count).map(text)))
+}
+
+fn flushed(lines: &[Line], row_group_records: usize, writes_strings: bool) -> Replica {
+    let replica = Replica::new(row_group_records);
+    replica.store.set_writes_strings(writes_strings);
+    replica.write(&[lines]);
+    replica.flush();
+    replica
+}
+
+#[test]
+fn a_word_in_a_string_is_found_by_the_index_and_erased() {
+    let lines = requests(1_000);
+    let replica = flushed(&lines, 100, true);
+    let filter = contains(&word(777)[1..]);
+    assert_eq!(texts(replica.find(&filter)), [&*lines[777].text]);
+    assert!(tables_read(&replica, &filter) <= 2);
+    replica.delete(&filter);
+    replica.flush();
+    replica.compact();
+    assert_eq!(replica.store.stats().records, 999);
+}
+
+#[test]
+fn strings_take_less_space_than_unique_templates() {
+    let lines = requests(4_096);
+    let disk_bytes = |writes_strings| flushed(&lines, 4_096, writes_strings).store.stats().disk_bytes;
+    assert!(disk_bytes(true) < disk_bytes(false) / 10 * 9);
+}
+
+#[test]
+fn a_line_is_not_missing_whichever_format_stores_it() {
+    let lines = requests(100);
+    let message = encode_message(line_table(&Vec::from_iter(&lines)));
+    for writes_strings in [false, true] {
+        let replica = flushed(&lines[..70], 100, writes_strings);
+        replica.store.set_writes_strings(true);
+        assert_eq!(missing_part(&replica.store, TENANT, &message).unwrap().0, 30);
+    }
+}

@@ -1,0 +1,115 @@
+//! Finds the values of the fields of JSON and logfmt in a template. Any bytes are accepted, and a wrong guess affects
+//! only the size.
+
+use std::ops::Range;
+
+use super::slot::ONES;
+use super::split::length_until;
+
+/// Whether a byte may be next to a value. Searches and the index rely on the rule that no other byte is next to a
+/// string, so that no word and no id is partly in a string.
+#[inline]
+pub(super) fn is_delimiter(byte: &u8) -> bool {
+    matches!(byte, ..=b' ' | b'"' | b'=')
+}
+
+/// Returns the offset of the first of two bytes, or the length if neither occurs.
+#[inline]
+fn find_either(bytes: &[u8], one: u8, other: u8) -> usize {
+    let equal_in = |word: u64, byte: u8| {
+        let differences = word ^ (u64::from(byte) * ONES);
+        differences.wrapping_sub(ONES) & !differences
+    };
+    length_until(
+        bytes,
+        |word| equal_in(word, one) | equal_in(word, other),
+        |byte| *byte == one || *byte == other,
+    )
+}
+
+/// Returns the offset of the first quote from `at` on that is not escaped.
+#[inline]
+fn closing_quote(template: &[u8], mut at: usize) -> Option<usize> {
+    loop {
+        at += find_either(template.get(at..)?, b'"', b'\\');
+        if *template.get(at)? == b'"' {
+            return Some(at);
+        }
+        at += 2;
+    }
+}
+
+/// Visits the name and the bytes of each value that is not empty. A value is in quotes, or follows `=`. Its name is the
+/// last one before it, so the elements of an array share a name.
+#[inline]
+pub(super) fn each_value<'a>(template: &'a [u8], mut visit: impl FnMut(&'a [u8], Range<usize>)) {
+    let mut name: &[u8] = &[];
+    let mut done = 0;
+    loop {
+        let found = done + find_either(&template[done..], b'"', b'=');
+        let start = found + 1;
+        let end = match template.get(found) {
+            None => return,
+            Some(b'=') => {
+                let mut words = template[done..found].rsplit(is_delimiter);
+                name = words.next().unwrap_or_default();
+                let rest = template[start..].iter();
+                done = start + rest.take_while(|byte| **byte > b' ' && **byte != b'"').count();
+                done
+            }
+            Some(_) => {
+                let Some(end) = closing_quote(template, start) else {
+                    return;
+                };
+                done = end + 1;
+                if template.get(done) == Some(&b':') {
+                    name = &template[start..end];
+                    continue;
+                }
+                end
+            }
+        };
+        if start < end {
+            visit(name, start..end);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn values(text: &str) -> Vec<(&str, &str)> {
+        let mut values = Vec::new();
+        each_value(text.as_bytes(), |name, bytes| {
+            values.push((str::from_utf8(name).unwrap(), &text[bytes]));
+        });
+        values
+    }
+
+    #[test]
+    fn values_have_the_names_of_their_fields() {
+        assert_eq!(
+            values(r#"{"a": "x \"y\\","n":1,"e":"","o":{"list":["p=q","ü"]},"cut":"z"#),
+            [("a", r#"x \"y\\"#), ("list", "p=q"), ("list", "ü")]
+        );
+        assert_eq!(
+            values("at start a=x=y e= msg=\"p q\"\tb.c=ü\nlast=z"),
+            [("a", "x=y"), ("msg", "p q"), ("b.c", "ü"), ("last", "z")]
+        );
+    }
+
+    proptest! {
+        #[test]
+        fn only_delimiters_are_next_to_a_value(text in r#"[a"=\\ :ü#<]{0,40}"#) {
+            let mut done = 0;
+            each_value(text.as_bytes(), |_, bytes| {
+                assert!(done < bytes.start && is_delimiter(&text.as_bytes()[bytes.start - 1]));
+                assert!(text.as_bytes().get(bytes.end).is_none_or(is_delimiter));
+                done = bytes.end;
+            });
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Encodes the texts of a row group.
+
+use bytes::Bytes;
+use quorate_packing::ints::IntsEncoder;
+
+use super::extract::extract_strings;
+use super::strings::{Strings, encode_strings};
+use super::templates::Templates;
+use super::variables::{Texts, Variables};
+use crate::dictionary::{Dictionary, DictionaryBuilder};
+use crate::page::Sections;
+
+/// The texts of a table that was finished for a row group.
+pub(crate) struct GroupTexts {
+    templates: Templates,
+    variables: Variables,
+    /// The encoded codes and items of the templates.
+    template_pieces: [Bytes; 2],
+    /// The encoded strings and variables.
+    pub(crate) variable_pieces: [Sections; 2],
+}
+
+impl GroupTexts {
+    /// Encodes texts that have no strings yet. They get strings only if `may_have_strings` is true.
+    pub(crate) fn new(
+        templates: &DictionaryBuilder,
+        variables: Vec<u64>,
+        times_ns: &[u64],
+        may_have_strings: bool,
+    ) -> GroupTexts {
+        let mut group = GroupTexts::without_columns(templates, variables, Sections::default());
+        if may_have_strings && let Some(extracted) = extract_strings(group.texts()) {
+            let strings = encode_strings(&extracted.dictionaries);
+            group = GroupTexts::without_columns(&extracted.templates, extracted.variables, strings);
+        }
+        group.variable_pieces[1] = group.variables.encode_by_column(&group.templates, times_ns);
+        group
+    }
+
+    /// Encodes everything but the columns of the variables.
+    fn without_columns(templates: &DictionaryBuilder, variables: Vec<u64>, strings: Sections) -> GroupTexts {
+        let [codes, items] = templates.finish(&mut IntsEncoder::new()).map(Bytes::from);
+        let decoded = Strings::decode(&strings.bytes).expect("the extraction keeps to the limits");
+        let templates = Dictionary::decode(&codes, items.clone());
+        let templates = templates.and_then(|dictionary| Templates::new(dictionary, decoded));
+        let templates = templates.expect("these templates were split from texts, or checked");
+        let variables = Variables::new(&templates, variables);
+        GroupTexts {
+            variables: variables.expect("each slot has a variable, and a row group ends early enough"),
+            templates,
+            template_pieces: [codes, items],
+            variable_pieces: [strings, Sections::default()],
+        }
+    }
+
+    pub(crate) fn texts(&self) -> Texts<'_> {
+        Texts {
+            templates: &self.templates,
+            variables: &self.variables,
+        }
+    }
+
+    /// Returns the pieces of the column of templates, and those of the column of variables.
+    pub(crate) fn pieces(&self) -> [[Vec<u8>; 2]; 2] {
+        [
+            self.template_pieces.each_ref().map(|piece| piece.to_vec()),
+            self.variable_pieces.each_ref().map(|piece| piece.bytes.clone()),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::split::split;
+    use super::super::strings::{MAX_DICTIONARIES, MAX_STRING_BYTES, MAX_STRINGS_OF_TEXT, MAX_TOTAL_BYTES};
+    use super::*;
+
+    /// Returns a word of four letters that no other number has.
+    fn word(number: usize) -> String {
+        let letter = |place| char::from(b'g' + (number / 17usize.pow(place) % 17) as u8);
+        (0..4).map(letter).collect()
+    }
+
+    fn assert_texts(texts: Texts<'_>, expected: &[String]) {
+        for (row, text) in expected.iter().enumerate() {
+            assert_eq!(texts.get(row, &mut Vec::new()), text);
+        }
+    }
+
+    /// Encodes texts with strings, and checks that they come back.
+    fn encoded(rows: usize, text: impl Fn(usize) -> String) -> GroupTexts {
+        let all = Vec::from_iter((0..rows).map(text));
+        let mut templates = DictionaryBuilder::default();
+        let mut variables = Vec::new();
+        for text in &all {
+            let mut template = Vec::new();
+            split(text, &mut template, &mut variables);
+            templates.push(&template);
+        }
+        let group = GroupTexts::new(&templates, variables, &vec![0; rows], true);
+        let (templates, variables) = decode(group.pieces(), rows).unwrap();
+        let texts = Texts {
+            templates: &templates,
+            variables: &variables,
+        };
+        assert_texts(texts, &all);
+        group
+    }
+
+    fn decode(pieces: [[Vec<u8>; 2]; 2], rows: usize) -> Option<(Templates, Variables)> {
+        let [[codes, items], [strings, columns]] = pieces;
+        let dictionary = Dictionary::decode(&codes, items.into()).filter(|it| it.codes.len() == rows)?;
+        let templates = Templates::new(dictionary, Strings::decode(&strings)?)?;
+        let variables = Variables::decode_by_column(&templates, &vec![0; rows], &columns)?;
+        Some((templates, variables))
+    }
+
+    fn strings(rows: usize, text: impl Fn(usize) -> String) -> usize {
+        encoded(rows, text).templates.strings.count()
+    }
+
+    #[test]
+    fn only_the_values_that_make_templates_rare_become_strings() {
+        let text = |row: usize| {
+            let level = ["info", "warn"][row % 2];
+            let user = word(row / 2);
+            let path = word(row);
+            format!(r#"{{"level":"{level}","user":"{user}@a.b","path":"/v1/{path}","url":"/orders/{row}"}}"#)
+        };
+        let templates = encoded(100, text).templates;
+        assert_eq!(templates.dictionary.distinct(), 2);
+        assert_eq!(templates.strings.count(), 150);
+
+        assert_eq!(strings(100, |row| format!("user={}", word(row % 10))), 0);
+        assert_eq!(
+            strings(100, |row| format!("path=/{}/4bf92f3577b34da6", word(row))),
+            0
+        );
+        let half_patterns = |row: usize| match row % 2 {
+            0 => format!("id={} path=/orders/{row}", word(row)),
+            _ => format!("id={} path=/{}", word(row), word(row)),
+        };
+        assert_eq!(strings(100, half_patterns), 150);
+    }
+
+    #[test]
+    fn a_value_beyond_a_limit_stays_in_its_template() {
+        let long = |bytes: usize| move |row| format!("a=\"{:bytes$}\"", word(row));
+        assert_eq!(strings(8, long(MAX_STRING_BYTES)), 8);
+        assert_eq!(strings(8, long(MAX_STRING_BYTES + 1)), 0);
+
+        let fitting = MAX_TOTAL_BYTES / MAX_STRING_BYTES;
+        assert_eq!(strings(fitting + 1, long(MAX_STRING_BYTES)), fitting);
+
+        let fields = |row| {
+            (0..=MAX_DICTIONARIES)
+                .map(|field| format!("{}={} ", word(field), word(row)))
+                .collect()
+        };
+        assert_eq!(strings(8, fields), 8 * MAX_DICTIONARIES);
+
+        let array = |_| {
+            (0..=MAX_STRINGS_OF_TEXT)
+                .map(|at| format!("{:?},", word(at)))
+                .collect()
+        };
+        assert_eq!(strings(1, array), MAX_STRINGS_OF_TEXT);
+    }
+
+    #[test]
+    fn a_reader_refuses_a_template_with_too_many_strings() {
+        let is_accepted = |slots: usize| {
+            let mut templates = DictionaryBuilder::default();
+            templates.push(&b"=\xff\x86 ".repeat(slots));
+            let [codes, items] = templates.finish(&mut IntsEncoder::new());
+            let strings = encoded(8, |row| format!("a={}", word(row))).templates.strings;
+            Templates::new(Dictionary::decode(&codes, items.into()).unwrap(), strings).is_some()
+        };
+        assert!(is_accepted(MAX_STRINGS_OF_TEXT));
+        assert!(!is_accepted(MAX_STRINGS_OF_TEXT + 1));
+    }
+
+    /// Checksums keep damage from the decoders. This test shows what the output of a faulty encoder would do.
+    #[test]
+    fn no_damage_makes_a_reader_of_strings_panic() {
+        let text = |row: usize| format!("n={row} to=ü{}@a.b path=\"/x/{}\"", word(row), word(row % 9));
+        let pieces = encoded(20, text).pieces();
+        let mut refused = 0;
+        for (column, which) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
+            let places = 0..pieces[column][which].len();
+            for (place, change) in places.flat_map(|place| [1, 6, 0x80, 0xff].map(|change| (place, change))) {
+                let mut damaged = pieces.clone();
+                damaged[column][which][place] ^= change;
+                if change == 0xff {
+                    damaged[column][which].truncate(place);
+                }
+                let Some((templates, variables)) = decode(damaged, 20) else {
+                    refused += 1;
+                    continue;
+                };
+                let texts = Texts {
+                    templates: &templates,
+                    variables: &variables,
+                };
+                super::super::keys::put_keys(texts, &mut Vec::new());
+                for row in 0..20 {
+                    texts.get(row, &mut Vec::new());
+                }
+            }
+        }
+        assert!(refused > 0);
+    }
+}
