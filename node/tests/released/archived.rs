@@ -11,13 +11,13 @@ use super::store::Store;
 use crate::support::{Cluster, assert_contains, exposed_metric, get, now_ms, wait_until};
 use crate::{logs, traces};
 
-const NODE: &str = "archived.tar.gz";
-const BUCKET: &str = "archived-store.tar.gz";
+pub(super) const NODE: &str = "archived.tar.gz";
+pub(super) const BUCKET: &str = "archived-store.tar.gz";
 const ANSWERS: &str = "archived.json";
 const HOUR_S: i64 = 3_600;
 const HOURS: i64 = 120;
 /// The settings of the node. The retentions are so long that nothing expires while this test exists.
-const SETTINGS: [(&str, &str); 5] = [
+pub(super) const SETTINGS: [(&str, &str); 5] = [
     ("QUORATE_LIMITS_RETENTION", "36500d"),
     ("QUORATE_LIMITS_SPAN_RETENTION", "36500d"),
     ("QUORATE_LIMITS_LINE_RETENTION", "36500d"),

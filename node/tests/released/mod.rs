@@ -23,6 +23,7 @@ mod http_api;
 mod metrics;
 mod samples;
 mod store;
+mod strings;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -188,6 +189,11 @@ fn the_lines_and_the_archive_of_a_release_are_whole() {
     releases.retain(|release| archived::is_recorded(release));
     assert!(!releases.is_empty());
     releases.iter().for_each(|release| archived::check(release));
+}
+
+#[test]
+fn lines_get_strings_only_after_the_upgrade_is_finalized() {
+    strings::check(&folder().join("312a73d2"));
 }
 
 #[tokio::test]

@@ -72,6 +72,7 @@ fn with_strings() -> Replica {
     replica.store.set_writes_strings(true);
     replica.write(&[&requests(60)]);
     replica.flush();
+    assert_eq!(replica.strings(), 110);
     replica
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_attribute::{Test, Window};
 use quorate_line::{Direction, Entry, Label, Line, LineField, LineFilter, LineStream};
 use quorate_line_store::{LINES, Lines, PageRequest, line_table, stored_filter, unchanged};
-use quorate_records::{Command, Options, PartOutcome, Position, Store, encode_entry, encode_part};
+use quorate_records::{Command, Options, PartOutcome, Position, Source, Store, encode_entry, encode_part};
 use tempfile::TempDir;
 
 pub(crate) const TENANT: &str = "a";
@@ -113,6 +113,18 @@ impl Replica {
 
     pub(crate) fn lines(&self) -> Lines {
         Lines::new(self.store.reader(TENANT, Arc::new(|| false)))
+    }
+
+    /// Counts the strings of all row groups.
+    pub(crate) fn strings(&self) -> usize {
+        let scanner = self.store.scanner();
+        let mut strings = 0;
+        let count = |source: Source| {
+            strings += scanner.table(&source)?.texts()?.strings();
+            Ok(())
+        };
+        scanner.each_source(|_| true, count).unwrap();
+        strings
     }
 
     /// The matching lines, oldest first.

@@ -3,12 +3,13 @@
 use proptest::prelude::*;
 use proptest::sample::Index;
 use quorate_attribute::{Test, ValueRef};
-use quorate_line::{Line, LineField, LineFilter};
+use quorate_line::{Direction, Line, LineField, LineFilter};
 use quorate_line_store::{line_table, missing_part};
+use quorate_logql::parse_lines;
 use quorate_records::encode_message;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::replica::{ALL, Replica, TENANT, contains, texts};
+use crate::replica::{ALL, Replica, TENANT, contains, request, texts};
 use crate::texts::{lines_of, substring, tables_read};
 
 /// Pieces of values: words, affixes, numbers, ids, escapes, delimiters, and characters that are not ASCII.
@@ -85,6 +86,48 @@ proptest! {
         }
         assert_scan_agrees(&replica, &all, &tests);
     }
+
+    /// The query derives substrings from regular expressions and from filters on parsed fields.
+    #[test]
+    fn queries_agree_with_a_plain_scan(
+        all in prop::collection::vec(text(), 60..120),
+        searches in prop::collection::vec((any::<Index>(), any::<Index>(), 1..20usize), 8),
+    ) {
+        let lines = lines_of(&all);
+        let replica = flushed(&lines, 200, true);
+        for (which, from, length) in searches {
+            let text: &String = which.get(&all);
+            let part = substring(text, from, length);
+            let regex = String::from_iter(part.chars().map(|letter| format!("\\x{{{:x}}}", u32::from(letter))));
+            let after_name = text.split_once("user").unwrap().1.trim_start_matches(['"', ':', ' ', '=']);
+            let user = after_name.split('"').next().unwrap();
+            for stages in [
+                format!("|~ `{regex}`"),
+                format!("|~ `(?i){regex}.*[a-z]`"),
+                format!("!~ `nobody|{regex}`"),
+                format!("| json | user=`{user}`"),
+                format!("| json | path=~`.*{regex}.*`"),
+                format!("| logfmt | user=`{user}`"),
+            ] {
+                assert_query_agrees(&replica, &lines, &stages);
+            }
+        }
+    }
+}
+
+fn assert_query_agrees(replica: &Replica, lines: &[Line], stages: &str) {
+    let parse = |first: &str| parse_lines(&format!(r#"{{app="x"}} {first} {stages}"#), false).unwrap();
+    let query = parse("");
+    let mut pipeline = query.pipeline();
+    let page = replica.lines().page(
+        &query.filter(),
+        &request(Direction::Forward, usize::MAX),
+        &mut |batch, visit| pipeline.run(batch, visit),
+    );
+    let found = Vec::from_iter(page.unwrap().lines.into_iter().map(|(_, entry)| entry));
+    // No filter is moved before a stage that rewrites the line, so this query runs its stages on every line.
+    let plain = parse("| line_format `{{ __line__ }}`");
+    assert_eq!(found, quorate_logql_checks::entries(&plain, lines), "{stages}");
 }
 
 /// Returns random letters that no variable can hold.
@@ -108,7 +151,27 @@ fn flushed(lines: &[Line], row_group_records: usize, writes_strings: bool) -> Re
     replica.store.set_writes_strings(writes_strings);
     replica.write(&[lines]);
     replica.flush();
+    assert_eq!(replica.strings() > 0, writes_strings);
     replica
+}
+
+#[test]
+fn blocks_of_both_formats_are_merged_into_the_format_that_is_allowed() {
+    let lines = requests(120);
+    for writes_strings in [false, true] {
+        let replica = flushed(&lines[..30], 200, true);
+        for (lines, has_strings) in lines[30..].chunks(30).zip([false, true, false]) {
+            replica.store.set_writes_strings(has_strings);
+            replica.write(&[lines]);
+            replica.flush();
+        }
+        let checksum = replica.store.checksum().unwrap();
+        replica.store.set_writes_strings(writes_strings);
+        replica.compact();
+        assert_eq!(replica.store.stats().blocks, 1);
+        assert_eq!(replica.strings(), if writes_strings { 170 } else { 0 });
+        assert_eq!(replica.store.checksum().unwrap(), checksum);
+    }
 }
 
 #[test]

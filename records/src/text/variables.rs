@@ -221,6 +221,11 @@ impl Texts<'_> {
         lists.iter().sum::<usize>() + 2 * size_of_val(&*self.variables.starts)
     }
 
+    /// Returns the number of distinct strings that are stored in dictionaries.
+    pub fn strings(&self) -> usize {
+        self.templates.strings.count()
+    }
+
     /// Appends the text of a row, which is UTF-8.
     #[inline]
     pub fn write(&self, row: usize, out: &mut Vec<u8>) {
