@@ -48,6 +48,7 @@ fn lines_and_strings(dir: &Path, start_ms: i64) -> (usize, usize) {
         start_ns: start_ms as u64 * 1_000_000,
         ..Window::ALL
     };
+    let filter = EVERY_RECORD;
     let mut lines = 0;
     let mut strings = 0;
     for replica in std::fs::read_dir(dir.join("node-1/data/db/records")).unwrap() {
@@ -56,7 +57,7 @@ fn lines_and_strings(dir: &Path, start_ms: i64) -> (usize, usize) {
             opened => opened.unwrap(),
         };
         let reader = store.reader("default", Arc::new(|| false));
-        let scan = reader.scan(EVERY_RECORD, window).unwrap();
+        let scan = reader.scan(&filter, window).unwrap();
         let counted = scan.run(&mut |matches| {
             lines += matches.rows.len();
             strings += matches.table.texts()?.strings();
