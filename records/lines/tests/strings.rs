@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::Index;
 use quorate_attribute::{Test, ValueRef};
-use quorate_line::{Direction, Line, LineField, LineFilter};
+use quorate_line::{Direction, Entry, Line, LineField, LineFilter};
 use quorate_line_store::{line_table, missing_part};
 use quorate_logql::parse_lines;
 use quorate_records::encode_message;
@@ -95,6 +95,7 @@ proptest! {
     ) {
         let lines = lines_of(&all);
         let replica = flushed(&lines, 200, true);
+        let without_strings = flushed(&lines, 200, false);
         for (which, from, length) in searches {
             let text: &String = which.get(&all);
             let part = substring(text, from, length);
@@ -109,25 +110,24 @@ proptest! {
                 format!("| json | path=~`.*{regex}.*`"),
                 format!("| logfmt | user=`{user}`"),
             ] {
-                assert_query_agrees(&replica, &lines, &stages);
+                // No filter is moved before a stage that rewrites the line, so this query is a plain scan.
+                let expected = query(&without_strings, &format!("| line_format `{{{{ __line__ }}}}` {stages}"));
+                assert_eq!(query(&replica, &stages), expected, "{stages}");
             }
         }
     }
 }
 
-fn assert_query_agrees(replica: &Replica, lines: &[Line], stages: &str) {
-    let parse = |first: &str| parse_lines(&format!(r#"{{app="x"}} {first} {stages}"#), false).unwrap();
-    let query = parse("");
+/// Returns the result of a query with these stages.
+fn query(replica: &Replica, stages: &str) -> Vec<Entry> {
+    let query = parse_lines(&format!(r#"{{app="x"}} {stages}"#), false).unwrap();
     let mut pipeline = query.pipeline();
     let page = replica.lines().page(
         &query.filter(),
         &request(Direction::Forward, usize::MAX),
         &mut |batch, visit| pipeline.run(batch, visit),
     );
-    let found = Vec::from_iter(page.unwrap().lines.into_iter().map(|(_, entry)| entry));
-    // No filter is moved before a stage that rewrites the line, so this query runs its stages on every line.
-    let plain = parse("| line_format `{{ __line__ }}`");
-    assert_eq!(found, quorate_logql_checks::entries(&plain, lines), "{stages}");
+    Vec::from_iter(page.unwrap().lines.into_iter().map(|(_, entry)| entry))
 }
 
 /// Returns random letters that no variable can hold.
