@@ -56,6 +56,7 @@ mod related;
 mod released;
 mod remote_write_2;
 mod revisions;
+mod rule_batches;
 mod rule_commands;
 mod scraping;
 mod support;

@@ -1,6 +1,7 @@
 //! The read path: chooses shards and replicas that are fresh enough, and evaluates PromQL over them.
 
 mod activity;
+mod batch;
 mod by_message;
 mod cache;
 mod columns;
@@ -35,7 +36,7 @@ pub use local::LocalCursor;
 pub use memory::{CancelOnDrop, Lease, QueryMemory};
 pub use queries::{Queries, QueryLimits};
 pub use reader::{Reader, ReaderOptions};
-pub use serve::{serve_changes, serve_extras, serve_listing, serve_part, serve_shard};
+pub use serve::{serve_batch, serve_changes, serve_extras, serve_listing, serve_part, serve_shard};
 pub use session::{Level, Session, ShardQuery};
 pub use tenant_limits::TenantLimits;
 pub use usage::{LastRead, Read, Usage};

@@ -68,9 +68,12 @@ pub struct Reader {
     /// A separate router for reads of the archive, so that a slow store doesn't make a node look slow or failed to the
     /// other reads.
     archive_router: Router,
+    /// A separate router for the batches of rules, which take longer than one part and must not make a node look slow.
+    batch_router: Router,
     options: ReaderOptions,
     queues: Queues,
     received_bytes: Counter,
+    batched_parts: Counter,
     fits: FitCache,
 }
 
@@ -84,7 +87,8 @@ impl Reader {
         freshness: Arc<Freshness>,
         options: ReaderOptions,
     ) -> Arc<Reader> {
-        let router = Router::new(peers.own(), options.policy, options.hedge, rand::random());
+        let own = peers.own();
+        let router = Router::new(own, options.policy, options.hedge, rand::random());
         let queues = Queues::new(options.max_concurrent as usize, options.max_waiting_per_tenant);
         Arc::new(Reader {
             shards,
@@ -93,11 +97,13 @@ impl Reader {
             indexes,
             freshness,
             archive_router: router.fork(),
+            batch_router: Router::new(own, options.policy, false, rand::random()),
             router,
             fits: FitCache::new(options.fit_cache_bytes),
             options,
             queues,
             received_bytes: Counter::default(),
+            batched_parts: Counter::default(),
         })
     }
 
@@ -108,6 +114,11 @@ impl Reader {
             "quorate_read_received_bytes",
             "Bytes of series and partial results that other nodes sent for queries of this node",
             self.received_bytes.clone(),
+        );
+        registry.register(
+            "quorate_read_batched_parts",
+            "Partial results that rules of this node took from a batch, each saving a call to another node",
+            self.batched_parts.clone(),
         );
     }
 
@@ -123,6 +134,15 @@ impl Reader {
     /// Chooses the replicas of shards.
     pub fn router(&self) -> &Router {
         &self.router
+    }
+
+    /// Chooses the replicas for the batches of rules.
+    pub(super) fn batch_router(&self) -> &Router {
+        &self.batch_router
+    }
+
+    pub(super) fn peers(&self) -> &Peers {
+        &self.peers
     }
 
     /// Asks leaders for read indexes.
@@ -236,6 +256,12 @@ impl Reader {
         shard: u32,
         part: &Arc<PushDown>,
     ) -> Result<Option<PartAnswer>, ApiError> {
+        if let Some(fetched) = session.fetched.take(shard, part) {
+            if fetched.node != self.peers.own() {
+                self.batched_parts.inc();
+            }
+            return fetched.unpack(part);
+        }
         self.at_a_replica(session, shard, ReadKind::Part, |target| async move {
             if target.node == self.peers.own() {
                 let level = session.level_of(shard);

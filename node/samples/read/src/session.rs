@@ -14,6 +14,7 @@ use quorate_proto::ErrorCode;
 use quorate_series::{Matcher, Needs};
 
 use crate::memory::{QueryMemory, Received};
+use crate::parts::Fetched;
 use crate::tier::Tier;
 
 /// The timeout of the second request for read indexes. A query that accepts partial results makes it after the first
@@ -70,6 +71,8 @@ pub struct Session {
     pub(super) tier: Tier,
     /// The query reads no samples older than this. `None` if it reads no samples.
     pub(super) oldest_ms: Option<i64>,
+    /// The results of parts that a batch has fetched. Only a rule has any.
+    pub(super) fetched: Fetched,
     /// Whether this node has failed to read the archive, so that only other replicas are asked.
     avoids_own: AtomicBool,
     /// The tenant asked for.
@@ -122,6 +125,7 @@ impl Session {
             Level::Bounded(_) | Level::Local => BTreeMap::new(),
         };
         Ok(Session {
+            fetched: Fetched::default(),
             is_rule: false,
             tier: Tier::Local,
             oldest_ms: None,
@@ -152,6 +156,7 @@ impl Session {
     pub(super) fn for_rule(&self, deadline: Instant) -> Session {
         Session {
             is_rule: true,
+            fetched: Fetched::default(),
             tier: self.tier,
             oldest_ms: self.oldest_ms,
             avoids_own: AtomicBool::new(false),
@@ -297,6 +302,7 @@ mod tests {
     fn session(deadline: Instant) -> Session {
         Session {
             is_rule: false,
+            fetched: Fetched::default(),
             tier: Tier::Local,
             oldest_ms: None,
             avoids_own: AtomicBool::new(false),

@@ -13,16 +13,17 @@ use quorate_cluster::{
 use quorate_proto::internal::peer_server::{Peer, PeerServer};
 use quorate_proto::internal::{
     CleanTombstonesRequest, CleanTombstonesResponse, DeleteExpiredRequest, DeleteExpiredResponse,
-    EvaluatePartRequest, EvaluatePartResponse, ForwardRequest, ForwardResponse, FoundRequest, FoundResponse,
-    HelloRequest, HelloResponse, ListShardRequest, ListShardResponse, MetaRequest, MetaResponse,
-    ReadChangesRequest, ReadChangesResponse, ReadExtrasRequest, ReadExtrasResponse, ReadIndexRequest,
-    ReadIndexResponse, ReadShardRequest, ReadShardResponse, RefusalsRequest, RefusalsResponse, ReportRequest,
-    ReportResponse, ScrapedRequest, ScrapedResponse, ShardCommandRequest, ShardCommandResponse, UsageRequest,
-    UsageResponse, VouchRequest, VouchResponse, WatchCallRequest, WatchCallResponse,
+    EvaluateBatchRequest, EvaluateBatchResponse, EvaluatePartRequest, EvaluatePartResponse, ForwardRequest,
+    ForwardResponse, FoundRequest, FoundResponse, HelloRequest, HelloResponse, ListShardRequest,
+    ListShardResponse, MetaRequest, MetaResponse, ReadChangesRequest, ReadChangesResponse, ReadExtrasRequest,
+    ReadExtrasResponse, ReadIndexRequest, ReadIndexResponse, ReadShardRequest, ReadShardResponse,
+    RefusalsRequest, RefusalsResponse, ReportRequest, ReportResponse, ScrapedRequest, ScrapedResponse,
+    ShardCommandRequest, ShardCommandResponse, UsageRequest, UsageResponse, VouchRequest, VouchResponse,
+    WatchCallRequest, WatchCallResponse,
 };
 use quorate_proto::{ErrorCode, status};
 use quorate_raft_log::Role;
-use quorate_read::{serve_changes, serve_extras, serve_listing, serve_part, serve_shard};
+use quorate_read::{serve_batch, serve_changes, serve_extras, serve_listing, serve_part, serve_shard};
 use quorate_write::serve_forwards;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -201,6 +202,15 @@ impl Peer for PeerService {
         let (out, replies) = mpsc::channel(READ_QUEUE);
         tokio::spawn(serve_part(node.reader.clone(), request.into_inner(), out));
         Ok(Response::new(Box::pin(ReceiverStream::new(replies))))
+    }
+
+    async fn evaluate_batch(
+        &self,
+        request: Request<EvaluateBatchRequest>,
+    ) -> Result<Response<EvaluateBatchResponse>, Status> {
+        let node = self.node(request.metadata())?;
+        let results = serve_batch(&node.reader, request.into_inner()).await;
+        results.map(Response::new).map_err(|e| status(e.code, e.message))
     }
 
     async fn read_changes(

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_api::ParsedQuery;
 use quorate_proto::internal::{
     EvaluatePartRequest, EvaluatePartResponse, PartAnnotation, PartSeries as Sent,
 };
@@ -10,7 +11,7 @@ use quorate_query::part::{PartEnd, PartSeries, PartSpec};
 use quorate_query::value::{Annotation, EvalStats};
 use quorate_series::Labels;
 
-use super::VERSION;
+use super::{VERSION, VERSION_WITH_EXTENSIONS, VERSION_WITH_JOINS};
 use crate::columns::{Packer, Unpacker, pack_histogram, unpack_histogram};
 
 /// A message is closed once it holds this many numbers.
@@ -21,10 +22,12 @@ const NUMBERS_PER_HISTOGRAM: usize = 10;
 const SERIES_PER_MESSAGE: usize = 4 * 1024;
 
 /// The fields of a request that say which part is wanted.
-pub(super) fn request(spec: &PartSpec) -> EvaluatePartRequest {
+pub(crate) fn request(query: &ParsedQuery, spec: &PartSpec, version: u32) -> EvaluatePartRequest {
     let (query_start_ms, query_end_ms, query_step_ms) = spec.query_times;
     EvaluatePartRequest {
-        version: VERSION,
+        version,
+        query: query.text.clone(),
+        features: query.features.names().into_iter().map(str::to_owned).collect(),
         expression: spec.expression,
         may_prune: spec.may_prune,
         query_start_ms,
@@ -39,6 +42,25 @@ pub(super) fn request(spec: &PartSpec) -> EvaluatePartRequest {
         max_memory_bytes: spec.max_memory_bytes,
         max_steps: spec.max_steps,
         ..EvaluatePartRequest::default()
+    }
+}
+
+/// Returns the features of a request, or `None` if this node doesn't know its version or one of its features.
+pub(crate) fn known_features(request: &EvaluatePartRequest) -> Option<Features> {
+    let is_known = matches!(
+        request.version,
+        VERSION | VERSION_WITH_EXTENSIONS | VERSION_WITH_JOINS
+    );
+    let names: Vec<&str> = request.features.iter().map(String::as_str).collect();
+    Features::from_names(&names).ok().filter(|_| is_known)
+}
+
+/// Returns the response that tells the peer to read the series instead.
+pub(crate) fn gather() -> EvaluatePartResponse {
+    EvaluatePartResponse {
+        last: true,
+        gather: true,
+        ..EvaluatePartResponse::default()
     }
 }
 

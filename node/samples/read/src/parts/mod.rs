@@ -1,12 +1,15 @@
 //! Parts of queries, evaluated at the replicas that hold the series: `client` sends a part to a replica, `evaluate`
-//! runs it over one, and `message` encodes both ways.
+//! runs it over one, `message` encodes both ways, and `receiver` unpacks a response. `fetched` holds the results that
+//! a batch has brought for a rule.
 //!
 //! Results are sent instead of the samples that they are computed from. A replica must satisfy the same read level as
 //! for a read of its samples. If it fails, another one is asked.
 
 mod client;
 mod evaluate;
+mod fetched;
 pub(super) mod message;
+mod receiver;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -19,6 +22,7 @@ use crate::memory::Lease;
 
 pub(super) use client::at_node;
 pub(super) use evaluate::{ReplicaSource, evaluate, here};
+pub(super) use fetched::{Fetched, FetchedPart};
 
 /// The version of the protocol for parts. It covers the numbering of expressions, the states of aggregations, which
 /// labels remain, and how functions use start timestamps. A node with another version sends samples instead.
@@ -30,6 +34,17 @@ pub(super) const VERSION_WITH_JOINS: u32 = 5;
 
 /// The memory that one number of a response takes, together with its step.
 const BYTES_PER_NUMBER: u64 = 12;
+
+/// Returns the oldest version of parts that can evaluate a part of `query`.
+pub(super) fn version(query: &ParsedQuery, has_join: bool) -> u32 {
+    if has_join {
+        VERSION_WITH_JOINS
+    } else if query.expr.calls(FunctionSpec::is_extension) {
+        VERSION_WITH_EXTENSIONS
+    } else {
+        VERSION
+    }
+}
 
 /// A part that is asked of several shards.
 #[derive(Debug)]
@@ -52,13 +67,7 @@ impl PushDown {
         memory: std::sync::Arc<Lease>,
     ) -> PushDown {
         let room = AtomicU64::new(spec.max_samples);
-        let version = if has_join {
-            VERSION_WITH_JOINS
-        } else if query.expr.calls(FunctionSpec::is_extension) {
-            VERSION_WITH_EXTENSIONS
-        } else {
-            VERSION
-        };
+        let version = version(&query, has_join);
         PushDown {
             query,
             spec,

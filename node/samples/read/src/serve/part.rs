@@ -7,13 +7,12 @@ use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, ParsedQuery, parsing};
 use quorate_proto::internal::{EvaluatePartRequest, EvaluatePartResponse};
 use quorate_proto::{ErrorCode, status};
-use quorate_query::Features;
 use quorate_query::value::{Abort, EvalError};
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use crate::parts::message::{self, Writer};
-use crate::parts::{VERSION, VERSION_WITH_EXTENSIONS, VERSION_WITH_JOINS, evaluate};
+use crate::parts::evaluate;
+use crate::parts::message::{self, Writer, gather};
 use crate::reader::Reader;
 use crate::replica_request::level_asked;
 
@@ -37,12 +36,7 @@ async fn serve(
     out: &mpsc::Sender<Result<EvaluatePartResponse, Status>>,
 ) -> Result<(), ApiError> {
     let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-    let names: Vec<&str> = request.features.iter().map(String::as_str).collect();
-    let is_known = matches!(
-        request.version,
-        VERSION | VERSION_WITH_EXTENSIONS | VERSION_WITH_JOINS
-    );
-    let (true, Ok(features)) = (is_known, Features::from_names(&names)) else {
+    let Some(features) = message::known_features(&request) else {
         let _ = out.send(Ok(gather())).await;
         return Ok(());
     };
@@ -92,13 +86,4 @@ async fn serve(
     });
     work.await
         .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
-}
-
-/// Returns the response that tells the peer to read the series instead.
-fn gather() -> EvaluatePartResponse {
-    EvaluatePartResponse {
-        last: true,
-        gather: true,
-        ..EvaluatePartResponse::default()
-    }
 }
