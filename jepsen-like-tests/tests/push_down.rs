@@ -25,7 +25,7 @@ const RECEIVED: &str = "quorate_read_received_bytes_total";
 /// The most bytes that a node may receive for a short list. The series of three shards take about 6,000.
 const MAX_LIST_BYTES: f64 = 1_500.0;
 
-const QUERIES: [&str; 18] = [
+const QUERIES: [&str; 19] = [
     "p_cpu_seconds_total{mode=\"user\"}",
     "p_temperature{instance=\"host-7\", job=\"node\"}",
     "rate(p_cpu_seconds_total[5m])",
@@ -38,6 +38,7 @@ const QUERIES: [&str; 18] = [
     "count by (__name__) ({job=\"node\"})",
     "sum by (mode) (rate(p_cpu_seconds_total[5m]) / on (job, instance) group_left () p_temperature)",
     "absent(p_temperature > 1000) or absent(p_temperature)",
+    "absent_over_time(p_temperature[1m]) or absent_over_time(p_temperature[5s] offset 5s)",
     "quantile(0.9, avg_over_time(rate(p_cpu_seconds_total[1m])[5m:30s]))",
     "stddev by (job) (p_temperature @ end())",
     "count({__name__=~\"p_.*\"})",

@@ -309,7 +309,7 @@ async fn evaluate_in_shards(
     let part = Arc::new(PushDown::new(
         query.clone(),
         request.spec,
-        request.has_join,
+        request.has_join || request.is_absence,
         memory,
     ));
     let ask = async |shard: &u32| {

@@ -1,9 +1,12 @@
 //! Parts of a query that are pushed down to the shards that hold their series.
 //!
-//! There are two kinds of parts. One is an expression over a single selector that processes each series independently
-//! (`rate(x[5m]) > 0`). The other is an aggregation of such an expression, if the results of several shards can be
-//! merged (`sum by (job) (rate(x[5m]))`). If each target is on one shard, the aggregation may also be over a join
-//! within targets (`sum(x / y)`).
+//! There are three kinds of parts:
+//!
+//! - An expression over a single selector that processes each series independently (`rate(x[5m]) > 0`).
+//! - An aggregation of such an expression, if the results of several shards can be merged (`sum by (job) (rate(x[5m]))`).
+//!   If each target is on one shard, the aggregation may also be over a join within targets (`sum(x / y)`).
+//! - An `absent_over_time` of a selector, or of a subquery of such an expression. A shard answers with the steps at
+//!   which it has a sample, so that a shard that is left out of a partial response counts as empty.
 //!
 //! A [`Source`] with several shards may evaluate a part on each of them with [`eval_part`]. The engine merges the
 //! answers, and the result is the same as if it had read all series itself.
@@ -28,6 +31,8 @@ pub struct PartRequest<'a> {
     pub expr: &'a Expr,
     /// Whether the part joins the series of several selectors.
     pub has_join: bool,
+    /// Whether the part is a call of `absent_over_time`.
+    pub is_absence: bool,
     /// As [`EvalOptions::abort`](crate::EvalOptions::abort).
     pub abort: &'a (dyn Fn() -> Option<Abort> + Sync),
     /// The rest of the request, which is the same in every process that parses the query.

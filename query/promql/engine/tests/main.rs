@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod absent_in_parts;
 mod analysis;
 mod delayed_names;
 mod engine;

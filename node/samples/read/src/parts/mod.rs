@@ -25,7 +25,7 @@ pub(super) use evaluate::{ReplicaSource, evaluate, here};
 pub(super) const VERSION: u32 = 3;
 /// The version of a query that calls Quorate's own functions, which a node that knows only [`VERSION`] can't parse.
 pub(super) const VERSION_WITH_EXTENSIONS: u32 = 4;
-/// The version of a part with a join, which releases up to 0.7.0 don't know.
+/// The version of a part with a join or with `absent_over_time`. Releases up to 0.7.0 know neither.
 pub(super) const VERSION_WITH_JOINS: u32 = 5;
 
 /// The memory that one number of a response takes, together with its step.
@@ -48,11 +48,11 @@ impl PushDown {
     pub(super) fn new(
         query: std::sync::Arc<ParsedQuery>,
         spec: PartSpec,
-        has_join: bool,
+        is_join_or_absence: bool,
         memory: std::sync::Arc<Lease>,
     ) -> PushDown {
         let room = AtomicU64::new(spec.max_samples);
-        let version = if has_join {
+        let version = if is_join_or_absence {
             VERSION_WITH_JOINS
         } else if query.expr.calls(FunctionSpec::is_extension) {
             VERSION_WITH_EXTENSIONS

@@ -5,6 +5,7 @@ use quorate_series::Labels;
 use super::aggregate;
 use super::column::Column;
 use super::context::Context;
+use super::functions;
 use super::grid::Grid;
 use super::memory::Charge;
 use super::part_series::{account_for, unexpected, unpack};
@@ -33,6 +34,7 @@ pub(super) fn evaluate<'q>(
         query: ctx.query,
         expr: part.expr,
         has_join: part.has_join,
+        is_absence: part.absent_range().is_some(),
         abort: ctx.options.abort,
         spec: PartSpec {
             expression: part.number,
@@ -68,6 +70,9 @@ pub(super) fn evaluate<'q>(
     }
     if !series.iter().all(|series| is_consistent(series, grid)) {
         return Err(unexpected());
+    }
+    if let Some(range) = part.absent_range() {
+        return functions::absent_from_parts(ctx, range, &series, grid).map(Some);
     }
     match part.aggregate() {
         Some(expr) => aggregate::merge_parts(ctx, expr.op, series).map(Some),

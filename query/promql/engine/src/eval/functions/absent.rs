@@ -9,8 +9,11 @@ use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::labelset::METRIC_NAME;
+use crate::eval::packed::Packed;
 use crate::eval::range::RangeVector;
-use crate::eval::vector::{Columns, Vector};
+use crate::eval::relabel::Nameless;
+use crate::eval::vector::{Columns, Ready, Vector};
+use crate::part::PartSeries;
 use crate::value::EvalError;
 
 /// `absent(vector)`: 1 where no series has a sample.
@@ -34,6 +37,33 @@ pub(super) fn absent_over_time<'q>(
     range::absent_over_time(ctx, labels_of(argument), input, grid)
 }
 
+/// Computes `absent_over_time(argument)` from the answers of shards. `present` has the steps at which they found a
+/// sample.
+pub(in crate::eval) fn absent_from_parts<'q>(
+    ctx: &'q Context<'q>,
+    argument: &'q Expr,
+    present: &[PartSeries],
+    grid: Grid,
+) -> Result<Vector<'q>, EvalError> {
+    let _charge = ctx.memory.charge(Bits::bytes(grid.count), 0)?;
+    let mut found = Bits::new(grid.count);
+    for step in present.iter().flat_map(|series| &series.steps) {
+        found.set(*step as usize);
+    }
+    let mut column = Column::new(&ctx.memory, grid.count)?;
+    set_others(&found, &mut column);
+    let columns = Ready::new(vec![Packed::of(&ctx.memory, &column)?]);
+    Vector::new(&ctx.memory, vec![labels_of(argument)], Nameless { ctx, columns })
+}
+
+/// Overwrites `out` with a 1 at each step that is not in `found`.
+fn set_others(found: &Bits, out: &mut Column<'_>) {
+    out.clear();
+    (0..out.len())
+        .filter(|step| !found.get(*step))
+        .for_each(|step| out.set(step, 1.0));
+}
+
 struct Absent<'q> {
     ctx: &'q Context<'q>,
     vector: Vector<'q>,
@@ -48,10 +78,7 @@ impl<'q> Columns<'q> for Absent<'q> {
             self.vector.next(out)?;
             found.union(out.present());
         }
-        out.clear();
-        (0..steps)
-            .filter(|step| !found.get(*step))
-            .for_each(|step| out.set(step, 1.0));
+        set_others(&found, out);
         Ok(())
     }
 }

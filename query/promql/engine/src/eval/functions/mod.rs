@@ -28,6 +28,8 @@ use crate::ast::functions::{Comparison, Evaluation, VectorFunction};
 use crate::ast::{Call, Expr};
 use crate::value::EvalError;
 
+pub(super) use absent::absent_from_parts;
+
 /// Begins the evaluation of a call that gives an instant vector.
 pub(super) fn call<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Vector<'q>, EvalError> {
     let args = call.args.as_slice();

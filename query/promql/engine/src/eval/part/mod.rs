@@ -73,6 +73,7 @@ pub fn eval_part(
     let done = match part.aggregate() {
         // The state of a count is its result, which the source may find without returning each series.
         Some(expr) if expr.op != AggregateOp::Count => aggregate::fold_part(&ctx, expr, grid, emit),
+        _ if part.absent_range().is_some() => present_steps(&ctx, part.expr, grid, emit),
         _ => each_series(
             &ctx,
             part.expr,
@@ -95,6 +96,27 @@ pub fn eval_part(
         infos,
         stats: ctx.stats(),
     }))
+}
+
+/// Emits one series with the steps at which `absence`, a call of `absent_over_time`, finds a sample.
+fn present_steps<'q>(
+    ctx: &'q Context<'q>,
+    absence: &'q Expr,
+    grid: Grid,
+    emit: Emit<'_>,
+) -> Result<(), EvalError> {
+    let mut absent = Column::new(&ctx.memory, grid.count)?;
+    ctx.vector(absence, grid)?.next(&mut absent)?;
+    let present = (0..grid.count).filter(|step| !absent.present().get(*step));
+    let steps = Vec::from_iter(present.map(|step| step as u32));
+    if steps.is_empty() {
+        return Ok(());
+    }
+    emit(PartSeries {
+        columns: vec![vec![1.0; steps.len()]],
+        steps,
+        ..PartSeries::default()
+    })
 }
 
 /// Emits the series of an expression, without the samples that `picker` would never take.

@@ -70,15 +70,31 @@ impl<'q> PushedExpr<'q> {
         }
     }
 
+    /// The range vector, if the part is a call of `absent_over_time`.
+    pub(in crate::eval) fn absent_range(&self) -> Option<&'q Expr> {
+        match self.expr {
+            Expr::Call(call)
+                if matches!(call.func.evaluation, Evaluation::Vector(VectorFunction::AbsentOverTime)) =>
+            {
+                call.args.first()
+            }
+            _ => None,
+        }
+    }
+
     /// Whether series may lose their names in the part, so that series of different metrics could be merged.
     pub(in crate::eval) fn drops_names(&self) -> bool {
-        let series = self.aggregate().map_or(self.expr, |aggregate| &aggregate.expr);
+        let series = match self.absent_range().map(Expr::without_parens) {
+            Some(Expr::Subquery(subquery)) => &subquery.expr,
+            Some(_) => return false,
+            None => self.aggregate().map_or(self.expr, |aggregate| &aggregate.expr),
+        };
         !matches!(series.without_parens(), Expr::VectorSelector(_))
     }
 }
 
-/// Returns the largest subexpressions of a query that can be pushed down. The operand of an aggregation is a part too,
-/// so that the caller can do the aggregation if a source can't.
+/// Returns the largest subexpressions of a query that can be pushed down. The operand of an aggregation or of
+/// `absent_over_time` may be a part too, so that the caller can do the rest if a source can't.
 pub(in crate::eval) fn parts(query: &Expr) -> Vec<PushedExpr<'_>> {
     let mut found = Vec::new();
     collect(query, &mut 0, &mut found);
@@ -134,6 +150,10 @@ fn collect<'q>(expr: &'q Expr, next: &mut u32, found: &mut Vec<PushedExpr<'q>>) 
     let value_type = expr.value_type();
     let reads = match expr {
         Expr::VectorSelector(_) | Expr::MatrixSelector(_) => Reads::EachSeries,
+        Expr::Call(_) if below == Reads::EachSeries && part.absent_range().is_some() => {
+            found.push(part);
+            Reads::Whole
+        }
         Expr::Call(call)
             if below != Reads::Nothing && !matches!(call.func.facts.results, Results::Each { .. }) =>
         {
@@ -208,6 +228,17 @@ mod tests {
     }
 
     #[test]
+    fn absent_over_time_of_one_selector_is_a_part() {
+        assert_eq!(found("absent_over_time(x[5m]) > 0"), ["absent_over_time(x[5m])"]);
+        assert_eq!(
+            found("absent_over_time(rate(x[5m])[1h:1m])"),
+            ["rate(x[5m])", "absent_over_time(rate(x[5m])[1h:1m])"]
+        );
+        assert_eq!(found("absent_over_time(sum(x)[1h:1m])"), ["x", "sum(x)"]);
+        assert_eq!(found("absent_over_time((x / y)[1h:1m])"), ["x", "y"]);
+    }
+
+    #[test]
     fn a_part_knows_how_few_of_its_samples_are_taken() {
         let limits = |query: &str| {
             let query = crate::parse_with(query, crate::Features::ALL).unwrap();
@@ -227,9 +258,7 @@ mod tests {
         assert_eq!(found("x + x"), ["x", "x"]);
         assert_eq!(found("clamp_min(x, scalar(y))"), ["x", "y"]);
         assert_eq!(found("histogram_quantile(0.9, rate(x[5m]))"), ["rate(x[5m])"]);
-        assert_eq!(found("absent_over_time(rate(x[5m])[1h:1m])"), ["rate(x[5m])"]);
         assert_eq!(found("label_replace(x, \"a\", \"b\", \"c\", \"d\")"), ["x"]);
-        assert_eq!(found("absent_over_time(x[5m])"), [""; 0]);
         assert_eq!(found("vector(1) + vector(time())"), [""; 0]);
         assert_eq!(found("sum(sum by (a) (x))"), ["x", "sum by (a) (x)"]);
         assert_eq!(found("abs(vector(1))"), [""; 0]);
