@@ -149,6 +149,55 @@ fn range_queries() {
 }
 
 #[test]
+fn an_extreme_that_groups_compute_is_that_of_all_series() {
+    for outer in [
+        "max",
+        "min",
+        "max by (k, app)",
+        "min by (n)",
+        "max without (k, took)",
+    ] {
+        for range in [
+            "max_over_time(S | json | __error__=`` | unwrap n [3s])",
+            "min_over_time(S | json | __error__=`` | unwrap n [3s])",
+            "max_over_time(S | json | unwrap n [3s]) by (k, env)",
+            "min_over_time(S | json | drop __error__ | unwrap n [3s]) without (app)",
+            // The truncated line fails these queries, although it has every field that they use.
+            "max_over_time(S | json | unwrap n [3s])",
+            "min_over_time(S | json | unwrap n [3s])",
+        ] {
+            let query = format!("{outer} ({range})");
+            let apart = format!("{outer} ({range} * 1)");
+            assert_eq!(result(&query, STEPS), result(&apart, STEPS), "{query}");
+        }
+    }
+}
+
+#[test]
+fn groups_send_only_the_series_of_an_extreme_and_older_ones_may_send_all() {
+    let of_pod = |pod| line(&format!("app=a,pod={pod}"), &format!("n={pod}"), 1_000, "");
+    let lines = Vec::from_iter((0..1000).map(of_pod));
+    let partial = |query: &str, lines: &[Line]| {
+        let mut aggregator = plan(query, NOW).ranges()[0].aggregator(1 << 30);
+        aggregator.add(&batch(lines, &Needs::ALL)).unwrap();
+        aggregator.finish()
+    };
+    for (name, expected) in [("max", 999.0), ("min", 0.0)] {
+        let range = format!("{name}_over_time(S | unwrap n [10s])");
+        let query = format!("{name} by (app) ({range})");
+        let grouped = partial(&query, &lines[..500]);
+        assert!(grouped.memory_bytes() < 200, "{}", grouped.memory_bytes());
+        let partials = vec![vec![grouped, partial(&range, &lines[500..])]];
+        let value = plan(&query, NOW).evaluate(partials, &EvalOptions::default(), &PromQlEngine::default());
+        let Ok(Value::Vector(samples)) = value else {
+            panic!("{value:?}")
+        };
+        let found = Vec::from_iter(samples.iter().map(|it| (it.labels.to_string(), it.value)));
+        assert_eq!(found, [(r#"{app="a"}"#.to_owned(), expected)]);
+    }
+}
+
+#[test]
 fn errors_say_what_to_do() {
     for (query, parts) in [
         (

@@ -54,6 +54,14 @@ const FUNCTIONS: &[(&str, Model)] = &[
     ("max_over_time(S | drop t, u | unwrap v R)", |values, _| {
         values.iter().copied().fold(0.0, f64::max)
     }),
+    (
+        "min without (u, t) (min_over_time(S | unwrap v R))",
+        |values, _| values.iter().copied().fold(f64::MAX, f64::min),
+    ),
+    (
+        "max by (s) (max_over_time(S | unwrap v R) by (s, t))",
+        |values, _| values.iter().copied().fold(0.0, f64::max),
+    ),
     ("first_over_time(S | unwrap v R) by (s)", |values, _| values[0]),
     ("last_over_time(S | unwrap v R) by (s)", |values, _| {
         values[values.len() - 1]

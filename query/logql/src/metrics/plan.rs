@@ -11,10 +11,11 @@ use super::engine::Engine;
 use super::operators::{Evaluation, Matrix, series_bytes};
 use super::partial::Partial;
 use super::range::RangePlan;
+use super::sampling::Enclosing;
 use super::sources::{LineSource, sources};
 use super::times::{Steps, Times};
 use crate::error::QueryError;
-use crate::syntax::tree::{Aggregation, Expr, Range};
+use crate::syntax::tree::{Aggregation, Expr, Range, RangeOp};
 
 /// A query that returns samples.
 #[derive(Debug, Clone)]
@@ -69,23 +70,42 @@ fn summed_range(aggregation: &Aggregation) -> Option<&Arc<Range>> {
     }
 }
 
+/// Returns the range aggregation of `max(max_over_time(…))` or `min(min_over_time(…))`. For other functions, a Raft
+/// group can't tell which series is the extreme, because the lines of a series may be in several groups.
+fn extreme_range(aggregation: &Aggregation) -> Option<&Arc<Range>> {
+    let Expr::Range(range) = &aggregation.inner else {
+        return None;
+    };
+    let is_same = matches!(
+        (aggregation.name, range.op),
+        ("max", RangeOp::Max) | ("min", RangeOp::Min)
+    );
+    is_same.then_some(range)
+}
+
 impl MetricPlan {
     fn add(&mut self, expr: &Expr) -> Result<(), QueryError> {
         match expr {
             Expr::Number(_) | Expr::Vector(_) => {}
-            Expr::Range(range) => self.ranges.push(RangePlan::new(range, None, self.steps)?),
-            Expr::Aggregation(it) => match summed_range(it) {
-                Some(range) => self
-                    .ranges
-                    .push(RangePlan::new(range, Some(&it.grouping), self.steps)?),
-                None => {
+            Expr::Range(range) => self.add_range(range, Enclosing::Other)?,
+            Expr::Aggregation(it) => {
+                if let Some(range) = summed_range(it) {
+                    self.add_range(range, Enclosing::Sum(&it.grouping))?;
+                } else if let Some(range) = extreme_range(it) {
+                    self.add_range(range, Enclosing::Extreme(&it.grouping))?;
+                } else {
                     self.sorts |= it.is_sort();
                     self.add(&it.inner)?;
                 }
-            },
+            }
             Expr::Binary(it) => self.add(&it.left).and_then(|()| self.add(&it.right))?,
             Expr::LabelReplace(it) => self.add(&it.inner)?,
         }
+        Ok(())
+    }
+
+    fn add_range(&mut self, range: &Arc<Range>, enclosing: Enclosing<'_>) -> Result<(), QueryError> {
+        self.ranges.push(RangePlan::new(range, enclosing, self.steps)?);
         Ok(())
     }
 
@@ -169,6 +189,7 @@ impl MetricPlan {
             Expr::Range(range) => of_range(range),
             Expr::Aggregation(it) => match summed_range(it) {
                 Some(range) => of_range(range),
+                // A `max` or `min` is applied here too, because nodes up to 0.7.0 respond with ungrouped series.
                 None => evaluation.aggregate(
                     it,
                     self.matrix(&it.inner, partials, evaluation, held_bytes)?,

@@ -12,12 +12,12 @@ use quorate_sorting::Order as _;
 use super::aggregator::Aggregator;
 use super::operators::{Evaluation, POINT_BYTES, empty_series, series_bytes};
 use super::partial::Partial;
-use super::sampling::Sampling;
+use super::sampling::{Enclosing, Sampling};
 use super::times::{Slices, Steps};
 use super::windows;
 use crate::error::QueryError;
 use crate::push_down;
-use crate::syntax::tree::{Grouping, Range, RangeOp};
+use crate::syntax::tree::{Range, RangeOp};
 
 /// A range aggregation.
 #[derive(Debug)]
@@ -29,17 +29,17 @@ pub struct RangePlan {
 }
 
 impl RangePlan {
-    /// Plans a range aggregation. `sum` is the grouping of an enclosing sum, which the plan then computes too.
+    /// Plans a range aggregation, together with the aggregation that encloses it.
     pub(super) fn new(
         range: &Arc<Range>,
-        sum: Option<&Grouping>,
+        enclosing: Enclosing<'_>,
         steps: Steps,
     ) -> Result<RangePlan, QueryError> {
         let (filter, stages) = push_down::split(&range.selection)?;
         Ok(RangePlan {
             range: range.clone(),
             filter,
-            sampling: Arc::new(Sampling::new(range, stages, sum)),
+            sampling: Arc::new(Sampling::new(range, stages, enclosing)),
             slices: Slices::new(steps, range.range_ms, range.offset_ns)?,
         })
     }

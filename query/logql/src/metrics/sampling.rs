@@ -12,6 +12,17 @@ use crate::syntax::tree::{
 };
 use crate::text::units::Unit;
 
+/// What a query does with the result of a range aggregation.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Enclosing<'a> {
+    /// A `sum` with this grouping is computed together with the range aggregation.
+    Sum(&'a Grouping),
+    /// A `max` or `min` with this grouping is computed together with the range aggregation.
+    Extreme(&'a Grouping),
+    /// The query needs each series of the range aggregation.
+    Other,
+}
+
 #[derive(Debug)]
 pub(super) struct Sampling {
     stages: Vec<Stage>,
@@ -19,6 +30,9 @@ pub(super) struct Sampling {
     pub(super) counts_bytes: bool,
     /// The grouping of the series. Its names are sorted and distinct.
     grouping: Grouping,
+    /// The grouping of an enclosing `max` or `min`. It only removes labels from the finished series, because `grouping`
+    /// also decides how far parsers read, and thus which lines have an error.
+    outer_grouping: Option<Grouping>,
     /// The only labels that are read, or `None` if the series keep all labels.
     pub(super) wanted: Option<Vec<Text>>,
     /// As in Loki, a query that names `__error__` and groups its series may count lines that a parser has failed on.
@@ -26,9 +40,13 @@ pub(super) struct Sampling {
 }
 
 impl Sampling {
-    /// Plans the sampling. `stages` are the stages that the store's filter doesn't cover. `sum` is the grouping of an
-    /// enclosing `sum` that is computed together with the range aggregation.
-    pub(super) fn new(range: &Range, mut stages: Vec<Stage>, sum: Option<&Grouping>) -> Sampling {
+    /// Plans the sampling. `stages` are the stages that the store's filter doesn't cover.
+    pub(super) fn new(range: &Range, mut stages: Vec<Stage>, enclosing: Enclosing<'_>) -> Sampling {
+        let (sum, outer_grouping) = match enclosing {
+            Enclosing::Sum(grouping) => (Some(grouping), None),
+            Enclosing::Extreme(grouping) => (None, Some(grouping.clone())),
+            Enclosing::Other => (None, None),
+        };
         let mut grouping = sum.or(range.grouping.as_ref()).cloned().unwrap_or(Grouping {
             is_without: range.op != RangeOp::Absent,
             names: Vec::new(),
@@ -50,6 +68,7 @@ impl Sampling {
             unwrap: range.unwrap.clone(),
             counts_bytes: range.op.counts_bytes(),
             grouping,
+            outer_grouping,
             wanted: None,
             counts_parser_errors: false,
         };
@@ -171,7 +190,9 @@ impl Sampling {
     fn write_series(&self, row: &mut Row, labels: &mut Vec<u8>) {
         labels.clear();
         let put = |(name, value): (&str, &str)| {
-            if !value.is_empty() {
+            let keeps =
+                |outer: &Grouping| outer.names.iter().any(|listed| listed == name) != outer.is_without;
+            if !value.is_empty() && self.outer_grouping.as_ref().is_none_or(keeps) {
                 put_bytes(labels, name.as_bytes());
                 put_bytes(labels, value.as_bytes());
             }

@@ -4,9 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use quorate_query::part::{PartAnswer, PartRequest};
 use quorate_query::promqltest::{Memory, Places, TestStorage as _};
-use quorate_query::{
-    EvalOptions, SelectRequest, SeriesCursor, Source, SourceError, eval_range, parse,
-};
+use quorate_query::{EvalOptions, SelectRequest, SeriesCursor, Source, SourceError, eval_range, parse};
 use quorate_series::{Labels, STALE_NAN_BITS, SampleColumns};
 
 const PLACES: usize = 3;

@@ -74,7 +74,10 @@ impl<'q> PushedExpr<'q> {
     pub(in crate::eval) fn absent_range(&self) -> Option<&'q Expr> {
         match self.expr {
             Expr::Call(call)
-                if matches!(call.func.evaluation, Evaluation::Vector(VectorFunction::AbsentOverTime)) =>
+                if matches!(
+                    call.func.evaluation,
+                    Evaluation::Vector(VectorFunction::AbsentOverTime)
+                ) =>
             {
                 call.args.first()
             }
