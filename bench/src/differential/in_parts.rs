@@ -164,10 +164,13 @@ fn random_queries_come_to_the_same_in_parts() {
         places.append(&series).unwrap();
         let mut random = Random::new(seed ^ 0x9a27);
         let mut generator = Generator::new(seed, 2_407);
-        for _ in 0..QUERIES_PER_SEED {
+        for nth in 0..QUERIES_PER_SEED {
             let mut query = generator.query();
             if random.percent(25) {
                 query = query.replace("temperature", "native");
+            }
+            if nth % 10 == 0 {
+                query = format!("absent_over_time(({query})[1m:15s])");
             }
             let features = Features {
                 delayed_name_removal: random.percent(25),
