@@ -7517,7 +7517,7 @@ paths:
       x-role: read@TENANT
   /api/v1/read:
     post:
-      description: A request may hold at most 100 queries.
+      description: A request may hold at most 100 queries. The route ignores `partial_response`.
       operationId: post_api_v1_read
       parameters:
       - $ref: "#/components/parameters/timeout"
@@ -12384,7 +12384,7 @@ paths:
       description: >-
         As in Prometheus, the text format leaves exponential histograms out. Names that
         Prometheus 2 can't read get underscores, unless `Accept` names another
-        `escaping`.
+        `escaping`. The route ignores `partial_response`.
       operationId: get_federate
       parameters:
       - description: A series selector. Without one, the response is empty.

@@ -144,17 +144,6 @@ impl Prometheus {
     /// Returns every sample that Prometheus holds, with its external labels and including stale markers. It uses the
     /// remote read protocol, because the query API hides stale markers.
     pub fn remote_read(&self, start_ms: i64, end_ms: i64) -> Result<Samples> {
-        let everything = LabelMatcher {
-            kind: 2,
-            name: "__name__".into(),
-            value: ".+".into(),
-        };
-        let query = Query {
-            start_ms,
-            end_ms,
-            matchers: vec![everything],
-        };
-        let request = ReadRequest { queries: vec![query] };
         let response = self.http.post(
             "/api/v1/read",
             &[
@@ -162,7 +151,7 @@ impl Prometheus {
                 ("content-encoding", "snappy"),
                 ("x-prometheus-remote-read-version", "0.1.0"),
             ],
-            &remote_write::compress(&request.encode_to_vec())?,
+            &read_request(start_ms, end_ms)?,
         )?;
         ensure!(
             response.status == 200,
@@ -175,6 +164,22 @@ impl Prometheus {
         let result = results.pop().context("no result")?;
         Ok(result.timeseries.into_iter().map(samples_of).collect())
     }
+}
+
+/// Returns the body of a remote read of all series.
+pub fn read_request(start_ms: i64, end_ms: i64) -> Result<Vec<u8>> {
+    let everything = LabelMatcher {
+        kind: 2,
+        name: "__name__".into(),
+        value: ".+".into(),
+    };
+    let query = Query {
+        start_ms,
+        end_ms,
+        matchers: vec![everything],
+    };
+    let request = ReadRequest { queries: vec![query] };
+    remote_write::compress(&request.encode_to_vec())
 }
 
 fn samples_of(series: TimeSeries) -> (Labels, Vec<(i64, u64)>) {

@@ -1,7 +1,7 @@
 //! With five nodes and three copies, no node has every series. A query's result is the same with and without push-down,
 //! with all nodes up and with one killed. If some shards have no majority, only a partial result is available.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -10,7 +10,8 @@ use quorate_jepsen_like_tests::cluster::{Cluster, Node, client_of};
 use quorate_jepsen_like_tests::http::{Http, Response};
 use quorate_jepsen_like_tests::report::say;
 use quorate_jepsen_like_tests::workload::now_ms;
-use quorate_jepsen_like_tests::{turn, wait};
+use quorate_jepsen_like_tests::{prometheus, turn, wait};
+use quorate_proto::v1::MetricMetadata;
 use serde_json::Value;
 
 const HOSTS: i64 = 60;
@@ -24,6 +25,8 @@ const TOLERANCE: f64 = 1e-12;
 const RECEIVED: &str = "quorate_read_received_bytes_total";
 /// The most bytes that a node may receive for a short list. The series of three shards take about 6,000.
 const MAX_LIST_BYTES: f64 = 1_500.0;
+/// The metric `dense` has these series, all in one shard. Ten minutes of them fill almost three parts of a stream.
+const DENSE_SERIES: i64 = 300;
 
 const QUERIES: [&str; 19] = [
     "p_cpu_seconds_total{mode=\"user\"}",
@@ -69,6 +72,9 @@ async fn an_answer_does_not_depend_on_where_it_is_worked_out() -> Result<()> {
     );
 
     check_lists(&everyone)?;
+    check_metadata(&cluster).await?;
+    fill_dense(&cluster, end_ms).await?;
+    check_raw_reads(&everyone, end_ms)?;
 
     cluster.kill(2)?;
     let survivors: Vec<&Node> = cluster.nodes().iter().filter(|node| node.id != 2).collect();
@@ -82,13 +88,17 @@ async fn an_answer_does_not_depend_on_where_it_is_worked_out() -> Result<()> {
     compare(&survivors, end_ms).context("with node 2 killed")?;
 
     let status = client_of(cluster.node(1)?)?.status().await?;
-    let other = (3..=5).find(|other| {
-        let mut shards = status.groups.iter().filter(|group| group.group != 0);
-        shards.any(|group| {
+    let shared_shards = |other: &u64| {
+        let shards = status.groups.iter().filter(|group| group.group != 0);
+        let shared = shards.filter(|group| {
             let mut nodes = group.replicas.iter().map(|replica| replica.node);
             nodes.clone().any(|node| node == 2) && nodes.any(|node| node == *other)
-        })
-    });
+        });
+        shared.count()
+    };
+    let other = (3..=5)
+        .filter(|other| shared_shards(other) > 0)
+        .max_by_key(shared_shards);
     let other = other.context("no shard has two replicas on nodes 2 to 5")?;
     cluster.kill(other)?;
     let asked = cluster.node(1)?;
@@ -97,6 +107,13 @@ async fn an_answer_does_not_depend_on_where_it_is_worked_out() -> Result<()> {
         ensure!(failed.status == 503, "{}: {}", failed.status, failed.text());
         Ok(())
     })?;
+    check_partial_query(asked)?;
+    check_reads_without_warnings(asked, end_ms)?;
+    cluster.stop()
+}
+
+/// Checks that a partial response lacks series, and that the warning for a shard cites no other shard.
+fn check_partial_query(asked: &Node) -> Result<()> {
     let response = request(
         asked,
         "query",
@@ -111,6 +128,12 @@ async fn an_answer_does_not_depend_on_where_it_is_worked_out() -> Result<()> {
                 .all(|text| text.to_string().contains("partial response: shard")),
         "{json}"
     );
+    for warning in warnings.iter().filter_map(Value::as_str) {
+        let after_the_word = warning.split("shard ").skip(1);
+        let numbers = after_the_word.filter_map(|text| text.split([' ', ':', ',']).next()?.parse().ok());
+        let cited: BTreeSet<u32> = numbers.collect();
+        ensure!(cited.len() == 1, "{warning}");
+    }
     let counted = values(&json["data"])?
         .values()
         .flatten()
@@ -120,7 +143,18 @@ async fn an_answer_does_not_depend_on_where_it_is_worked_out() -> Result<()> {
         counted < HOSTS as f64,
         "{counted} series, though some shards are missing"
     );
-    cluster.stop()
+    Ok(())
+}
+
+/// Federation and remote read can't say that shards are missing, so they must fail.
+fn check_reads_without_warnings(asked: &Node, end_ms: i64) -> Result<()> {
+    let http = Http::new(&asked.http, HEAL);
+    let federated = http.get("/federate?match[]=p_temperature&partial_response=true")?;
+    ensure!(federated.status == 503, "/federate: {}", federated.status);
+    let body = prometheus::read_request(end_ms - STEP_MS, end_ms)?;
+    let read = http.post("/api/v1/read?partial_response=true", &[], &body)?;
+    ensure!(read.status == 503, "remote read: {}", read.status);
+    Ok(())
 }
 
 /// Counters of several modes and a gauge for each host.
@@ -235,6 +269,92 @@ fn check_lists(nodes: &[&Node]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Asks every node for the first two of many metric families. Its peers must not send it all of theirs.
+async fn check_metadata(cluster: &Cluster) -> Result<()> {
+    let family = |number| MetricMetadata {
+        metric_family_name: format!("a_{number:03}"),
+        help: "One of many families.".to_owned(),
+        ..MetricMetadata::default()
+    };
+    let client = cluster.client().connect()?;
+    client.describe((0..500).map(family).collect()).await?;
+    for node in cluster.nodes() {
+        let (response, bytes) = measured_get(node, "/api/v1/metadata?limit=2")?;
+        let json: Value = serde_json::from_slice(&response.body)?;
+        let families = json["data"].as_object().context("no families")?;
+        ensure!(families.keys().eq(["a_000", "a_001"]), "{json}");
+        ensure!(
+            bytes < MAX_LIST_BYTES,
+            "node {} has received {bytes} bytes",
+            node.id
+        );
+    }
+    Ok(())
+}
+
+/// Writes ten minutes of `dense`, with a sample in each second. The values compress badly.
+async fn fill_dense(cluster: &Cluster, end_ms: i64) -> Result<()> {
+    let mut all = Vec::new();
+    for number in 0..DENSE_SERIES {
+        let mut series = Series::new("dense")
+            .label("job", "dense")
+            .label("instance", "one")
+            .label("number", number.to_string());
+        for second in -599..=0 {
+            series.push(end_ms + second * 1_000, ((second + number) as f64).sin());
+        }
+        all.push(series);
+    }
+    let result = cluster.client().connect()?.write(all).await?;
+    ensure!(result.rejections.is_empty(), "{:?}", result.rejections);
+    Ok(())
+}
+
+/// Checks that federation and a diagnosis's probe of intervals don't fetch all samples of `dense` from another node.
+fn check_raw_reads(nodes: &[&Node], end_ms: i64) -> Result<()> {
+    let end = seconds(end_ms);
+    let middle = seconds(end_ms - 300_000);
+    let mut pages = BTreeSet::new();
+    let mut nodes_without_replica = 0;
+    for node in nodes {
+        let (page, federated) = measured_get(node, "/federate?match[]=dense&lookback_delta=1h")?;
+        let newest = page.text().matches(&format!(" {end_ms}\n")).count();
+        ensure!(newest == DENSE_SERIES as usize, "{}", page.text());
+        pages.insert(page.body);
+        if federated == 0.0 {
+            continue;
+        }
+        nodes_without_replica += 1;
+        let (_, whole) = measured_get(node, &format!("/api/v1/query?query=dense[10m]&time={end}"))?;
+        ensure!(
+            federated < whole / 20.0,
+            "{federated} bytes of {whole} for /federate"
+        );
+        let path = format!("/api/v1/analysis/diagnose?match[]=dense&time={middle}&before=30s&after=10s");
+        let (_, diagnosed) = measured_get(node, &path)?;
+        ensure!(
+            diagnosed < whole * 0.7,
+            "{diagnosed} bytes of {whole} for a diagnosis"
+        );
+    }
+    ensure!(pages.len() == 1, "the nodes federate different samples");
+    ensure!(nodes_without_replica > 0, "every node has the series");
+    Ok(())
+}
+
+/// Returns a successful response, and the bytes that the node has received from its peers for it.
+fn measured_get(node: &Node, path: &str) -> Result<(Response, f64)> {
+    let before = received(node)?;
+    let response = Http::new(&node.http, HEAL).get(path)?;
+    ensure!(
+        response.status == 200,
+        "{path} at node {}: {}",
+        node.id,
+        response.text()
+    );
+    Ok((response, received(node)? - before))
 }
 
 fn are_same(a: &SamplesByLabels, b: &SamplesByLabels) -> bool {

@@ -400,7 +400,8 @@ impl QueryApi for Fake {
             family("a", MetricType::Counter, "Says \"a\"."),
             family("b", MetricType::GaugeHistogram, ""),
         ];
-        self.answer(request, found.into())
+        let first = found.into_iter().take(params.max_results.unwrap_or(usize::MAX));
+        self.answer(request, first.collect())
     }
     fn series(
         &self,

@@ -52,7 +52,7 @@ pub use overview::{HolderReport, NoReport, NodeReport, PoolReport, ReplicaReport
 pub use pushgateway::{GroupPush, GroupingKey, PushedGroup, PushgatewayApi};
 pub use query::{
     ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, QueryCost, QueryResponse,
-    RangeParams, RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, Reserved,
+    RangeParams, RawParams, RawPart, RawScope, RawSeries, ReadLevel, ReadOptions, ReadReport, Reserved,
     SAMPLES_PER_PART, ShardRead,
 };
 pub use readiness::Readiness;

@@ -111,8 +111,22 @@ pub struct RawParams {
     pub start_ms: i64,
     /// Milliseconds since the Unix epoch, inclusive.
     pub end_ms: i64,
-    /// The consistency and other options of the read.
+    /// How much of the result the caller uses.
+    pub scope: RawScope,
+    /// The consistency and other options of the read. A raw read fails rather than leave out a shard, whatever
+    /// [`ReadOptions::partial_response`] says, because remote read, federation and streams can't carry a warning.
     pub read: ReadOptions,
+}
+
+/// How much of a raw read its caller uses. Replicas may leave out the rest, but don't have to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RawScope {
+    /// The caller uses all samples of all series.
+    All,
+    /// The caller uses only the newest sample of each series, which may be a stale marker.
+    NewestSamples,
+    /// The caller uses only the first part of a stream, which is closed at [`SAMPLES_PER_PART`] samples.
+    FirstPart,
 }
 
 /// Which exemplars are wanted.
@@ -133,6 +147,8 @@ pub struct ExemplarParams {
 pub struct MetadataParams {
     /// The metric family; `None` for all.
     pub family: Option<String>,
+    /// The maximum number of families to return, which are the first by name. `None` for all.
+    pub max_results: Option<usize>,
     /// The consistency and other options of the read.
     pub read: ReadOptions,
 }
@@ -277,9 +293,7 @@ pub trait QueryApi: Send + Sync {
         params: RawParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Vec<RawSeries>>, ApiError>>;
     /// Like `raw`, but streams the series as they are read, shard by shard, however many there are. It reads ahead only
-    /// as much as a slow consumer needs, and dropping the stream ends the reading. It fails rather than leave out a
-    /// shard, whatever [`ReadOptions::partial_response`] says, because a stream has no warnings that could report the
-    /// gap.
+    /// as much as a slow consumer needs, and dropping the stream ends the reading.
     fn raw_stream(&self, caller: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>>;
     /// The exemplars of series that match, by series, sorted by labels.
     fn exemplars(

@@ -8,7 +8,7 @@ use quorate_api::histogram_message::message;
 use quorate_api::parsing::parse_for_selectors;
 use quorate_api::{
     Caller, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, RangeParams, RawParams,
-    RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport,
+    RawPart, RawScope, RawSeries, ReadLevel, ReadOptions, ReadReport,
 };
 use quorate_promql::parse_selector;
 use quorate_promql::value::{MatrixSeries, Value};
@@ -262,6 +262,7 @@ impl Query for QueryService {
             matchers: vec![matchers],
             start_ms: request.start_ms,
             end_ms: end_or_all(request.end_ms),
+            scope: RawScope::All,
             read,
         };
         let messages = queries.raw_stream(caller, params).flat_map(move |part| {
@@ -319,6 +320,7 @@ impl Query for QueryService {
         let v1::MetadataRequest { metric, limit, .. } = request.into_inner();
         let params = MetadataParams {
             family: (!metric.is_empty()).then_some(metric),
+            max_results: max_results(limit),
             read,
         };
         let mut response = queries.metadata(caller, params).await?;
@@ -389,11 +391,7 @@ fn meta_params(
         matches,
         start_ms,
         end_ms: end_or_all(end_ms),
-        // Asking for one result more than the limit shows whether the result is truncated.
-        max_results: usize::try_from(limit)
-            .ok()
-            .filter(|n| *n > 0)
-            .map(|n| n.saturating_add(1)),
+        max_results: max_results(limit),
         read,
     }
 }
@@ -409,6 +407,12 @@ fn truncate<T>(values: &mut Vec<T>, limit: u64, warnings: &mut Vec<String>) {
         values.truncate(limit);
         warnings.push("results truncated due to limit".into());
     }
+}
+
+/// Returns how many results to ask for. One more than the limit shows whether the result is truncated.
+fn max_results(limit: u64) -> Option<usize> {
+    let limit = usize::try_from(limit).ok().filter(|limit| *limit > 0);
+    limit.map(|limit| limit.saturating_add(1))
 }
 
 fn lookback(ms: u64) -> Result<Option<i64>, Status> {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures_util::TryStreamExt as _;
 use futures_util::stream::BoxStream;
 use hashbrown::HashSet;
-use quorate_api::{ApiError, Caller, RawParams, RawPart, RawSeries, ReadLevel, ReadOptions};
+use quorate_api::{ApiError, Caller, RawParams, RawPart, RawScope, RawSeries, ReadLevel, ReadOptions};
 use quorate_ingest::METRIC_NAME_LABEL;
 use quorate_series::{Labels, MatchOp, Matcher};
 
@@ -43,6 +43,7 @@ pub(crate) fn read(
             matchers,
             start_ms,
             end_ms,
+            scope: RawScope::All,
             read,
         },
     )

@@ -15,6 +15,22 @@ pub(super) fn samples_bytes(samples: &SampleColumns) -> usize {
     samples.len() * 16 + histograms.sum::<usize>()
 }
 
+/// Removes all samples but the newest. A histogram just before it becomes the lead, so that a counter reset is still
+/// found.
+pub(super) fn keep_newest(samples: &mut SampleColumns) {
+    let Some(previous) = samples.len().checked_sub(2) else {
+        return;
+    };
+    let newest = previous + 1;
+    samples.lead = samples.histogram(previous).cloned();
+    samples.histograms = Vec::from_iter(samples.histogram(newest).map(|histogram| (0, histogram.clone())));
+    samples.timestamps.drain(..newest);
+    samples.values.drain(..newest);
+    if !samples.starts.is_empty() {
+        samples.starts.drain(..newest);
+    }
+}
+
 /// Packs columns. It keeps its buffers.
 #[derive(Default)]
 pub(super) struct Packer {
@@ -87,6 +103,33 @@ mod tests {
     use super::*;
 
     proptest! {
+        #[test]
+        fn the_newest_sample_means_the_same_without_the_others(
+            samples in proptest::collection::vec((any::<bool>(), 0..4_u8), 1..6),
+            has_starts in any::<bool>(),
+        ) {
+            let mut all = SampleColumns::new();
+            for (time_ms, (is_histogram, count)) in (1..).zip(samples) {
+                let count = f64::from(count);
+                if is_histogram {
+                    all.push_histogram(time_ms, Arc::new(Histogram { count, ..Histogram::default() }));
+                } else {
+                    all.push(time_ms, count);
+                }
+                all.starts.extend(has_starts.then_some(-time_ms));
+            }
+            let mut newest = all.clone();
+            keep_newest(&mut newest);
+            all.settle_hints();
+            newest.settle_hints();
+            let last = all.len() - 1;
+            prop_assert_eq!(&newest.timestamps[..], &all.timestamps[last..]);
+            prop_assert_eq!(&newest.values[..], &all.values[last..]);
+            prop_assert_eq!(newest.starts.first(), all.starts.last());
+            let hint = |histogram: &Arc<Histogram>| (histogram.count, histogram.counter_reset_hint);
+            prop_assert_eq!(newest.histogram(0).map(hint), all.histogram(last).map(hint));
+        }
+
         #[test]
         fn columns_come_back_to_the_bit(
             times in proptest::collection::vec(any::<i64>(), 0..300),

@@ -21,6 +21,8 @@ pub(super) enum ExtrasQuery {
     Metadata {
         /// The name of the family, or `None` for all.
         family: Option<String>,
+        /// The maximum number of families, which are the first by name.
+        limit: usize,
     },
 }
 
@@ -46,10 +48,13 @@ impl ExtrasQuery {
                 exemplars: shard.exemplars(tenant, matcher_sets, *start_ms, *end_ms)?,
                 ..ShardExtras::default()
             },
-            ExtrasQuery::Metadata { family } => ShardExtras {
-                metadata: shard.metadata(tenant, family.as_deref())?,
-                ..ShardExtras::default()
-            },
+            ExtrasQuery::Metadata { family, limit } => {
+                let families = shard.metadata(tenant, family.as_deref())?;
+                ShardExtras {
+                    metadata: families.into_iter().take(*limit).collect(),
+                    ..ShardExtras::default()
+                }
+            }
         })
     }
 }

@@ -539,6 +539,7 @@ impl Reader {
             end_ms: listing.window_ms.1,
             needs: Needs::default(),
             samples: false,
+            enough_samples: None,
             is_read_once: false,
         };
         let series = self.read_remote(session, query, target).await?;

@@ -58,6 +58,8 @@ pub(super) async fn read(
         start_ms: query.start_ms,
         end_ms: query.end_ms,
         samples: query.samples,
+        newest_only: query.needs.newest_only,
+        enough_samples: query.enough_samples,
     };
     let call = |mut client: PeerClient<_>, request| async move { client.read_shard(request).await };
     let (replica, mut response) =

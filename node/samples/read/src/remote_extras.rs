@@ -1,5 +1,6 @@
 //! Exemplars and metadata of replicas on other nodes.
 
+use prost::Message as _;
 use quorate_api::{ApiError, matcher_from_proto, matcher_to_proto};
 use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
@@ -41,6 +42,7 @@ pub(super) async fn read(
     let mut found = ShardExtras::default();
     loop {
         let message = replica.next(&mut response).await?;
+        session.count_received(message.encoded_len());
         let applied = (message.applied_before, message.applied_after);
         let last = message.last;
         let staleness_ms = message.staleness_ms;
@@ -71,8 +73,9 @@ fn wanted(query: &ExtrasQuery) -> Wanted {
             start_ms: *start_ms,
             end_ms: *end_ms,
         }),
-        ExtrasQuery::Metadata { family } => Wanted::Metadata(MetadataSelection {
+        ExtrasQuery::Metadata { family, limit } => Wanted::Metadata(MetadataSelection {
             family: family.clone(),
+            limit: Some(*limit as u64),
         }),
     }
 }
@@ -93,7 +96,12 @@ pub(super) fn asked(wanted: Option<Wanted>) -> Result<ExtrasQuery, ApiError> {
                 end_ms: selection.end_ms,
             }
         }
-        Some(Wanted::Metadata(MetadataSelection { family })) => ExtrasQuery::Metadata { family },
+        Some(Wanted::Metadata(MetadataSelection { family, limit })) => ExtrasQuery::Metadata {
+            family,
+            limit: limit
+                .and_then(|limit| usize::try_from(limit).ok())
+                .unwrap_or(usize::MAX),
+        },
         None => {
             let what = "the request wants neither exemplars nor metadata";
             return Err(ApiError::new(ErrorCode::BadData, what));
@@ -220,7 +228,7 @@ mod tests {
             assert!(messages.len() >= least, "{} of {least}", messages.len());
             let mut received = ShardExtras::default();
             for message in messages {
-                assert!(prost::Message::encoded_len(&message) <= 2 * MESSAGE_BYTES);
+                assert!(message.encoded_len() <= 2 * MESSAGE_BYTES);
                 take(message, &mut received).unwrap();
             }
             assert_eq!(received, sent);
@@ -238,8 +246,14 @@ mod tests {
         let matcher = |op, value| Matcher::new(op, "job", value).unwrap();
         let family = |name: &str| Some(name.to_owned());
         for query in [
-            ExtrasQuery::Metadata { family: None },
-            ExtrasQuery::Metadata { family: family("up") },
+            ExtrasQuery::Metadata {
+                family: None,
+                limit: 0,
+            },
+            ExtrasQuery::Metadata {
+                family: family("up"),
+                limit: usize::MAX,
+            },
             ExtrasQuery::Exemplars {
                 matcher_sets: vec![vec![matcher(MatchOp::Re, "a|b")], vec![matcher(MatchOp::Ne, "")]],
                 start_ms: i64::MIN,
@@ -249,5 +263,15 @@ mod tests {
             assert_eq!(asked(Some(wanted(&query))).unwrap(), query);
         }
         assert!(asked(None).is_err());
+    }
+
+    #[test]
+    fn an_older_node_that_sends_no_limit_gets_all_metadata() {
+        let all = ExtrasQuery::Metadata {
+            family: None,
+            limit: usize::MAX,
+        };
+        let sent = Wanted::Metadata(MetadataSelection::default());
+        assert_eq!(asked(Some(sent)).unwrap(), all);
     }
 }

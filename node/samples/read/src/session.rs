@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use quorate_api::{ApiError, ReadLevel, ReadReport, ShardRead};
@@ -54,10 +55,12 @@ pub struct ShardQuery<'a> {
     pub start_ms: i64,
     /// Newest sample, ms, inclusive.
     pub end_ms: i64,
-    /// Which labels and samples the query needs. A replica on another node sends everything.
+    /// Which labels and samples the query needs. A replica on another node considers only `newest_only`.
     pub needs: Needs<'a>,
     /// Whether samples are read too, or only labels.
     pub samples: bool,
+    /// A replica on another node may stop after the series with which it has sent this many samples.
+    pub enough_samples: Option<u64>,
     /// Whether the samples won't be read again soon. This node's replica then keeps them out of the block cache.
     pub is_read_once: bool,
 }
@@ -109,10 +112,8 @@ impl Session {
         let min_applied = match level {
             Level::Linearizable => match indexes.get(&shards, deadline).await {
                 Err(error) if partial && error.code.retryable() => {
-                    let (found, _) = indexes.try_once(&shards, READ_INDEX_AGAIN).await;
-                    let unanswered = shards.iter().filter(|shard| !found.contains_key(shard));
-                    missing.extend(unanswered.map(|shard| (*shard, error.message.clone())));
-                    found
+                    let ask = |shard| async move { indexes.try_once(&[shard], READ_INDEX_AGAIN).await };
+                    read_index_of_each(&shards, ask, &mut missing).await
                 }
                 Err(error) if error.code == ErrorCode::NoQuorum => {
                     return Err(error.without_majority("samples"));
@@ -290,6 +291,29 @@ impl Session {
     }
 }
 
+/// Returns the read indexes that `ask` finds, and notes in `missing` why each other shard has none. Each shard gets a
+/// request of its own, because a request for several shards reports only its first failure.
+async fn read_index_of_each<F: Future<Output = (BTreeMap<u32, u64>, Option<ApiError>)>>(
+    shards: &[u32],
+    ask: impl Fn(u32) -> F,
+    missing: &mut BTreeMap<u32, String>,
+) -> BTreeMap<u32, u64> {
+    let replies = join_all(shards.iter().copied().map(ask)).await;
+    let mut found = BTreeMap::new();
+    for (shard, (indexes, failure)) in shards.iter().zip(replies) {
+        if let Some(index) = indexes.get(shard) {
+            found.insert(*shard, *index);
+        } else {
+            let why = failure.map_or_else(
+                || "its leader sent no read index".to_owned(),
+                |error| error.message,
+            );
+            missing.insert(*shard, why);
+        }
+    }
+    found
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -367,6 +391,27 @@ mod tests {
         assert_eq!(session.or_missing(2, Ok(7)), Ok(7));
         assert!(session.is_missing(1));
         assert_eq!(session.warnings(), ["partial response: shard 1 is missing: away"]);
+    }
+
+    #[tokio::test]
+    async fn each_missing_shard_has_its_own_reason() {
+        let ask = |shard: u32| async move {
+            if shard == 2 {
+                return (BTreeMap::from([(shard, 7)]), None);
+            }
+            let error = ApiError::new(ErrorCode::NoLeader, format!("shard {shard} has no leader"));
+            (BTreeMap::new(), Some(error))
+        };
+        let mut session = session(Instant::now());
+        let found = read_index_of_each(&[1, 2, 3], ask, session.missing.get_mut()).await;
+        assert_eq!(found, BTreeMap::from([(2, 7)]));
+        assert_eq!(
+            session.warnings(),
+            [
+                "partial response: shard 1 is missing: shard 1 has no leader",
+                "partial response: shard 3 is missing: shard 3 has no leader"
+            ]
+        );
     }
 
     #[test]

@@ -80,14 +80,16 @@ impl ClusterSource {
         &self,
         request: &SelectRequest<'_>,
     ) -> impl Iterator<Item = Result<Vec<Box<dyn SeriesCursor>>, ApiError>> {
-        self.select_in(self.shards_of(request.matchers), request)
+        self.select_in(self.shards_of(request.matchers), request, None)
     }
 
-    /// Like `select_by_shard`, but only in the given shards.
+    /// Like `select_by_shard`, but only in the given shards. For `enough_samples`, see
+    /// [`ShardQuery::enough_samples`].
     pub(super) fn select_in(
         &self,
         shards: Vec<u32>,
         request: &SelectRequest<'_>,
+        enough_samples: Option<u64>,
     ) -> impl Iterator<Item = Result<Vec<Box<dyn SeriesCursor>>, ApiError>> {
         let read = move |shard| {
             let query = ShardQuery {
@@ -97,6 +99,7 @@ impl ClusterSource {
                 end_ms: request.end_ms,
                 needs: request.hints.needs,
                 samples: true,
+                enough_samples,
                 is_read_once: self.is_read_once,
             };
             self.reader.read(&self.session, query)

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use futures_util::TryStreamExt as _;
 use quorate_analysis_api::advise::{Advice, Kind};
-use quorate_api::{ApiError, RawParams};
+use quorate_api::{ApiError, RawParams, RawScope};
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{ScrapeJob, ScrapeTarget};
 use quorate_query::ast::{Expr, VectorSelector};
@@ -173,6 +173,7 @@ impl<'a> Job<'a> {
                 matchers: vec![matchers],
                 start_ms: run.now_ms - HOUR_MS,
                 end_ms: run.now_ms,
+                scope: RawScope::All,
                 read: COMPLETE,
             };
             let mut parts = run.context.query.raw_stream(run.caller.clone(), params);

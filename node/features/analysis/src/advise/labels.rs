@@ -46,6 +46,7 @@ pub(super) async fn check(
 ) -> Result<(), ApiError> {
     let all = MetadataParams {
         family: None,
+        max_results: None,
         read: COMPLETE,
     };
     let metadata = run.context.query.metadata(run.caller.clone(), all).await?.value;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use quorate_api::{ApiError, Caller, InstantParams, RawParams, USAGE_TENANT};
+use quorate_api::{ApiError, Caller, InstantParams, RawParams, RawScope, USAGE_TENANT};
 use quorate_proto::ErrorCode;
 use quorate_query::{Value, parse_selector};
 use quorate_read::Read;
@@ -53,6 +53,7 @@ impl Observed {
             matchers: vec![parse_selector(OBSERVED_SINCE).map_err(|error| internal(error.to_string()))?],
             start_ms: now_ms - lookback_ms + 1,
             end_ms: now_ms,
+            scope: RawScope::All,
             read: COMPLETE,
         };
         let stored = context.query.raw(caller.clone(), params).await.map_err(hidden)?;

@@ -6,7 +6,8 @@ use std::time::Instant;
 use futures_util::TryStreamExt as _;
 use quorate_analysis_api::advise::{Advice, AdviseParams, Kind, Report};
 use quorate_api::{
-    ApiError, Caller, InstantParams, MetaParams, QueryResponse, RawParams, RawSeries, ReadLevel, ReadOptions,
+    ApiError, Caller, InstantParams, MetaParams, QueryResponse, RawParams, RawScope, RawSeries, ReadLevel,
+    ReadOptions,
 };
 use quorate_context::Context;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
@@ -172,6 +173,7 @@ impl<'a> AdviceRun<'a> {
             matchers: vec![matchers.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?],
             start_ms: self.now_ms.saturating_sub(self.lookback_ms()),
             end_ms: self.now_ms,
+            scope: RawScope::All,
             read: COMPLETE,
         };
         let is_current = |series: &&RawSeries| {

@@ -3,17 +3,17 @@
 
 use std::cmp::Reverse;
 
-use futures_util::TryStreamExt as _;
 use quorate_alerting::rules::Language;
-use quorate_api::{ApiError, parsing};
+use quorate_api::{ApiError, InstantParams, parsing};
 use quorate_proto::ErrorCode;
+use quorate_query::Value;
 use quorate_ruler_api::{LoadedGroup, RulerApi, RulerRequest, RulerResponse};
 use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
 use quorate_sorting::Order as _;
 
 use super::meaning::NAME;
 use super::request::{Request, blocking};
-use super::signal::{matcher, selector};
+use super::signal::{matcher, selector, selector_of};
 
 const ALERT_NAME: &str = "alertname";
 /// How long after its end an alert is still found.
@@ -222,30 +222,32 @@ async fn resolved(
     matchers: &[Matcher],
     groups: &[LoadedGroup],
 ) -> Result<Vec<Choice>, ApiError> {
-    /// The most resolved alerts that are examined.
+    /// The most resolved alerts that are examined. They are those that began last.
     const MAX_RESOLVED: usize = 10_000;
     let matchers = [matchers, &[matcher(MatchOp::Eq, NAME, "ALERTS_FOR_STATE")]].concat();
-    let mut parts = request.stream(
-        vec![matchers],
-        request.now_ms - HISTORY_HOURS * 3_600_000,
-        request.now_ms,
-    );
+    let states = selector_of(None, matchers);
+    let params = InstantParams {
+        query: format!("topk({MAX_RESOLVED}, last_over_time({states}[{HISTORY_HOURS}h]))"),
+        time_ms: request.now_ms,
+        lookback_ms: None,
+        read: request.read,
+    };
+    let response = request.query.instant(request.caller.clone(), params).await?;
+    let Value::Vector(samples) = response.value else {
+        return Err(ApiError::new(
+            ErrorCode::Internal,
+            "the query returned no instant vector",
+        ));
+    };
     let mut choices = Vec::new();
-    while choices.len() < MAX_RESOLVED
-        && let Some(part) = parts.try_next().await?
-    {
-        for series in part.series {
-            let Some(active_at) = series.samples.values.iter().rfind(|value| !value.is_nan()) else {
-                continue;
-            };
-            let active_at_ms = ((active_at * 1e3) as i64).clamp(0, request.now_ms);
-            choices.push(Choice {
-                order: (false, -active_at_ms),
-                labels: LabelsBuilder::from(&series.labels).del(NAME).build(),
-                active_at_ms,
-                rule: None,
-            });
-        }
+    for sample in samples.iter().filter(|sample| !sample.value.is_nan()) {
+        let active_at_ms = ((sample.value * 1e3) as i64).clamp(0, request.now_ms);
+        choices.push(Choice {
+            order: (false, -active_at_ms),
+            labels: LabelsBuilder::from(&sample.labels).del(NAME).build(),
+            active_at_ms,
+            rule: None,
+        });
     }
     if let Some(chosen) = choices.iter_mut().min() {
         chosen.rule = rule_of(&chosen.labels, groups);

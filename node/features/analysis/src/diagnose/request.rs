@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
-use quorate_api::{ApiError, Caller, QueryApi, RawParams, RawPart, ReadOptions};
+use quorate_api::{ApiError, Caller, QueryApi, RawParams, RawPart, RawScope, ReadOptions};
 use quorate_proto::ErrorCode;
 use quorate_series::Matcher;
 
@@ -50,11 +50,13 @@ impl Request {
         matchers: Vec<Vec<Matcher>>,
         start_ms: i64,
         end_ms: i64,
+        scope: RawScope,
     ) -> BoxStream<'static, Result<RawPart, ApiError>> {
         let params = RawParams {
             matchers,
             start_ms,
             end_ms,
+            scope,
             read: self.read,
         };
         self.query.raw_stream(self.caller.clone(), params)
@@ -68,7 +70,12 @@ impl Request {
     ) -> Result<Option<Intervals>, ApiError> {
         // The short range is cheap, and the long one finds series with hours between their samples.
         for reach_ms in [5 * 60_000, 6 * 3_600_000] {
-            let mut parts = self.stream(matchers.to_vec(), time_ms - reach_ms, time_ms + reach_ms);
+            let mut parts = self.stream(
+                matchers.to_vec(),
+                time_ms - reach_ms,
+                time_ms + reach_ms,
+                RawScope::FirstPart,
+            );
             let series = parts
                 .next()
                 .await

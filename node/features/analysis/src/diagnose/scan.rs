@@ -6,7 +6,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use quorate_analysis_api::diagnose::{Change, Doubt};
-use quorate_api::{ApiError, MetadataParams, RawSeries};
+use quorate_api::{ApiError, MetadataParams, RawScope, RawSeries};
 use quorate_proto::ErrorCode;
 use quorate_series::{Labels, MatchOp, Matcher, MetricType, show_time_ms};
 
@@ -85,6 +85,7 @@ pub(super) async fn scan(
 ) -> Result<Scanned, ApiError> {
     let params = MetadataParams {
         family: None,
+        max_results: None,
         read: request.read,
     };
     let metadata = request
@@ -175,6 +176,7 @@ async fn compare_series(
         nearest_first(&selection.sets, &near),
         grid.read_from_ms(),
         grid.end_ms(),
+        RawScope::All,
     );
     let mut progress = Progress {
         compared: 0,

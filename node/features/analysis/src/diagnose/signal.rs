@@ -102,12 +102,17 @@ pub(super) fn selector(labels: &Labels) -> String {
             .all(|byte| byte.is_ascii_alphanumeric() || b"_:".contains(&byte))
             && matches!(quorate_query::parse(name), Ok(Expr::VectorSelector(_)))
     };
+    let matchers = labels
+        .iter()
+        .map(|(name, value)| matcher(MatchOp::Eq, name, value));
+    selector_of(labels.get(NAME).filter(is_plain), matchers.collect())
+}
+
+/// Writes matchers as PromQL. `name` is the metric's name, if it is to stand before the braces.
+pub(super) fn selector_of(name: Option<&str>, matchers: Vec<Matcher>) -> String {
     let selector = VectorSelector {
-        name: labels.get(NAME).filter(is_plain).map(str::to_owned),
-        matchers: labels
-            .iter()
-            .map(|(name, value)| matcher(MatchOp::Eq, name, value))
-            .collect(),
+        name: name.map(str::to_owned),
+        matchers,
         offset: None,
         at: None,
         boundary: None,

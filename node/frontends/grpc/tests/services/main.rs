@@ -342,6 +342,19 @@ async fn queries_are_answered_with_what_was_read() {
 }
 
 #[tokio::test]
+async fn a_limit_of_metadata_is_passed_down_and_a_cut_is_reported() {
+    let served = Served::up().await;
+    let request = v1::MetadataRequest {
+        limit: 1,
+        ..v1::MetadataRequest::default()
+    };
+    let answer = served.query().metadata(request).await.unwrap().into_inner();
+    assert_eq!(answer.metadata.len(), 1);
+    assert_eq!(answer.warnings, ["look out", "results truncated due to limit"]);
+    assert!(served.fake.asked.lock()[0].contains("max_results: Some(2)"));
+}
+
+#[tokio::test]
 async fn a_read_comes_in_parts_and_its_report_last() {
     let served = Served::up().await;
     let mut client = served.query();

@@ -136,6 +136,10 @@ impl Words {
         Ok(Words(words))
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn are_in(&self, texts: &[&str]) -> bool {
         if self.0.is_empty() {
             return true;

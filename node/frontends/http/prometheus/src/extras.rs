@@ -54,13 +54,13 @@ pub(super) async fn metadata(State(app): State<App>, request: Request) -> Respon
         number(&params, "limit_per_metric")?;
         let wanted = MetadataParams {
             family: params.get("metric").map(str::to_owned),
+            // Below 0 there is no limit, as in Prometheus.
+            max_results: limit.and_then(|limit| usize::try_from(limit).ok()),
             read: params.read_options()?,
         };
         let answer = apis.query.metadata(caller, wanted).await?;
-        // Below 0 there is no limit, as in Prometheus.
-        let limit = limit.and_then(|limit| usize::try_from(limit).ok());
         Ok(Reply::new(answer, false, |found| {
-            Data::Raw(metadata_json(&found, limit.unwrap_or(usize::MAX)).into())
+            Data::Raw(metadata_json(&found).into())
         }))
     })
     .await
@@ -97,9 +97,9 @@ fn exemplars_json(found: &[SeriesExemplars]) -> String {
     out
 }
 
-fn metadata_json(found: &BTreeMap<String, Metadata>, limit: usize) -> String {
+fn metadata_json(found: &BTreeMap<String, Metadata>) -> String {
     let mut out = String::from("{");
-    for (at, (family, metadata)) in found.iter().take(limit).enumerate() {
+    for (at, (family, metadata)) in found.iter().enumerate() {
         push_comma(&mut out, at);
         push_string(&mut out, family);
         out.push_str(":[{\"type\":");

@@ -237,7 +237,7 @@ pub(super) fn raw_samples() -> Section {
         route(&[Post], "/api/v1/read", remote_read::read)
             .guard(READ, "read")
             .describe("Read samples by remote read", 200, read_response)
-            .details("A request may hold at most 100 queries.")
+            .details("A request may hold at most 100 queries. The route ignores `partial_response`.")
             .parameters(READ_OPTIONS)
             .request(Media(&["application/x-protobuf"], "a `prometheus.ReadRequest` in snappy"))
             .errors(&[422]),
@@ -246,7 +246,7 @@ pub(super) fn raw_samples() -> Section {
             .describe("Return the newest sample of each series", 200, exposition)
             .details(
                 "As in Prometheus, the text format leaves exponential histograms out. Names that Prometheus 2 can't read \
-                 get underscores, unless `Accept` names another `escaping`.",
+                 get underscores, unless `Accept` names another `escaping`. The route ignores `partial_response`.",
             )
             .parameters(&[optional("match[]", TEXTS, "A series selector. Without one, the response is empty."), LOOKBACK])
             .parameters(READ_OPTIONS)

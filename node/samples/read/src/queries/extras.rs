@@ -54,10 +54,11 @@ pub(super) async fn metadata(
         None => view.shards().collect(),
     };
     let family = params.family;
-    let query = ExtrasQuery::Metadata { family };
+    let limit = params.max_results.unwrap_or(usize::MAX);
+    let query = ExtrasQuery::Metadata { family, limit };
     let mut response = read(queries, caller, params.read, shards, query).await?;
     let families = std::mem::take(&mut response.value.metadata);
-    Ok(of(response, families))
+    Ok(of(response, families.into_iter().take(limit).collect()))
 }
 
 fn of<T>(response: QueryResponse<ShardExtras>, value: T) -> QueryResponse<T> {

@@ -7,14 +7,15 @@ use std::time::Instant;
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
 use quorate_api::{
-    ApiError, Caller, QueryCost, QueryResponse, RawParams, RawPart, RawSeries, ReadOptions, Reserved,
+    ApiError, Caller, QueryCost, QueryResponse, RawParams, RawPart, RawScope, RawSeries, ReadOptions,
+    Reserved, SAMPLES_PER_PART,
 };
 use quorate_proto::ErrorCode;
 use quorate_query::SourceError;
 use quorate_query::source::{SampleColumns, SelectHints, SelectRequest, SeriesCursor, cursors_bytes};
 use quorate_query::value::{Abort, EvalError};
 use quorate_runtime::{Clock as _, SystemClock};
-use quorate_series::{Labels, Matcher};
+use quorate_series::{Labels, Matcher, Needs};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -61,7 +62,7 @@ pub(super) async fn read(
             .map(|(labels, samples)| RawSeries { labels, samples });
         Ok(QueryResponse {
             value: series.collect(),
-            warnings: source.session.warnings(),
+            warnings: Vec::new(),
             infos: Vec::new(),
             report: source.session.report(),
             cost: QueryCost::default(),
@@ -98,13 +99,6 @@ async fn read_parts(
     params: RawParams,
     out: mpsc::Sender<Result<RawPart, ApiError>>,
 ) -> Result<RawPart, ApiError> {
-    let params = RawParams {
-        read: ReadOptions {
-            partial_response: false,
-            ..params.read
-        },
-        ..params
-    };
     let (permit, deadline, source) = begin(queries, &caller, &params).await?;
     let _waiting = source.memory.cancel_on_drop();
     run_blocking(permit, deadline, move |abort| {
@@ -115,7 +109,7 @@ async fn read_parts(
     .await
 }
 
-/// Waits for a permit, and opens the session.
+/// Waits for a permit, and opens a session that needs every shard.
 async fn begin(
     queries: &Queries,
     caller: &Caller,
@@ -133,7 +127,11 @@ async fn begin(
     let tier = queries.reader().tier(params.start_ms);
     let mut permit = queries.permit(&caller.tenant, tier, deadline).await?;
     let sets: Vec<&[Matcher]> = params.matchers.iter().map(Vec::as_slice).collect();
-    let session = queries.session(caller, params.read, &sets, deadline).await;
+    let read = ReadOptions {
+        partial_response: false,
+        ..params.read
+    };
+    let session = queries.session(caller, read, &sets, deadline).await;
     let (view, session) = session.map_err(|e| permit.failed(e))?;
     let source = ClusterSource {
         reader: queries.reader().clone(),
@@ -151,22 +149,33 @@ async fn begin(
     Ok((permit, deadline, source))
 }
 
-/// Reads the series that any set of matchers selects, shard by shard, each once.
+/// Reads the series that any set of matchers selects, shard by shard, each once. Stops after the shard
+/// that completes `params.scope`.
 fn each_series(
     source: &ClusterSource,
     params: &RawParams,
     abort: &(dyn Fn() -> Option<Abort> + Sync),
     mut take: impl FnMut(RawSeries) -> Result<(), ApiError>,
 ) -> Result<(), ApiError> {
+    let enough_samples = (params.scope == RawScope::FirstPart).then_some(SAMPLES_PER_PART as u64);
+    let needs = Needs {
+        newest_only: params.scope == RawScope::NewestSamples,
+        ..Needs::default()
+    };
+    let mut taken_samples = 0;
     for (at, matchers) in params.matchers.iter().enumerate() {
         let request = SelectRequest {
             start_ms: params.start_ms,
             end_ms: params.end_ms,
             matchers,
-            hints: SelectHints::default(),
+            hints: SelectHints {
+                needs,
+                ..SelectHints::default()
+            },
         };
         let shards = source.shards_of(matchers);
-        for (shard, cursors) in shards.iter().zip(source.select_in(shards.clone(), &request)) {
+        let selected = source.select_in(shards.clone(), &request, enough_samples);
+        for (shard, cursors) in shards.iter().zip(selected) {
             let mut read = ShardRead {
                 source,
                 abort,
@@ -179,8 +188,14 @@ fn each_series(
                     Some(cursors) => cursors,
                     None => select_again(source, *shard, &request, &read.left)?,
                 };
-                read.each_series(cursors, &mut take)
+                read.each_series(cursors, &mut |series: RawSeries| {
+                    taken_samples += series.samples.len() as u64;
+                    take(series)
+                })
             })?;
+            if enough_samples.is_some_and(|enough| taken_samples >= enough) {
+                return Ok(());
+            }
         }
     }
     Ok(())
@@ -232,7 +247,7 @@ fn select_again(
     wanted: &BTreeSet<Labels>,
 ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
     let mut cursors = Vec::new();
-    for found in source.select_in(vec![shard], request) {
+    for found in source.select_in(vec![shard], request, None) {
         cursors.extend(found?);
     }
     cursors.retain(|cursor| wanted.contains(cursor.labels()));

@@ -9,10 +9,11 @@ use quorate_proto::internal::{ReadShardRequest, ReadShardResponse};
 use quorate_proto::{ErrorCode, status};
 use quorate_query::source::CURSOR_BYTES;
 use quorate_series::{Needs, SampleColumns};
+use quorate_storage::SelectedSeries;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use crate::columns::Packer;
+use crate::columns::{Packer, keep_newest};
 use crate::local::{self, Selection, storage_error};
 use crate::memory::Purpose;
 use crate::reader::Reader;
@@ -76,7 +77,10 @@ async fn serve(
             matchers: &matchers,
             start_ms: request.start_ms,
             end_ms: request.end_ms,
-            needs: Needs::default(),
+            needs: Needs {
+                newest_only: request.newest_only,
+                ..Needs::default()
+            },
             limits: reader.limits(),
         };
         let (selected, read) = local::select(&replica, reader.freshness(), level, node, selection)?;
@@ -84,26 +88,9 @@ async fn serve(
             .memory()
             .lease_in(tier, Purpose::Part, &request.tenant, deadline);
         memory.grow_to((selected.len() * CURSOR_BYTES) as u64)?;
-        let mut packer = Packer::default();
-        let mut message = ReadShardResponse::default();
-        let mut samples = 0;
-        for series in selected {
-            let mut columns = SampleColumns::default();
-            if request.samples {
-                series.samples(&mut columns).map_err(|e| storage_error(&e))?;
-            }
-            samples += columns.timestamps.len();
-            samples += columns.histograms.len() * SAMPLES_PER_HISTOGRAM;
-            message
-                .series
-                .push(shard_series(&mut packer, &series.labels, &columns));
-            if samples >= SAMPLES_PER_MESSAGE || message.series.len() >= SERIES_PER_MESSAGE {
-                samples = 0;
-                if out.blocking_send(Ok(std::mem::take(&mut message))).is_err() {
-                    return Ok(());
-                }
-            }
-        }
+        let Some(mut message) = send_series(selected, &request, &out)? else {
+            return Ok(());
+        };
         message.last = true;
         message.applied_before = read.applied_before;
         message.applied_after = read.applied_after;
@@ -114,4 +101,41 @@ async fn serve(
     });
     work.await
         .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
+}
+
+/// Sends the selected series, and returns the last message unsent. Returns `None` if the peer has disconnected.
+fn send_series(
+    selected: Vec<SelectedSeries>,
+    request: &ReadShardRequest,
+    out: &mpsc::Sender<Result<ReadShardResponse, Status>>,
+) -> Result<Option<ReadShardResponse>, ApiError> {
+    let mut packer = Packer::default();
+    let mut message = ReadShardResponse::default();
+    let mut samples = 0;
+    let mut wanted_samples = request.enough_samples.unwrap_or(u64::MAX);
+    for series in selected {
+        if wanted_samples == 0 {
+            break;
+        }
+        let mut columns = SampleColumns::default();
+        if request.samples {
+            series.samples(&mut columns).map_err(|e| storage_error(&e))?;
+        }
+        if request.newest_only {
+            keep_newest(&mut columns);
+        }
+        wanted_samples = wanted_samples.saturating_sub(columns.len() as u64);
+        samples += columns.timestamps.len();
+        samples += columns.histograms.len() * SAMPLES_PER_HISTOGRAM;
+        message
+            .series
+            .push(shard_series(&mut packer, &series.labels, &columns));
+        if samples >= SAMPLES_PER_MESSAGE || message.series.len() >= SERIES_PER_MESSAGE {
+            samples = 0;
+            if out.blocking_send(Ok(std::mem::take(&mut message))).is_err() {
+                return Ok(None);
+            }
+        }
+    }
+    Ok(Some(message))
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_api::{Caller, RawParams, ReadLevel, ReadOptions};
+use quorate_api::{Caller, RawParams, RawScope, ReadLevel, ReadOptions};
 use quorate_cluster::WorkKey;
 use quorate_context::Context;
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, Pace, decode_write_request};
@@ -152,6 +152,7 @@ impl Backend for ClusterBackend {
                 matchers: vec![matchers.map_err(|error| BackendError::Read(Box::new(error)))?],
                 start_ms,
                 end_ms,
+                scope: RawScope::All,
                 read: ReadOptions {
                     level: Some(ReadLevel::Linearizable),
                     ..ReadOptions::default()

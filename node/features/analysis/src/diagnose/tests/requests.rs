@@ -158,6 +158,19 @@ async fn a_resolved_alert_is_found_in_its_history() {
 }
 
 #[tokio::test]
+async fn the_resolved_alert_that_began_last_is_found_among_more_than_are_examined() {
+    let mut world = World::new(15, 0..2);
+    for pod in 0..10_100 {
+        let state = format!("ALERTS_FOR_STATE{{alertname=\"Behind\", pod=\"{pod:05}\"}}");
+        world.gauge(&state, 0.0, move |_| 1.8e9 - f64::from(10_099 - pod));
+    }
+    let diagnosis = world.diagnose(alert("Behind{pod=~\"\\\\d+\"}")).await;
+    let warnings = diagnosis.warnings.join("\n");
+    let expected = "10000 alerts match, and this is Behind{pod=\"10099\"}";
+    assert!(warnings.contains(expected), "{warnings}");
+}
+
+#[tokio::test]
 async fn a_subject_without_a_change_is_a_bare_time() {
     let unchanged = "the subject has no series that changed";
     for (expr, why) in [

@@ -9,7 +9,7 @@ use quorate_api::{
     RangeParams, RawParams, RawPart, RawSeries, ReadLevel, ReadReport,
 };
 use quorate_query::{
-    EvalOptions, SelectRequest, SeriesCursor, Source, SourceError, Value, eval_range, parse,
+    EvalOptions, SelectRequest, SeriesCursor, Source, SourceError, Value, eval_instant, eval_range, parse,
 };
 use quorate_series::{Labels, Matcher, Metadata, SampleColumns, SeriesExemplars};
 
@@ -123,8 +123,10 @@ impl QueryApi for Store {
         answer(self.metadata.clone())
     }
 
-    fn instant(&self, _: Caller, _: InstantParams) -> Answered<'_, Value> {
-        answer(Value::Vector(Vec::new()))
+    fn instant(&self, _: Caller, params: InstantParams) -> Answered<'_, Value> {
+        let expr = parse(&params.query).unwrap();
+        let evaluated = eval_instant(&expr, self, params.time_ms, &EvalOptions::default());
+        answer(evaluated.unwrap().value)
     }
 
     fn raw(&self, _: Caller, _: RawParams) -> Answered<'_, Vec<RawSeries>> {

@@ -235,6 +235,27 @@ async fn names_of_all_signals_are_listed() {
 }
 
 #[tokio::test]
+async fn a_list_of_names_passes_its_limit_down_unless_it_is_searched() {
+    let node = node();
+    for tool in ["list_labels", "list_metrics"] {
+        for (arguments, is_limited) in [
+            (json!({"limit": 1}), true),
+            (json!({"limit": 1, "search": "job"}), false),
+        ] {
+            node.fake.asked.lock().clear();
+            node.call(tool, arguments).await;
+            let asked = node.fake.asked.lock().join("\n");
+            assert_eq!(asked.contains("max_results: Some(2)"), is_limited, "{asked}");
+        }
+    }
+    let first = node.call("list_labels", json!({"limit": 1})).await;
+    assert_says(&first["notes"], "`labels` has 1, and there are more");
+    let all = node.call("list_labels", json!({"limit": 2})).await;
+    assert_eq!(all["labels"], json!(["__name__", "job"]));
+    assert!(all["notes"].is_null(), "{all}");
+}
+
+#[tokio::test]
 async fn a_trace_is_found_summarized_and_opened() {
     let node = node();
     let found = node.call("search_traces", json!({"query": "{}"})).await;

@@ -29,7 +29,28 @@ const SELECTOR_ADVICE: &str =
 const NARROW: &str = "Narrow it with `search` or `match`, or raise `limit`.";
 const NOTHING: &str = "Nothing was found in this time range. Try an earlier `start`, or fewer conditions.";
 
-async fn meta_params(call: &Call, selector: Option<String>, range: Range) -> Result<MetaParams, ApiError> {
+/// Returns how many names to read for a list of `limit`. One more shows whether there are others. A search needs all
+/// names, because replicas don't apply it.
+fn names_to_read(words: &Words, limit: usize) -> Option<usize> {
+    words.is_empty().then_some(limit + 1)
+}
+
+/// Returns the bounds of a list of names, of which at most `max_results` were read.
+fn list_of_names(name: &'static str, limit: usize, max_results: Option<usize>) -> List {
+    let list = List::new(name, limit, NARROW);
+    if max_results.is_some() {
+        list.uncounted()
+    } else {
+        list
+    }
+}
+
+async fn meta_params(
+    call: &Call,
+    selector: Option<String>,
+    range: Range,
+    max_results: Option<usize>,
+) -> Result<MetaParams, ApiError> {
     let matches = Vec::from_iter(selector);
     let checked = check_matches(&call.caller.tenant, matches.clone()).await;
     checked.map_err(|error| about(error, "match"))?;
@@ -37,7 +58,7 @@ async fn meta_params(call: &Call, selector: Option<String>, range: Range) -> Res
         matches,
         start_ms: range.start_ms,
         end_ms: range.end_ms,
-        max_results: None,
+        max_results,
         read: ReadOptions::default(),
     })
 }
@@ -65,9 +86,11 @@ impl Arguments for ListMetrics {
     async fn run(self, call: &Call) -> Result<Report, ApiError> {
         let range = call.range(self.start.as_deref(), self.end.as_deref())?;
         let words = Words::of(self.search.as_deref())?;
-        let params = meta_params(call, self.r#match, range).await?;
+        let max_results = names_to_read(&words, self.limit);
+        let params = meta_params(call, self.r#match, range, max_results).await?;
         let all = MetadataParams {
             family: None,
+            max_results: None,
             read: params.read,
         };
         let query = &call.apis.query;
@@ -97,7 +120,7 @@ impl Arguments for ListMetrics {
                 "help": text(|known| known.help.as_str()),
             })
         });
-        report.list(List::new("metrics", self.limit, NARROW), items);
+        report.list(list_of_names("metrics", self.limit, max_results), items);
         Ok(report)
     }
 }
@@ -154,8 +177,12 @@ impl Arguments for ListLabels {
         let range = call.range(self.start.as_deref(), self.end.as_deref())?;
         let words = Words::of(self.search.as_deref())?;
         let name = if self.label.is_some() { "values" } else { "labels" };
+        let max_results = match self.signal {
+            Signal::Metrics => names_to_read(&words, self.limit),
+            Signal::Logs | Signal::Traces => None,
+        };
         let (mut found, warnings) = match self.signal {
-            Signal::Metrics => of_metrics(call, self.label, self.r#match, range).await?,
+            Signal::Metrics => of_metrics(call, self.label, self.r#match, range, max_results).await?,
             Signal::Logs => of_logs(call, self.label, self.r#match, range).await?,
             Signal::Traces => of_traces(call, self.label, self.r#match, range).await?,
         };
@@ -168,7 +195,7 @@ impl Arguments for ListLabels {
             report.note(NOTHING);
         }
         report.list(
-            List::new(name, self.limit, NARROW),
+            list_of_names(name, self.limit, max_results),
             found.into_iter().map(Value::from),
         );
         Ok(report)
@@ -180,9 +207,10 @@ async fn of_metrics(
     label: Option<String>,
     selector: Option<String>,
     range: Range,
+    max_results: Option<usize>,
 ) -> Result<Found, ApiError> {
     let caller = call.caller.clone();
-    let params = meta_params(call, selector, range).await?;
+    let params = meta_params(call, selector, range, max_results).await?;
     let response = match label {
         Some(label) => call.apis.query.label_values(caller, label, params).await?,
         None => call.apis.query.label_names(caller, params).await?,
@@ -278,10 +306,7 @@ impl Arguments for ListSeries {
 
     async fn run(self, call: &Call) -> Result<Report, ApiError> {
         let range = call.range(self.start.as_deref(), self.end.as_deref())?;
-        let params = MetaParams {
-            max_results: Some(self.limit + 1),
-            ..meta_params(call, Some(self.r#match), range).await?
-        };
+        let params = meta_params(call, Some(self.r#match), range, Some(self.limit + 1)).await?;
         let response = call.apis.query.series(call.caller.clone(), params).await?;
         let mut report = Report::of_range(range);
         report.warnings(response.warnings);

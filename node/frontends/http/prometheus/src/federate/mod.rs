@@ -10,7 +10,7 @@ use axum::response::Response;
 use http::HeaderValue;
 use http::header::CONTENT_ENCODING;
 use quorate_api::parsing::parse_matches;
-use quorate_api::{ApiError, RawParams};
+use quorate_api::{ApiError, RawParams, RawScope};
 use quorate_http_server::app::App;
 use quorate_http_server::formats::{Format, Representation};
 use quorate_http_server::response::refused;
@@ -63,6 +63,7 @@ async fn latest(app: &App, request: Request) -> Result<Vec<Newest>, ApiError> {
         matchers,
         start_ms: now_ms.saturating_sub(lookback_ms).saturating_add(1),
         end_ms: now_ms,
+        scope: RawScope::NewestSamples,
         read: call.params.read_options()?,
     };
     let answer = call.apis.query.raw(call.caller, params).await?;

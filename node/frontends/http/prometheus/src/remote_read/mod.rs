@@ -17,7 +17,7 @@ use messages::{
 };
 use prost::Message as _;
 use quorate_api::histogram_message::message;
-use quorate_api::{ApiError, RawParams, RawSeries, parsing};
+use quorate_api::{ApiError, RawParams, RawScope, RawSeries, parsing};
 use quorate_http_server::app::App;
 use quorate_http_server::body;
 use quorate_http_server::query_call::{self, QueryCall};
@@ -122,6 +122,7 @@ async fn select(call: &QueryCall, query: &Query, matchers: Vec<Matcher>) -> Resu
         matchers: vec![matchers],
         start_ms: query.start_ms,
         end_ms: query.end_ms,
+        scope: RawScope::All,
         read: call.params.read_options()?,
     };
     Ok(call.apis.query.raw(call.caller.clone(), params).await?.value)
