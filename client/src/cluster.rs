@@ -206,7 +206,7 @@ impl Client {
         changes: &[(String, Option<u64>)],
     ) -> Result<v1::LimitsResponse, ClientError> {
         // The cluster makes a backup before it shortens a retention, which may take longer than one attempt.
-        let may_be_slow = changes.iter().any(|(name, _)| name == "retention");
+        let may_be_slow = changes.iter().any(|(name, _)| name.ends_with("retention"));
         let limit = if may_be_slow {
             AttemptLimit::WholeCall
         } else {

@@ -12,6 +12,7 @@ mod lifecycle;
 mod lines;
 mod mock_bucket;
 mod restore;
+mod retention;
 mod runbooks;
 mod spans;
 mod split;

@@ -23,6 +23,7 @@ mod peers;
 mod push;
 mod sections;
 mod setting;
+pub mod shortening;
 mod store;
 #[cfg(test)]
 mod tests;

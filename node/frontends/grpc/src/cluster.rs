@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use quorate_analysis_api::advise::AdviseParams;
-use quorate_api::limits::SPAN_RETENTION;
 use quorate_api::{
-    self as api, ApiError, DeleteParams, LimitChanges, LimitsInForce, NewToken, NewUser, RETENTION,
+    self as api, ApiError, DeleteParams, Limit, LimitChanges, LimitsInForce, NewToken, NewUser,
 };
 use quorate_backend::Apis;
+use quorate_config::shortening::shortenings;
 use quorate_metrics::VERSION;
 use quorate_proto::v1::cluster_server::Cluster;
 use quorate_proto::v1::{
@@ -51,23 +51,35 @@ impl ClusterService {
         }
     }
 
-    fn shortens_retention(&self, params: &SetLimitsRequest) -> Result<bool, ApiError> {
-        for retention in [RETENTION, SPAN_RETENTION] {
-            let wanted = params
-                .changes
-                .iter()
-                .rfind(|change| change.name == retention.name);
-            let Some(wanted_ms) = wanted.and_then(|change| change.value) else {
-                continue;
-            };
-            let limits = self.0.apis()?.cluster.limits(params.tenant.as_deref())?.limits;
-            let before = limits.iter().find(|before| before.limit.name == retention.name);
-            if before.is_some_and(|before| (retention.min..before.value).contains(&wanted_ms)) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+    fn shortens_retention(&self, wanted: &LimitChanges) -> Result<bool, ApiError> {
+        let cluster = &self.0.apis()?.cluster;
+        let in_force = cluster.limits(wanted.tenant.as_deref())?;
+        let defaults = cluster.limits(None)?;
+        let shortened = shortenings(
+            &wanted.changes,
+            |limit| value_of(&in_force, limit),
+            |limit| value_of(&defaults, limit),
+        );
+        Ok(!shortened.is_empty())
     }
+}
+
+fn value_of(limits: &LimitsInForce, limit: &Limit) -> Option<u64> {
+    let found = limits.limits.iter().find(|known| known.limit.name == limit.name);
+    found.map(|known| known.value)
+}
+
+/// Describes changes of limits for the audit log, and as the reason of a backup.
+fn limit_changes_in_words(wanted: &LimitChanges) -> String {
+    let assignments = wanted.changes.iter().map(|(name, value)| match value {
+        Some(value) => format!("{name}={value}"),
+        None => format!("{name}=default"),
+    });
+    let tenant = wanted.tenant.as_deref().unwrap_or("all tenants");
+    format!(
+        "set limits of {tenant}: {}",
+        Vec::from_iter(assignments).join(" ")
+    )
 }
 
 #[tonic::async_trait]
@@ -210,24 +222,18 @@ impl Cluster for ClusterService {
         &self,
         request: Request<SetLimitsRequest>,
     ) -> Result<Response<LimitsResponse>, Status> {
-        let named = request.get_ref().changes.iter().map(|change| match change.value {
-            Some(value) => format!("{}={value}", change.name),
-            None => format!("{}=default", change.name),
-        });
-        let of = request.get_ref().tenant.as_deref().unwrap_or("all tenants");
-        let what = format!("set limits of {of}: {}", named.collect::<Vec<_>>().join(" "));
-        if self.shortens_retention(request.get_ref())? {
-            self.back_up(&request, &what).await?;
-        }
-        let api = &self.0.apis()?.cluster;
-        let record = grant(&request)?.asks(what);
-        let SetLimitsRequest { tenant, changes } = request.into_inner();
+        let SetLimitsRequest { tenant, changes } = request.get_ref().clone();
         let changes = changes.into_iter().map(|change| (change.name, change.value));
-        let changes = LimitChanges {
+        let wanted = LimitChanges {
             tenant,
             changes: changes.collect(),
         };
-        let limits = api.set_limits(changes, record).await?;
+        let what = limit_changes_in_words(&wanted);
+        if self.shortens_retention(&wanted)? {
+            self.back_up(&request, &what).await?;
+        }
+        let record = grant(&request)?.asks(what);
+        let limits = self.0.apis()?.cluster.set_limits(wanted, record).await?;
         Ok(Response::new(limits_response(limits)))
     }
 
