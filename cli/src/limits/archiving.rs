@@ -9,7 +9,8 @@ use quorate_config::local_retention::{self, LocalRetention};
 
 use crate::{print, prompt};
 
-fn value_of(limits: &LimitsResponse, limit: &Limit) -> Option<u64> {
+/// Returns the value of a limit, or `None` if the cluster's release lacks it.
+pub(super) fn value_of(limits: &LimitsResponse, limit: &Limit) -> Option<u64> {
     let found = limits.limits.iter().find(|known| known.name == limit.name);
     found.map(|known| known.value)
 }

@@ -84,10 +84,9 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
             let client = nodes.client().await?;
             let change = changes.iter().rfind(|(name, _)| name == RETENTION.name);
             let retention_ms = change.and_then(|(_, ms)| *ms);
-            if let Some(wanted_ms) = retention_ms
-                && let Some(before) = retention(&client.limits(tenant.as_deref()).await?)
-            {
-                shorter::confirm(&client, tenant.as_deref(), before, wanted_ms, yes).await?;
+            let shortened = shorter::Shortened::find(&client, tenant.as_deref(), &changes).await?;
+            if let Some(shortened) = &shortened {
+                shortened.confirm(&client, yes, no_backup).await?;
             }
             if tenant.is_none() {
                 archiving::confirm(&client, &changes, yes).await?;
@@ -106,7 +105,7 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
                     "the cluster runs a release without this limit; upgrade all nodes, then run `quorate cluster finalize`: {error}"
                 );
             }
-            let limits = limits.map_err(|error| after_backup(error, retention_ms.is_some() && !no_backup))?;
+            let limits = limits.map_err(|error| after_backup(error, shortened.is_some() && !no_backup))?;
             if let (Some(tenant), Some(wanted_ms)) = (&tenant, retention_ms) {
                 print::warnings(capped(tenant, wanted_ms, &limits).as_slice());
             }

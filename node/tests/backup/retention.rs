@@ -1,6 +1,7 @@
-//! The backup before a shorter retention.
+//! The explanation and the backup before a shorter retention.
 
 use super::Store;
+use crate::support::assert_contains;
 
 #[test]
 fn each_way_to_shorten_a_retention_makes_a_backup_first() {
@@ -16,4 +17,28 @@ fn each_way_to_shorten_a_retention_makes_a_backup_first() {
     set("line_retention=default --tenant b");
 
     assert_eq!(store.backups(&nodes).len(), 3);
+}
+
+#[test]
+fn a_shorter_retention_of_spans_or_lines_is_explained() {
+    let store = Store::directory();
+    let nodes = store.nodes(&[]).bootstrapped(1, 1);
+    let notes = |arguments: &str| {
+        let outcome = nodes.try_run(&format!("cluster limits set {arguments}"));
+        assert!(outcome.is_success, "{}", outcome.stderr);
+        outcome.stderr
+    };
+
+    assert_eq!(notes("line_retention=30d --tenant a"), "");
+    assert_contains!(
+        notes("span_retention=2d line_retention=default --tenant a"),
+        "This shortens the span_retention of tenant a from 1w to 2d.",
+        "It deletes 5d of spans",
+        "This shortens the line_retention of tenant a from 30d to 15d.",
+        "It can't be undone.",
+        "it makes a backup first"
+    );
+    let without_backup = notes("line_retention=1d --no-backup");
+    assert_contains!(without_backup, "line_retention of all tenants from 15d to 1d");
+    assert!(!without_backup.contains("backup"), "{without_backup}");
 }
