@@ -7,7 +7,7 @@ use clap::parser::ValueSource;
 use clap::{Args, ValueEnum};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use quorate_client::balance::Strategy;
-use quorate_client::{Client, ClientBuilder, ClientError, ReadLevel};
+use quorate_client::{Client, ClientBuilder, ClientError, ErrorCode, ReadLevel};
 use quorate_config::Config;
 use quorate_config::duration;
 use quorate_dev::{default_dir, running_cluster};
@@ -393,6 +393,14 @@ pub(crate) fn after_backup(error: ClientError, backs_up: bool) -> anyhow::Error 
         late @ ClientError::DeadlineExceeded { .. } if backs_up => anyhow::anyhow!(
             "{late}; if `quorate backup status` shows a running backup, repeat the command when that is done. {UNKNOWN_OUTCOME}"
         ),
+        // A failed backup has this code only so that clients don't retry it. Printing the code would suggest that
+        // something is turned off, and where that is so, the message says it.
+        ClientError::Server {
+            endpoint,
+            code: ErrorCode::Disabled,
+            message,
+            ..
+        } => anyhow::anyhow!("{endpoint}: {message}"),
         error => error.into(),
     }
 }
@@ -400,6 +408,25 @@ pub(crate) fn after_backup(error: ClientError, backs_up: bool) -> anyhow::Error 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failed_backup_is_not_reported_as_disabled() {
+        let in_words = |code: ErrorCode| {
+            let error = ClientError::Server {
+                endpoint: "a:1".into(),
+                code,
+                message: "nothing was changed".to_owned(),
+                retry_after: None,
+            };
+            after_backup(error, true).to_string()
+        };
+
+        assert_eq!(in_words(ErrorCode::Disabled), "a:1: nothing was changed");
+        assert_eq!(
+            in_words(ErrorCode::NoQuorum),
+            "a:1: no_quorum: nothing was changed"
+        );
+    }
 
     #[test]
     fn only_a_timeout_leaves_the_outcome_unknown() {
