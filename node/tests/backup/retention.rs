@@ -16,7 +16,16 @@ fn each_way_to_shorten_a_retention_makes_a_backup_first() {
     set("span_retention=default max_series=5 --tenant a");
     set("line_retention=default --tenant b");
 
-    assert_eq!(store.backups(&nodes).len(), 3);
+    let backups = store.backups(&nodes);
+    let reasons = Vec::from_iter(backups.iter().map(|backup| &backup["reason"]));
+    assert_eq!(
+        reasons,
+        [
+            "before: set limits of all tenants: line_retention=10d",
+            "before: set limits of a: line_retention=18d",
+            "before: set limits of a: span_retention=default max_series=5",
+        ]
+    );
 }
 
 #[test]

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use quorate_analysis_api::advise::AdviseParams;
 use quorate_api::{
-    self as api, ApiError, DeleteParams, Limit, LimitChanges, LimitsInForce, NewToken, NewUser,
+    self as api, ApiError, DeleteParams, LIMITS, Limit, LimitChanges, LimitsInForce, NewToken, NewUser,
 };
 use quorate_backend::Apis;
 use quorate_config::shortening::shortenings;
+use quorate_config::show_limit;
 use quorate_metrics::VERSION;
 use quorate_proto::v1::cluster_server::Cluster;
 use quorate_proto::v1::{
@@ -71,9 +72,13 @@ fn value_of(limits: &LimitsInForce, limit: &Limit) -> Option<u64> {
 
 /// Describes changes of limits for the audit log, and as the reason of a backup.
 fn limit_changes_in_words(wanted: &LimitChanges) -> String {
-    let assignments = wanted.changes.iter().map(|(name, value)| match value {
-        Some(value) => format!("{name}={value}"),
-        None => format!("{name}=default"),
+    let assignments = wanted.changes.iter().map(|(name, value)| {
+        let limit = LIMITS.iter().find(|limit| limit.name == name);
+        match (*value, limit) {
+            (None, _) => format!("{name}=default"),
+            (Some(value), Some(limit)) => format!("{name}={}", show_limit(limit, value)),
+            (Some(value), None) => format!("{name}={value}"),
+        }
     });
     let tenant = wanted.tenant.as_deref().unwrap_or("all tenants");
     format!(
