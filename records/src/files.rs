@@ -168,8 +168,16 @@ pub(crate) struct Directory {
     pub(crate) path: PathBuf,
     uses: Mutex<Uses>,
     temporaries: AtomicU64,
-    /// The location and description of the first damage that a reader has found.
-    damage: Mutex<Option<(String, &'static str)>>,
+    damage: Mutex<Findings>,
+}
+
+/// The damage that readers have found.
+#[derive(Default)]
+struct Findings {
+    /// The location and description of the first damage.
+    first: Option<(String, &'static str)>,
+    /// How often damage was noted since the store was opened.
+    count: u64,
 }
 
 impl Directory {
@@ -203,17 +211,28 @@ impl Directory {
         if let StoreError::Damaged { place, problem } = error
             && !mutant!("span_damage_forgotten")
         {
-            self.damage.lock().get_or_insert_with(|| (place.clone(), problem));
+            let mut findings = self.damage.lock();
+            findings.first.get_or_insert_with(|| (place.clone(), problem));
+            findings.count += 1;
         }
     }
 
     pub(crate) fn damage(&self) -> Option<StoreError> {
-        let noted = self.damage.lock().clone();
+        let noted = self.damage.lock().first.clone();
         noted.map(|(place, problem)| StoreError::Damaged { place, problem })
     }
 
-    pub(crate) fn forget_damage(&self) {
-        *self.damage.lock() = None;
+    /// Returns how often damage was noted since the store was opened.
+    pub(crate) fn damage_count(&self) -> u64 {
+        self.damage.lock().count
+    }
+
+    /// Forgets the damage, unless any was noted since [`Self::damage_count`] returned `count`.
+    pub(crate) fn forget_damage_unless_noted_since(&self, count: u64) {
+        let mut findings = self.damage.lock();
+        if findings.count == count {
+            findings.first = None;
+        }
     }
 
     /// Replaces the manifest, atomically and durably. The caller must have pinned the files that the manifest names.

@@ -15,7 +15,8 @@ pub struct Scrub {
     /// The files that are left. The last one is being read.
     files: Vec<FileId>,
     place: ReadProgress,
-    was_damaged: bool,
+    /// How often damage had been noted when the scrub began.
+    earlier_findings: u64,
 }
 
 impl Store {
@@ -38,7 +39,7 @@ impl Store {
         Scrub {
             files: manifest.files().map(|file| file.id).collect(),
             place: ReadProgress::default(),
-            was_damaged: self.damage().is_some(),
+            earlier_findings: self.directory.damage_count(),
         }
     }
 
@@ -48,11 +49,9 @@ impl Store {
         let Some(&id) = scrub.files.last() else {
             let checked = decode_manifest(self.signal(), &self.directory.path);
             checked.inspect_err(|error| self.directory.note(error))?;
-            // Damage is forgotten only if it was noted before the scrub began. Damage that a reader has found since may
-            // be in a file that the scrub had already passed.
-            if scrub.was_damaged {
-                self.directory.forget_damage();
-            }
+            // Damage that a reader has found during the scrub may be in a file that the scrub had already passed.
+            self.directory
+                .forget_damage_unless_noted_since(scrub.earlier_findings);
             return self.damage().map_or(Ok(None), Err);
         };
         let manifest = self.state.lock().manifest.clone();

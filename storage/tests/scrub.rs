@@ -102,6 +102,32 @@ fn a_flipped_bit_is_found_in_each_kind_of_row() {
     );
 }
 
+/// Checks SCB-1.
+#[test]
+fn damage_that_a_reader_finds_during_a_scrub_is_not_forgotten() {
+    let replica = filled(5);
+    let node = &replica.node;
+    let cf = node.db.cf_handle(CF_CHUNKS).unwrap();
+    let (key, intact) = rows(node, CF_CHUNKS).remove(0);
+    // The row is intact whenever the first scrub reads it, as if that scrub had passed it before the damage.
+    let find_damage = || {
+        node.db.put_cf(&cf, &key, b"damaged").unwrap();
+        assert!(scrub(&node.shard).unwrap_err().is_damage());
+        node.db.put_cf(&cf, &key, &intact).unwrap();
+    };
+
+    // In the second round, the replica has damage already when the scrub begins.
+    for round in 0..2 {
+        let begun = node.shard.begin_scrub();
+        find_damage();
+        assert!(finish(&node.shard, begun).unwrap_err().is_damage(), "{round}");
+        assert!(node.shard.damage().is_some(), "{round}");
+    }
+
+    scrub(&node.shard).unwrap();
+    assert!(node.shard.damage().is_none());
+}
+
 #[test]
 fn a_missing_row_of_samples_is_found() {
     let replica = filled(5);

@@ -88,6 +88,29 @@ fn a_store_that_has_met_damage_says_so_and_sends_no_snapshot() {
     assert!(store.snapshot().unwrap().next_chunk().is_ok());
 }
 
+/// Checks SCB-1.
+#[test]
+fn damage_that_is_found_again_during_a_scrub_is_not_forgotten() {
+    let replica = with_one_span();
+    let store = &replica.store;
+    let block = replica.files("QRGN").remove(0);
+    let find_damage = || {
+        flip(&block, |length| length / 2);
+        assert!(scrub(store).unwrap_err().is_damage());
+        flip(&block, |length| length / 2);
+    };
+    find_damage();
+    let mut begun = store.begin_scrub();
+    for _ in 1..store.files().len() {
+        assert!(store.scrub_step(&mut begun).unwrap().is_some());
+    }
+
+    find_damage();
+
+    assert!(store.scrub_step(&mut begun).unwrap_err().is_damage());
+    assert!(store.damage().is_some());
+}
+
 /// Checks SCB-3.
 #[test]
 fn each_file_that_is_damaged_or_missing_is_found_whether_the_store_is_open_or_not() {

@@ -25,6 +25,8 @@ pub struct Scrub {
     /// The ranges that are left. The last one is being read.
     parts: Vec<ScrubRange>,
     bytes: u64,
+    /// How often damage had been noted when the scrub began.
+    earlier_findings: u64,
 }
 
 #[derive(Debug)]
@@ -76,6 +78,7 @@ impl Shard {
 
     /// Lists what is durable now, for [`Self::scrub_step`].
     pub fn begin_scrub(&self) -> Scrub {
+        let earlier_findings = self.damage.count();
         let flushed = self.state.read().flushed.clone();
         let mut parts = Vec::new();
         if let Some(meta) = &flushed.meta {
@@ -106,7 +109,11 @@ impl Shard {
                 parts.extend(range.as_ref().map(|range| ScrubRange::new(name, range, rows)));
             }
         }
-        Scrub { parts, bytes: 0 }
+        Scrub {
+            parts,
+            bytes: 0,
+            earlier_findings,
+        }
     }
 
     /// Verifies about one more megabyte, and returns the number of bytes read. It blocks on the disk. `None` means that
@@ -116,8 +123,9 @@ impl Shard {
         let noted = |error: &StorageError| self.note_damage(error);
         let Some(mut part) = scrub.parts.pop() else {
             self.check_meta_row().inspect_err(noted)?;
-            self.damage.clear();
-            return Ok(None);
+            // Damage that a reader has found during the scrub may be in rows that the scrub had already passed.
+            self.damage.clear_unless_noted_since(scrub.earlier_findings);
+            return self.damage().map_or(Ok(None), Err);
         };
         let pin = self.state.read().flushed.clone();
         if !pin.ranges().any(|range| **range == part.range) {
