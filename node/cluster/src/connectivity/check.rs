@@ -1,6 +1,10 @@
 //! Finds out whether a link is down, and then which node can relay for it (AVL-3).
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+
+use futures_util::TryFutureExt as _;
+use futures_util::future::join;
 
 use super::link::Reach;
 use super::table::Connectivity;
@@ -48,34 +52,37 @@ pub enum Checked<E> {
     Failing(E),
 }
 
-/// Tries the link to `node`, and looks for a relay if it is down or flaps.
+/// Pings `node` on the open connection and on a new one. If neither responds in time, the link is down and gets a relay.
 ///
-/// The outages of a link that flaps may each end before a ping times out. Requests can still hang through several of
-/// them, because TCP waits longer and longer before it sends a lost packet again.
+/// A link that flaps gets a relay sooner, if that relay responds twice before either ping does. Its outages may each end
+/// before a ping times out. Requests can still hang through several of them, because TCP waits longer and longer before
+/// it sends a lost packet again.
 pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> Checked<P::Error> {
     let began = prober.now();
     let flaps = prober.with_link(node, |links| links.flaps(node, began));
-    tokio::select! {
+    let has_relay = prober.with_link(node, |links| links.relay(node).is_some());
+    let has_responded = AtomicBool::new(false);
+    let ping = |connection| {
+        let response = prober.ping(node, connection);
+        response.inspect_ok(|()| has_responded.store(true, Ordering::Relaxed))
+    };
+    let pings = join(ping(Connection::New), ping(Connection::Open));
+    // A response on either connection shows that the link works. The other connection may be stalled by its own traffic.
+    let faster_relay = async {
+        let relay = find_twice_responding_relay(prober, node).await?;
+        (!has_responded.load(Ordering::Relaxed)).then_some(relay)
+    };
+    let (on_new, on_open) = tokio::select! {
         biased;
-        checked = check_by_timeouts(prober, node, uses_relays) => checked,
-        Some(relay) = find_faster_relay(prober, node), if flaps && uses_relays => {
+        outcomes = pings => outcomes,
+        Some(relay) = faster_relay, if flaps && uses_relays => {
             prober.with_link(node, |links| {
                 links.checked(node, Reach::Nothing, began, prober.now());
                 links.set_relay(node, Some(relay));
             });
-            Checked::Recovering
+            return Checked::Recovering;
         }
-    }
-}
-
-/// Pings `node` on the open connection and on a new one. If neither responds in time, the link is down and gets a relay.
-async fn check_by_timeouts<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> Checked<P::Error> {
-    let began = prober.now();
-    let has_relay = prober.with_link(node, |links| links.relay(node).is_some());
-    let (on_new, on_open) = futures_util::join!(
-        prober.ping(node, Connection::New),
-        prober.ping(node, Connection::Open)
-    );
+    };
     let connects = on_new.is_ok();
     let open_responds = on_open.is_ok();
     let reach = if connects {
@@ -116,19 +123,12 @@ async fn find_relay(prober: &impl Prober, node: u64) -> Option<u64> {
     None
 }
 
-/// Returns a relay through which `node` responds twice before it responds once on the open connection. One response
-/// would not show that the link is at fault, because a node that was busy responds on all connections at once.
-async fn find_faster_relay(prober: &impl Prober, node: u64) -> Option<u64> {
-    let responds_twice = async {
-        let relay = find_relay(prober, node).await?;
-        prober.ping(node, Connection::Relayed(relay)).await.ok()?;
-        Some(relay)
-    };
-    tokio::select! {
-        biased;
-        _ = prober.ping(node, Connection::Open) => None,
-        relay = responds_twice => relay,
-    }
+/// Returns a relay through which `node` has responded twice. One response would not show that the direct link is at
+/// fault, because a node that was busy responds on all connections at once.
+async fn find_twice_responding_relay(prober: &impl Prober, node: u64) -> Option<u64> {
+    let relay = find_relay(prober, node).await?;
+    prober.ping(node, Connection::Relayed(relay)).await.ok()?;
+    Some(relay)
 }
 
 #[cfg(test)]
@@ -143,6 +143,10 @@ mod tests {
         working: Vec<Connection>,
         /// The time that a ping takes on the direct link. One through a relay takes [`RELAYED_PING`].
         direct_ping: Duration,
+        /// The time by which the open connection is slower than a new one.
+        open_stall: Duration,
+        /// The connections of all pings so far.
+        pinged: Mutex<Vec<Connection>>,
     }
 
     const NOW: Duration = Duration::from_secs(1 << 30);
@@ -157,8 +161,10 @@ mod tests {
         }
 
         async fn ping(&self, _: u64, connection: Connection) -> Result<(), Connection> {
+            self.pinged.lock().push(connection);
             let time = match connection {
-                Connection::Open | Connection::New => self.direct_ping,
+                Connection::Open => self.direct_ping + self.open_stall,
+                Connection::New => self.direct_ping,
                 Connection::Relayed(_) => RELAYED_PING,
             };
             tokio::time::sleep(time).await;
@@ -182,6 +188,8 @@ mod tests {
             links: Mutex::new(Connectivity::new(1)),
             working: Vec::new(),
             direct_ping: Duration::ZERO,
+            open_stall: Duration::ZERO,
+            pinged: Mutex::default(),
         };
         assert_eq!(check_link(&node, 3, true).await, FAILING);
         assert!(node.links.lock().is_down(3));
@@ -205,6 +213,8 @@ mod tests {
             links: Mutex::new(links),
             working: vec![Connection::Open, Connection::New, Connection::Relayed(2)],
             direct_ping: Duration::from_secs(1),
+            open_stall: Duration::ZERO,
+            pinged: Mutex::default(),
         }
     }
 
@@ -240,6 +250,29 @@ mod tests {
         let mut busy_peer = in_short_outage(&[5, 0]);
         busy_peer.direct_ping = RELAYED_PING + RELAYED_PING / 2;
         assert_eq!(check_link(&busy_peer, 3, true).await, Checked::Up);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn stalls_of_only_the_open_connection_cause_no_relay() {
+        let mut node = in_short_outage(&[5, 0]);
+        node.direct_ping = Duration::from_millis(1);
+        node.open_stall = Duration::from_secs(1);
+
+        assert_eq!(check_link(&node, 3, true).await, Checked::Up);
+        assert_eq!(node.links.lock().relay(3), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_link_that_flaps_gets_one_ping_on_each_direct_connection() {
+        let node = in_short_outage(&[5, 0]);
+
+        check_link(&node, 3, true).await;
+
+        let relayed = Connection::Relayed(2);
+        assert_eq!(
+            *node.pinged.lock(),
+            [Connection::New, Connection::Open, relayed, relayed]
+        );
     }
 
     #[tokio::test]
