@@ -102,7 +102,8 @@ pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> 
         links.is_down(node)
     });
     if is_down && uses_relays && !relay_works {
-        let relay = find_relay(prober, node).await;
+        let candidates = prober.with_link(node, |links| links.relay_candidates(node, prober.now()));
+        let relay = find_relay(prober, node, candidates).await;
         prober.with_link(node, |links| links.set_relay(node, relay));
     }
     match on_new {
@@ -112,9 +113,9 @@ pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> 
     }
 }
 
-/// Returns a node that can relay to `node`. A relay is chosen only after a ping has succeeded through it.
-async fn find_relay(prober: &impl Prober, node: u64) -> Option<u64> {
-    let candidates = prober.with_link(node, |links| links.relay_candidates(node, prober.now()));
+/// Returns the first of `candidates` that can relay to `node`. A relay is chosen only after a ping has succeeded through
+/// it.
+async fn find_relay(prober: &impl Prober, node: u64, candidates: Vec<u64>) -> Option<u64> {
     for relay in candidates.into_iter().take(MAX_RELAYS_TRIED) {
         if prober.ping(node, Connection::Relayed(relay)).await.is_ok() {
             return Some(relay);
@@ -123,10 +124,11 @@ async fn find_relay(prober: &impl Prober, node: u64) -> Option<u64> {
     None
 }
 
-/// Returns a relay through which `node` has responded twice. One response would not show that the direct link is at
-/// fault, because a node that was busy responds on all connections at once.
+/// Returns a near relay through which `node` has responded twice. One response would not show that the direct link is
+/// at fault, because a node that was busy responds on all connections at once.
 async fn find_twice_responding_relay(prober: &impl Prober, node: u64) -> Option<u64> {
-    let relay = find_relay(prober, node).await?;
+    let candidates = prober.with_link(node, |links| links.near_relay_candidates(node, prober.now()));
+    let relay = find_relay(prober, node, candidates).await?;
     prober.ping(node, Connection::Relayed(relay)).await.ok()?;
     Some(relay)
 }
@@ -273,6 +275,43 @@ mod tests {
             *node.pinged.lock(),
             [Connection::New, Connection::Open, relayed, relayed]
         );
+    }
+
+    /// Returns a node in a short outage, whose direct link usually takes 1 ms. The link to the relay takes `round_trip`.
+    fn with_relay_at(round_trip: Duration) -> Node {
+        let node = in_short_outage(&[5, 0]);
+        let mut links = Connectivity::new(1);
+        let mut of_relay = Connectivity::new(2);
+        of_relay.responded(3, NOW, NOW);
+        links.reported(2, &of_relay.report(1, NOW), NOW);
+        for _ in 0..5 {
+            links.responded(2, NOW - round_trip, NOW);
+            links.responded(3, NOW - Duration::from_millis(1), NOW);
+        }
+        links.note_overdue_probe(3, NOW);
+        links.note_overdue_probe(3, NOW);
+        *node.links.lock() = links;
+        node
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_link_that_flaps_gets_only_a_relay_that_it_keeps() {
+        let mut near = with_relay_at(Duration::from_millis(32));
+        assert_eq!(check_link(&near, 3, true).await, Checked::Recovering);
+        near.direct_ping = Duration::ZERO;
+        assert_eq!(check_link(&near, 3, true).await, Checked::Recovering);
+
+        let distant = with_relay_at(Duration::from_millis(33));
+        assert_eq!(check_link(&distant, 3, true).await, Checked::Up);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_link_that_is_down_gets_even_a_distant_relay() {
+        let mut node = with_relay_at(Duration::from_millis(100));
+        node.working = vec![Connection::Relayed(2)];
+
+        assert_eq!(check_link(&node, 3, true).await, FAILING);
+        assert_eq!(node.links.lock().relay(3), Some(2));
     }
 
     #[tokio::test]

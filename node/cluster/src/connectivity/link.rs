@@ -174,7 +174,8 @@ impl Link {
         round_trip > MAX_ROUND_TRIP || self.is_unusually_long(round_trip)
     }
 
-    fn is_unusually_long(&self, round_trip: Duration) -> bool {
+    /// Whether `round_trip` is much longer than the usual one of this link.
+    pub(super) fn is_unusually_long(&self, round_trip: Duration) -> bool {
         self.usual()
             .is_some_and(|usual| is_much_longer(round_trip, usual))
     }

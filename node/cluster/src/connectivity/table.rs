@@ -295,4 +295,14 @@ impl Connectivity {
         candidates.sort_unstable();
         candidates.into_iter().map(|(.., via)| via).collect()
     }
+
+    /// Like [`Self::relay_candidates`], without those that are much slower than the direct link usually is. A link that
+    /// works between its outages would leave such a relay at the next check, and each change closes the connections.
+    pub(super) fn near_relay_candidates(&self, node: u64, now: Duration) -> Vec<u64> {
+        let mut candidates = self.relay_candidates(node, now);
+        if let Some(link) = self.links.get(&node) {
+            candidates.retain(|via| !link.is_unusually_long(self.round_trip_via(self.own, *via, node, now)));
+        }
+        candidates
+    }
 }
