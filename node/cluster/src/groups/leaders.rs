@@ -118,17 +118,21 @@ impl Leaders {
         request: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
         let name = || self.replicas.describe(group);
-        let error = tokio::select! {
+        tokio::select! {
             biased;
-            response = request => return response,
-            () = self.moved_from(group, node) => {
-                ApiError::new(ErrorCode::NoLeader, format!("{} is not led by node {node} any more", name()))
+            response = request => response,
+            successor = self.moved_from(group, node) => {
+                let what = format!("{} is not led by node {node} any more", name());
+                Err(CallError {
+                    error: ApiError::new(ErrorCode::NoLeader, what),
+                    leader: successor,
+                })
             }
             () = self.given_up(group) => {
-                ApiError::new(ErrorCode::NoLeader, format!("node {node} did not respond for {} in time", name()))
+                let what = format!("node {node} did not respond for {} in time", name());
+                Err(ApiError::new(ErrorCode::NoLeader, what).into())
             }
-        };
-        Err(error.into())
+        }
     }
 
     /// The local replica, if it leads the group.
@@ -318,14 +322,20 @@ impl Leaders {
     /// Waits until this node knows of a leader of `group` other than `node`. A leader that is cut off answers nothing,
     /// but its followers elect another long before a request times out. If no local replica is in touch with the group,
     /// the wait also ends once `node` is unresponsive.
-    async fn moved_from(&self, group: GroupId, node: u64) {
+    ///
+    /// Returns the successor if the next attempt wouldn't find it. Without a local replica, that attempt would guess.
+    async fn moved_from(&self, group: GroupId, node: u64) -> Option<u64> {
         let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.held_by(node));
         match (self.in_touch(group), led_there) {
-            (Some(replica), Some((leader, _))) => replica.led_by_another(leader).await,
+            (Some(replica), Some((leader, _))) => {
+                replica.led_by_another(leader).await;
+                None
+            }
             _ => {
                 // A node whose links lose only large packets stays reachable, although its responses never arrive.
-                let has_successor = || self.working_leader(group).is_some_and(|leader| leader != node);
-                give_up_when(|| !self.peers.reachable(node) || has_successor()).await;
+                let successor = || self.working_leader(group).filter(|leader| *leader != node);
+                give_up_when(|| !self.peers.reachable(node) || successor().is_some()).await;
+                successor()
             }
         }
     }
@@ -533,6 +543,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_request_that_hangs_at_a_reachable_node_goes_to_its_successor() {
         let leaders = leaders(Policy::RoundRobin);
+        // A guess avoids a draining node, so the request can't get to node 3 by luck.
+        let mut cluster = test_cluster();
+        let members = Arc::make_mut(&mut cluster.members);
+        members.nodes.entry(3).or_default().state = NodeState::Draining;
+        leaders.view.set(Arc::new(View::new(&cluster).unwrap()));
         let peers = &leaders.peers;
         peers.note_led(2, vec![1]);
         let tried = Mutex::new(Vec::new());
@@ -557,7 +572,7 @@ mod tests {
         let done = tokio::time::timeout(Duration::from_secs(5), done).await;
 
         assert_eq!(done, Ok(Ok(())));
-        assert_eq!(tried.lock().first(), Some(&2));
+        assert_eq!(*tried.lock(), [2, 3]);
     }
 
     #[tokio::test(start_paused = true)]
