@@ -477,6 +477,22 @@ fn each_contradiction_is_named_with_its_line() {
 }
 
 #[test]
+fn too_few_peers_for_the_default_replication_factor_are_an_error_of_that_key() {
+    assert_eq!(
+        errors("node_id: 1\npeers: [{id: 1, grpc: 127.0.0.1:7401}]\n"),
+        [
+            "replication_factor: expected at most the number of nodes, 1, found 3, the default: each copy needs a node \
+             of its own; lower it, or list more nodes in peers"
+        ]
+    );
+    let unreadable = errors("node_id: 1\npeers: 5\n");
+    assert!(
+        unreadable.len() == 1 && unreadable[0].contains("peers: "),
+        "{unreadable:?}"
+    );
+}
+
+#[test]
 fn errors_in_flags_and_variables_name_them() {
     let environment = |name: &str| (name == "QUORATE_SHARDS").then(|| "many".to_string());
     let flags = BTreeMap::from([

@@ -290,8 +290,18 @@ impl Checker<'_> {
         }
         let nodes = config.peers.0.len().max(1);
         let factor = config.replication_factor;
-        self.require(&["replication_factor", "peers"], factor as usize <= nodes || !(1..=7).contains(&factor), || {
-            format!("expected at most the number of nodes, {nodes}, found {factor}: each copy needs a node of its own")
+        // The number of nodes is unknown if `peers` can't be read, and a factor out of range has its own error.
+        let is_comparable = !self.bad.iter().any(|key| key == "peers") && (1..=7).contains(&factor);
+        let found = if given(self.origins, "replication_factor") {
+            factor.to_string()
+        } else {
+            format!("{factor}, the default")
+        };
+        self.require(&["replication_factor"], !is_comparable || factor as usize <= nodes, || {
+            format!(
+                "expected at most the number of nodes, {nodes}, found {found}: each copy needs a node of its own; lower \
+                 it, or list more nodes in peers"
+            )
         });
         self.advise(&["replication_factor"], factor % 2 == 1, || {
             format!(
