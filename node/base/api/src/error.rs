@@ -1,5 +1,7 @@
 //! The error that all interfaces share.
 
+use std::fmt::Display;
+
 use quorate_proto::ErrorCode;
 use quorate_runtime::{QueueError, UnpackError};
 use tonic::Status;
@@ -24,6 +26,12 @@ impl ApiError {
             message: message.into(),
             retry_after_ms: None,
         }
+    }
+
+    /// The error of a request that needs a majority of a group's replicas, with advice. `why` says what has failed.
+    pub fn no_quorum(why: impl Display) -> ApiError {
+        let message = format!("{why}; `quorate cluster status` shows which nodes are down or behind");
+        ApiError::new(ErrorCode::NoQuorum, message)
     }
 
     /// Rewrites the message for a read of `what`, such as "samples", whose group has no quorum. The group's number
@@ -65,5 +73,21 @@ impl From<QueueError> for ApiError {
 impl From<ApiError> for Status {
     fn from(error: ApiError) -> Status {
         quorate_proto::status_with_wait(error.code, error.message, error.retry_after_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_without_a_quorum_names_its_data_and_the_local_read_level() {
+        let error = ApiError::no_quorum("shard 7 is down").without_majority("spans");
+
+        assert_eq!(
+            error.to_string(),
+            "no_quorum: no majority of the nodes that store these spans responds; `quorate cluster status` shows which \
+             are down, and a local read (`--read local`, or `read=local` over HTTP) needs no majority"
+        );
     }
 }

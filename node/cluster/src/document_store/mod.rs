@@ -88,7 +88,7 @@ impl DocumentStore {
     /// Reads all documents, with every change that was committed before this call.
     pub fn latest(&self) -> BoxFuture<'_, Result<Arc<Documents>, ApiError>> {
         Box::pin(async {
-            let failed = |why: String| ApiError::new(ErrorCode::NoQuorum, format!("meta group: {why}"));
+            let failed = |why: String| ApiError::no_quorum(format!("meta group: {why}"));
             let group = &self.meta.group;
             let index = group
                 .read_index(READ_TIMEOUT)

@@ -9,7 +9,6 @@ use std::time::Duration;
 use quorate_api::ApiError;
 use quorate_archive::Archivable;
 use quorate_fault::mutant;
-use quorate_proto::ErrorCode;
 use quorate_raft_log::{AsyncRuntime, GroupId, GroupStatus, ReplicaId, Role, TransferError};
 use quorate_replica::{DiskClaim, Group, NoSpaceToFlush, purge_after_flush};
 use tokio::sync::watch;
@@ -247,7 +246,7 @@ pub async fn catch_up<R: AsyncRuntime>(
     timeout: Duration,
 ) -> Result<(), ApiError> {
     let index = group.read_index(timeout).await;
-    let index = index.map_err(|error| ApiError::new(ErrorCode::NoQuorum, error.to_string()))?;
+    let index = index.map_err(ApiError::no_quorum)?;
     let applied = group.wait_applied(index, timeout).await;
-    applied.map_err(|error| ApiError::new(ErrorCode::NoQuorum, error.to_string()))
+    applied.map_err(ApiError::no_quorum)
 }

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 use quorate_api::ApiError;
 use quorate_fault::mutant;
-use quorate_proto::ErrorCode;
 use quorate_proto::internal::ConnectivityReport;
 use quorate_runtime::tick_time;
 
@@ -60,10 +59,11 @@ impl Peers {
     /// Returns the error with which requests give up when the local replica has had no contact with a majority of
     /// `voters` for `lost`. Returns `None` while a relay is expected to change that.
     pub(crate) fn no_quorum(&self, voters: &[u64], lost: Duration) -> Option<ApiError> {
-        (!self.expects_relay(voters, lost)).then(|| {
-            let what = format!("no majority of its replicas has responded for {lost:.1?}");
-            ApiError::new(ErrorCode::NoQuorum, what)
-        })
+        if self.expects_relay(voters, lost) {
+            return None;
+        }
+        let why = format!("no majority of its replicas has responded for {lost:.1?}");
+        Some(ApiError::no_quorum(why))
     }
 
     /// Whether requests should wait although the local replica has had no contact with a majority for `lost`. If most

@@ -229,6 +229,19 @@ fn the_links_to_a_removed_node_are_forgotten() {
     assert_eq!(Vec::from_iter(peers.links().iter().map(|link| link.to)), [3]);
 }
 
+#[test]
+fn a_request_that_gives_up_without_a_quorum_gets_advice() {
+    let peers = Peers::new(1, [1, 2, 3].map(|id| info(id, "a:1", 1.0)));
+
+    let error = peers.no_quorum(&[1, 2, 3], Duration::from_secs(7)).unwrap();
+
+    assert_eq!(
+        error.to_string(),
+        "no_quorum: no majority of its replicas has responded for 7.0s; `quorate cluster status` shows which nodes \
+         are down or behind"
+    );
+}
+
 /// A link that flaps may fail for longer than the quorum timeout, and still not long enough to get a relay.
 #[test]
 fn requests_wait_for_a_relay_only_while_a_majority_responds() {

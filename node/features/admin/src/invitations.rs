@@ -358,7 +358,7 @@ impl Invitations {
 
     /// Waits until this node has applied all that the meta group has committed.
     async fn catch_up(&self) -> Result<(), ApiError> {
-        let behind = |why: String| ApiError::new(ErrorCode::NoQuorum, format!("meta group: {why}"));
+        let behind = |why: String| ApiError::no_quorum(format!("meta group: {why}"));
         let group = &self.audit.meta.group;
         let index = group.read_index(CATCH_UP_TIMEOUT).await;
         let index = index.map_err(|error| behind(error.to_string()))?;

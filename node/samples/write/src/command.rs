@@ -273,10 +273,7 @@ impl ShardCommands {
 }
 
 fn late(shard: u32) -> ApiError {
-    ApiError::new(
-        ErrorCode::NoQuorum,
-        format!("shard {shard} did not answer in time"),
-    )
+    ApiError::no_quorum(format!("shard {shard} did not answer in time"))
 }
 
 fn to_proto(deletion: &Deletion) -> SampleDeletion {

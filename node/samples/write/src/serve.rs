@@ -130,7 +130,7 @@ pub(super) async fn commit_here(
     let committed = tokio::time::timeout(wait, batchers.submit(replica, part, origin)).await;
     committed.unwrap_or_else(|_| {
         let what = format!("shard {} did not commit in time", replica.id());
-        Err(ApiError::new(ErrorCode::NoQuorum, what))
+        Err(ApiError::no_quorum(what))
     })
 }
 

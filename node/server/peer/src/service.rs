@@ -289,7 +289,10 @@ async fn meta_command(node: &ForPeers, peers: &Peers, request: MetaRequest) -> M
             reply: committed.reply,
             ..MetaResponse::default()
         },
-        Err(error) => refused(propose_error(&error).code, error.to_string(), meta_leader(node)),
+        Err(error) => {
+            let error = propose_error(&error);
+            refused(error.code, error.message, meta_leader(node))
+        }
     }
 }
 

@@ -13,7 +13,6 @@ use quorate_api::{ApiError, Change, MembershipApi, MembershipChange};
 use quorate_cluster::meta::{Cluster, Command, MemberCommand, NodeState, Reply};
 use quorate_cluster::{Audit, CurrentView, Leaders, MetaReplica, Peers};
 use quorate_controllers::planner::{Planner, Status};
-use quorate_proto::ErrorCode;
 use quorate_proto::v1::{MembershipStatus, NodeEndpoint, PlanMovesRequest};
 use quorate_runtime::{Clock as _, SystemClock};
 
@@ -42,7 +41,7 @@ pub struct Membership {
 
 /// Waits until this node has applied every change that was committed before, and returns the index of the last.
 pub(crate) async fn catch_up(meta: &MetaReplica) -> Result<u64, ApiError> {
-    let failed = |why: String| ApiError::new(ErrorCode::NoQuorum, format!("meta group: {why}"));
+    let failed = |why: String| ApiError::no_quorum(format!("meta group: {why}"));
     let index = meta.group.read_index(READ_TIMEOUT).await;
     let index = index.map_err(|error| failed(error.to_string()))?;
     let applied = meta.group.wait_applied(index, READ_TIMEOUT).await;
