@@ -32,6 +32,7 @@ mod command;
 mod connect;
 mod csv;
 pub mod dashboards;
+mod deletion;
 mod dev;
 mod export;
 mod export_args;

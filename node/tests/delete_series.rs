@@ -6,6 +6,19 @@ use crate::support::nodes::Nodes;
 use crate::support::{now_ms, quorate};
 
 #[test]
+fn a_disabled_admin_api_is_reported_before_the_confirmation() {
+    let nodes = Nodes::new(&[]).bootstrapped(1, 1);
+
+    for line in [
+        "tsdb delete --match m",
+        "traces delete 7",
+        "logs delete {job=\"a\"}",
+    ] {
+        nodes.assert_refused(line, "set enable_admin_api");
+    }
+}
+
+#[test]
 fn only_the_named_samples_are_deleted_and_only_after_a_confirmation() {
     let mut nodes = Nodes::new(&["--enable-admin-api".to_owned()]).bootstrapped(1, 1);
     let [early, late] = [600, 60].map(|ago| now_ms() / 1_000 - ago);

@@ -11,7 +11,7 @@ use super::pages::request;
 use crate::connect::{ConnectArgs, after_backup, needs_newer_node, parse_duration};
 use crate::time::now_ms;
 use crate::time_range::{RangeArgs, show_bounds_ns};
-use crate::{archive, print, prompt};
+use crate::{archive, deletion, print};
 
 /// Delete lines.
 #[derive(Debug, Args)]
@@ -60,7 +60,7 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
         return print::line(format_args!("Would delete {what}."));
     }
     if !args.yes {
-        prompt::confirm_deletion(&what)?;
+        deletion::confirm(&client, &what).await?;
     }
     if args.no_backup {
         client = client.without_backup();

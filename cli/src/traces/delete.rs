@@ -7,7 +7,7 @@ use quorate_span::TraceId;
 use crate::connect::{ConnectArgs, after_backup};
 use crate::time::now_ms;
 use crate::time_range::{RangeArgs, show_bounds_ns};
-use crate::{archive, print, prompt};
+use crate::{archive, deletion, print};
 
 /// Delete traces or spans.
 #[derive(Debug, Args)]
@@ -48,7 +48,7 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     let client = args.connect.client().await?;
     let what = in_words(&request);
     if !args.yes {
-        prompt::confirm_deletion(&what)?;
+        deletion::confirm(&client, &what).await?;
     }
     let client = if args.no_backup {
         client.without_backup()

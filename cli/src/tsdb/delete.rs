@@ -10,7 +10,7 @@ use quorate_series::Matcher;
 use crate::connect::{ConnectArgs, after_backup, parse_duration};
 use crate::listing::parse_selectors;
 use crate::time::{describe_range, now_ms, parse_time, show_time, start_of};
-use crate::{archive, print, prompt};
+use crate::{archive, deletion, print};
 
 /// Series are counted only up to this number, so that the prompt appears quickly.
 const MAX_COUNTED: usize = 10_000;
@@ -81,7 +81,7 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     };
     let what = in_words(count, args.connect.named_tenant(), start_ms, end_ms);
     if !args.yes {
-        prompt::confirm_deletion(&what)?;
+        deletion::confirm(&client, &what).await?;
     }
     if args.no_backup {
         client = client.without_backup();
