@@ -60,6 +60,9 @@ fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
         status.code() == Some(3) && log.contains("was removed"),
         "{status}"
     );
+    assert_contains!(log, "stopping, because this node was removed");
+    let is_logged_as_error = |line: &str| line.contains("ERROR") && line.contains("was removed");
+    assert!(!log.lines().any(is_logged_as_error), "{log}");
     nodes.run("cluster remove 1");
 
     nodes.run("cluster maintenance 2 --for 1h");

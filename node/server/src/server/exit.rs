@@ -23,14 +23,19 @@ pub(super) fn final_error(failure: &anyhow::Error) -> anyhow::Error {
     if failure.downcast_ref().is_some_and(StartError::needs_restart) {
         restart();
     }
+    match removal(failure) {
+        Some(removed) => anyhow::Error::msg(Removed(removed.to_string())),
+        None => anyhow::Error::msg(with_causes(failure.as_ref())),
+    }
+}
+
+/// Returns the cause of `failure` if it is that this node was removed from its cluster.
+pub(super) fn removal(failure: &anyhow::Error) -> Option<&IdentityError> {
     let cause = match failure.downcast_ref() {
         Some(StartError::Directory(cause)) => Some(cause),
         _ => failure.downcast_ref(),
     };
-    match cause {
-        Some(removed @ IdentityError::Removed { .. }) => anyhow::Error::msg(Removed(removed.to_string())),
-        _ => anyhow::Error::msg(with_causes(failure.as_ref())),
-    }
+    cause.filter(|cause| matches!(cause, IdentityError::Removed { .. }))
 }
 
 /// The exit status after `error`.

@@ -49,6 +49,9 @@ impl End {
     fn log(&self) {
         match self {
             End::Signal(name) => tracing::info!(signal = name, "stopping; a second signal exits at once"),
+            End::Failure(error) if exit::removal(error).is_some() => {
+                tracing::info!("stopping, because this node was removed from the cluster");
+            }
             End::Failure(error) => {
                 let error: &anyhow::Error = error;
                 let reason = with_causes(error.as_ref());

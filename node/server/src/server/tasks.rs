@@ -12,6 +12,8 @@ use quorate_proto::with_causes;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use super::exit::removal;
+
 /// What the end of a task means.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
@@ -161,7 +163,7 @@ impl Drop for Task {
             let failure = with_causes(error.as_ref());
             if stopping {
                 tracing::warn!(failure, "while stopping")
-            } else {
+            } else if removal(&error).is_none() {
                 tracing::error!(failure)
             }
             state.failure.get_or_insert(Arc::new(error));
