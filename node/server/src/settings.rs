@@ -20,8 +20,8 @@ use quorate_runtime::{Bound, tick_time};
 use quorate_storage::SelectLimits;
 use quorate_write::{BatchLimits, IdleLinger, WriteOptions};
 
-/// The maximum number of Raft entries in flight for each shard. While one is being synced and another replicated to the
-/// followers, there is still room to propose the next without waiting.
+/// The maximum number of Raft entries in flight for each shard. Several overlap, so that the next is proposed while
+/// earlier ones are synced and replicated. At the limit, parts accumulate into a larger entry.
 const ENTRIES_IN_FLIGHT: usize = 4;
 /// The bytes of memory budget for each series in the cache of ids. A series takes about 34 bytes there, so the cache
 /// gets a fifteenth of the budget.
