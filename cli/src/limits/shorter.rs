@@ -16,7 +16,8 @@ use crate::{print, prompt};
 
 /// From this format level on, a shorter retention of samples can be undone.
 const UNDO_LEVEL: u32 = 6;
-/// From this format level on, all nodes make a backup before they shorten the retention of lines, or remove an override.
+/// From this format level on, all nodes make a backup before a shorter retention of lines, or the removal of an
+/// override.
 const ALL_BACKUPS_LEVEL: u32 = 8;
 /// Counting series is limited in number and time, so that the prompt appears quickly.
 const MAX_COUNTED: usize = 10_000;

@@ -52,11 +52,12 @@ pub enum Checked<E> {
     Failing(E),
 }
 
-/// Pings `node` on the open connection and on a new one. If neither responds in time, the link is down and gets a relay.
+/// Pings `node` on the open connection and on a new one. If neither responds in time, the link is down and gets a
+/// relay.
 ///
-/// A link that flaps gets a relay sooner, if that relay responds twice before either ping does. Its outages may each end
-/// before a ping times out. Requests can still hang through several of them, because TCP waits longer and longer before
-/// it sends a lost packet again.
+/// A link that flaps gets a relay sooner, if that relay responds twice before either ping does. Its outages may each
+/// end before a ping times out. Requests can still hang through several of them, because TCP waits longer and longer
+/// before it sends a lost packet again.
 pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> Checked<P::Error> {
     let began = prober.now();
     let flaps = prober.with_link(node, |links| links.flaps(node, began));
@@ -67,7 +68,7 @@ pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> 
         response.inspect_ok(|()| has_responded.store(true, Ordering::Relaxed))
     };
     let pings = join(ping(Connection::New), ping(Connection::Open));
-    // A response on either connection shows that the link works. The other connection may be stalled by its own traffic.
+    // A response on either connection shows that the link works. The other one may be stalled by its own traffic.
     let faster_relay = async {
         let relay = find_twice_responding_relay(prober, node).await?;
         (!has_responded.load(Ordering::Relaxed)).then_some(relay)
@@ -113,8 +114,8 @@ pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> 
     }
 }
 
-/// Returns the first of `candidates` that can relay to `node`. A relay is chosen only after a ping has succeeded through
-/// it.
+/// Returns the first of `candidates` that can relay to `node`. A relay is chosen only after a ping has succeeded
+/// through it.
 async fn find_relay(prober: &impl Prober, node: u64, candidates: Vec<u64>) -> Option<u64> {
     for relay in candidates.into_iter().take(MAX_RELAYS_TRIED) {
         if prober.ping(node, Connection::Relayed(relay)).await.is_ok() {
@@ -277,7 +278,7 @@ mod tests {
         );
     }
 
-    /// Returns a node in a short outage, whose direct link usually takes 1 ms. The link to the relay takes `round_trip`.
+    /// Returns a node in a short outage, whose direct link usually takes 1 ms. The relay takes `round_trip`.
     fn with_relay_at(round_trip: Duration) -> Node {
         let node = in_short_outage(&[5, 0]);
         let mut links = Connectivity::new(1);

@@ -299,8 +299,8 @@ impl Checker<'_> {
         };
         self.require(&["replication_factor"], !is_comparable || factor as usize <= nodes, || {
             format!(
-                "expected at most the number of nodes, {nodes}, found {found}: each copy needs a node of its own; lower \
-                 it, or list more nodes in peers"
+                "expected at most the number of nodes, {nodes}, found {found}: each copy needs a node of its own; \
+                 lower it, or list more nodes in peers"
             )
         });
         self.advise(&["replication_factor"], factor % 2 == 1, || {
