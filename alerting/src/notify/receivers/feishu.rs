@@ -13,6 +13,9 @@ use crate::notify::render::{Limit, Text};
 const TITLE: Limit = Limit::Chars(300);
 /// The whole body may have 20 KB.
 const MESSAGE: Limit = Limit::JsonBytes(18_000);
+/// The default of `message`. The link comes first, so that it stays when a long message is cut.
+const DEFAULT_MESSAGE: &str = r#"{{ with acknowledgeURL }}Acknowledge: {{ . }}
+{{ end }}{{ template "__text_alert_list" .Alerts }}"#;
 /// The codes for too many messages.
 const BUSY: [i64; 2] = [9_499, 11_232];
 
@@ -35,7 +38,7 @@ impl Receiver for Feishu {
             webhook_url: keys.webhook_url(),
             secret: keys.secret("secret"),
             title: keys.template("title", r#"{{ template "__subject" . }}"#),
-            message: keys.template("message", r#"{{ template "__text_alert_list" .Alerts }}"#),
+            message: keys.template("message", DEFAULT_MESSAGE),
         }
     }
 

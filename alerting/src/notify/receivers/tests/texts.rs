@@ -81,6 +81,26 @@ fn a_long_text_says_how_many_alerts_it_leaves_out() {
 }
 
 #[test]
+fn chat_bots_link_to_the_acknowledgement_while_an_alert_fires() {
+    let firing = of_team("db");
+    let link = format!(
+        "http://q/acknowledge?fingerprint={:016x}",
+        firing.alerts[0].fingerprint()
+    );
+    for (kind, pointer) in [
+        ("dingtalk", "/markdown/text"),
+        ("feishu", "/content/text"),
+        ("wecom_robot", "/markdown/content"),
+    ] {
+        let config = usual_file(kind, "");
+        let text = send(&config, &firing).text(pointer);
+        assert!(text.contains(&link), "{kind}: {text}");
+        let text = send(&config, &resolved()).text(pointer);
+        assert!(!text.contains("Acknowledge"), "{kind}: {text}");
+    }
+}
+
+#[test]
 fn texts_are_cut_where_alertmanager_cuts_them() {
     let message = |kind, text: String, pointer| {
         let sent = send(
