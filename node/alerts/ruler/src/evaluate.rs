@@ -29,9 +29,10 @@ use crate::rule_step::{RuleStep, StepContext};
 const ALERTS_WITHIN: Duration = Duration::from_millis(500);
 /// From this many samples on, writing `ALERTS` is deferred, so that the notifications get the CPU first.
 const DEFERRED_FROM: usize = 10_000;
-/// How long alerts wait for the samples of the recording rules in their group: longer than an election, plus some time
-/// for each sample.
-const RECORD_WITHIN: (Duration, Duration) = (Duration::from_secs(3), Duration::from_micros(100));
+/// How long alerts wait for the samples of the recording rules in their group: longer than an election.
+const RECORD_WITHIN: Duration = Duration::from_secs(3);
+/// How much longer a stage waits for each sample that later rules may read.
+const WAIT_PER_SAMPLE: Duration = Duration::from_micros(100);
 
 /// Evaluates rules.
 #[derive(Clone)]
@@ -161,7 +162,7 @@ impl Evaluator {
         let count =
             u32::try_from(samples.iter().map(|samples| samples.len()).sum::<usize>()).unwrap_or(u32::MAX);
         let within = if has_alerts {
-            RECORD_WITHIN.0 + RECORD_WITHIN.1 * count
+            RECORD_WITHIN + WAIT_PER_SAMPLE * count
         } else {
             Duration::MAX
         };
@@ -233,15 +234,19 @@ impl Evaluator {
 }
 
 /// Queues `ALERTS` for writing, and waits for the write only while storage is fast. A rule with very many samples puts
-/// them into `deferred` instead.
+/// them into `deferred` instead, unless a later rule of its group reads them.
 async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
-    let (large, mut small): (Vec<_>, Vec<_>) = steps
+    let (deferred, mut queued): (Vec<_>, Vec<_>) = steps
         .iter_mut()
-        .partition(|step| step.samples.len() >= DEFERRED_FROM);
-    for step in large {
+        .partition(|step| step.samples.len() >= DEFERRED_FROM && !step.planned.has_later_reader);
+    for step in deferred {
         step.done.deferred = std::mem::take(&mut step.samples);
     }
-    let writes = small.iter_mut().map(|step| {
+    let read_later = queued.iter().filter(|step| step.planned.has_later_reader);
+    let needed: usize = read_later.map(|step| step.samples.len()).sum();
+    // Samples that a later rule needs are waited for even if they fill the queue themselves.
+    let is_awaited = needed > 0 && scope.series.is_prompt();
+    let writes = queued.iter_mut().map(|step| {
         scope.series.write(
             std::mem::take(&mut step.samples),
             step.version.problems[step.at].clone(),
@@ -250,8 +255,9 @@ async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     let written = join_all(writes.collect::<Vec<_>>());
     if mutant!("tick_waits_for_alerts") {
         written.await;
-    } else if scope.series.is_prompt() {
-        let _ = tokio::time::timeout(ALERTS_WITHIN, written).await;
+    } else if is_awaited || scope.series.is_prompt() {
+        let within = ALERTS_WITHIN + WAIT_PER_SAMPLE * u32::try_from(needed).unwrap_or(u32::MAX);
+        let _ = tokio::time::timeout(within, written).await;
     }
     for step in steps.into_iter().filter(|step| step.done.error.is_empty()) {
         let problem = step.version.problems[step.at].lock();

@@ -97,7 +97,7 @@ pub(crate) struct RuleOutcome {
     pub(crate) alerts: Arc<[ActiveAlert]>,
     /// How the alerts differ from those of the previous tick.
     pub(crate) changes: Vec<AlertChange>,
-    /// Samples of `ALERTS` that are too numerous to be written before the alerts have been routed.
+    /// Samples of `ALERTS` that are too numerous to be written before the notifications are sent.
     pub(crate) deferred: Vec<Sample>,
     /// The additional memory of the alerts, reserved until the worker has counted them.
     pub(crate) reservation: Option<Reservation>,

@@ -49,7 +49,12 @@ pub(crate) struct Planned {
     pub(crate) lines: Mutex<RecentLines>,
     /// The rule's stage. Stages are numbered from 0, without gaps.
     pub(crate) stage: usize,
+    /// Whether a later rule of the group may read the `ALERTS` of this rule.
+    pub(crate) has_later_reader: bool,
 }
+
+/// The metrics that alerting rules write.
+const ALERT_METRICS: [&str; 2] = ["ALERTS", "ALERTS_FOR_STATE"];
 
 /// Plans the rules of a group, and returns them in their order.
 pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
@@ -93,9 +98,28 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
             compiled,
             lines: Mutex::default(),
             stage,
+            has_later_reader: false,
         });
     }
+    let mut rules = planned.iter().zip(&group.rules);
+    let last_reader = rules.rposition(|(planned, rule)| may_read_alerts(planned, rule));
+    for earlier in &mut planned[..last_reader.unwrap_or(0)] {
+        earlier.has_later_reader = true;
+    }
     planned
+}
+
+/// Whether a rule may read one of [`ALERT_METRICS`]. The query of a template counts only if the template names the
+/// metric, because otherwise any `query` in a group would make its notifications wait for storage.
+fn may_read_alerts(planned: &Planned, rule: &Rule) -> bool {
+    let Ok(Expression::PromQl(query)) = &planned.query else {
+        return false;
+    };
+    let mut templates = rule.labels.values().chain(rule.annotations.values());
+    if planned.compiled.has_queries() && templates.any(|text| text.contains("ALERTS")) {
+        return true;
+    }
+    metrics_read(query).is_none_or(|metrics| metrics.iter().any(|metric| ALERT_METRICS.contains(metric)))
 }
 
 /// Returns the approximate memory of the regular expressions that the plan of a group compiles.
@@ -153,7 +177,7 @@ fn metrics_read(query: &ParsedQuery) -> Option<Vec<&str>> {
 fn metrics_written(rule: &Rule) -> Vec<&str> {
     match rule.kind {
         RuleKind::Recording => vec![&rule.name],
-        RuleKind::Alerting => vec!["ALERTS", "ALERTS_FOR_STATE"],
+        RuleKind::Alerting => ALERT_METRICS.to_vec(),
     }
 }
 
@@ -186,6 +210,24 @@ mod tests {
                 stage,
                 "{rule}"
             );
+        }
+    }
+
+    #[test]
+    fn only_the_rules_before_a_reader_of_alerts_have_a_later_reader() {
+        for (rule, is_reader) in [
+            ("expr: up", false),
+            ("expr: ALERTS", true),
+            ("expr: ALERTS_FOR_STATE", true),
+            ("expr: '{job=\"x\"}'", true),
+            ("expr: up, annotations: {text: '{{ query \"a\" }}'}", false),
+            ("expr: up, annotations: {text: '{{ query \"ALERTS\" }}'}", true),
+        ] {
+            let rules = format!("{{alert: A, expr: up}}, {{alert: B, {rule}}}, {{alert: C, expr: up}}");
+            let group = crate::tests::group(&format!("{{name: g, rules: [{rules}]}}"));
+            let planned = plan(&group, Features::ALL);
+            let found = Vec::from_iter(planned.iter().map(|rule| rule.has_later_reader));
+            assert_eq!(found, [is_reader, false, false], "{rule}");
         }
     }
 

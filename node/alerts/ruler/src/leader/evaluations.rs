@@ -7,9 +7,9 @@ use quorate_api::ApiError;
 use tokio::task::JoinSet;
 
 use super::Leadership;
-use crate::backend::Sample;
+use super::deferred::DeferredSamples;
 use crate::job::Job;
-use crate::record::{AlertSeries, Problem};
+use crate::record::AlertSeries;
 use crate::schedule::Schedule;
 use crate::tenant::GroupName;
 
@@ -23,8 +23,7 @@ pub(super) struct Evaluations {
     pub(super) schedule: Schedule,
     pub(super) running: JoinSet<Evaluated>,
     pub(super) series: AlertSeries,
-    /// Samples of `ALERTS` that wait until the backlog is empty.
-    pub(super) deferred: Vec<(Vec<Sample>, Problem)>,
+    pub(super) deferred: DeferredSamples,
     /// The size of each rule's alerts. `active_bytes` is their sum.
     pub(super) bytes: HashMap<(GroupName, u32), usize>,
     pub(super) active_bytes: usize,
@@ -34,11 +33,12 @@ pub(super) struct Evaluations {
 
 impl Evaluations {
     pub(super) fn new(leadership: &Leadership, tenant: &Arc<str>) -> Evaluations {
+        let series = leadership.evaluator.alert_series(tenant);
         Evaluations {
             schedule: Schedule::default(),
             running: JoinSet::new(),
-            series: leadership.evaluator.alert_series(tenant),
-            deferred: Vec::new(),
+            deferred: DeferredSamples::new(series.clone()),
+            series,
             bytes: HashMap::new(),
             active_bytes: 0,
             are_metrics_old: true,

@@ -12,6 +12,7 @@ mod backlog;
 mod changes;
 mod commit;
 mod dashboards;
+mod deferred;
 mod evaluations;
 mod fragments;
 mod notify;

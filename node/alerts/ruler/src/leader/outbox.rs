@@ -220,6 +220,11 @@ impl Outbox {
         queue.paused_until_ms = queue.paused_until_ms.max(pause_until_ms).max(now_ms + pause_ms);
     }
 
+    /// Whether an attempt is running, or begins after the next commit.
+    pub(super) fn is_sending(&self) -> bool {
+        self.running > 0
+    }
+
     /// Returns when the next attempt is due, in Unix milliseconds. The end of a running attempt can make one due
     /// earlier.
     pub(super) fn next_ms(&self) -> Option<i64> {

@@ -124,9 +124,6 @@ impl Worker {
         if self.backlog.len() > 0 {
             return Vec::new();
         }
-        for (samples, problem) in self.evaluations.deferred.drain(..) {
-            drop(self.evaluations.series.write(samples, problem));
-        }
         let mut bundles = Vec::new();
         let leadership = self.leadership.clone();
         for mut jobs in self.evaluations.schedule.take_due(
@@ -144,6 +141,7 @@ impl Worker {
         }
         for job in bundles.iter().flat_map(|bundle| &bundle.jobs) {
             let name = &job.version.name;
+            self.evaluations.deferred.release_group(name);
             self.tenant
                 .unfinished
                 .put(name.clone(), self.unfinished(name) + 1);
@@ -276,9 +274,10 @@ impl Worker {
                 continue;
             }
             if !done.deferred.is_empty() {
+                let problem = version.problems[at as usize].clone();
                 self.evaluations
                     .deferred
-                    .push((done.deferred, version.problems[at as usize].clone()));
+                    .push(version.name.clone(), done.deferred, problem);
             }
             let generator_url = self.link(&version.group, rule);
             self.set_active((version.name.clone(), at), done.alerts.clone());
@@ -345,6 +344,7 @@ impl Worker {
     /// Handles a rule group that was added, changed or removed. `old` is its previous version. A rule that has the same
     /// name and labels keeps its alerts, whatever its new position. The alerts and series of the other old rules end.
     pub(super) fn replaced(&mut self, name: &GroupName, old: &RuleGroup) {
+        self.evaluations.deferred.release_group(name);
         self.tenant.unfinished.remove(name);
         self.evaluations.are_metrics_old = true;
         let mut left = HashMap::new();

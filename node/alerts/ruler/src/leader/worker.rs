@@ -245,6 +245,9 @@ impl Worker {
             } else {
                 (self.take_due(), self.claim_attempts())
             };
+            if self.backlog.len() == 0 {
+                self.evaluations.deferred.release_unless(self.outbox.is_sending());
+            }
             self.sweep_silences_if_due();
             self.settle_accounts();
             self.update_metrics();

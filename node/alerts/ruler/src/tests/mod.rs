@@ -12,6 +12,7 @@ mod moves;
 mod on_call;
 mod revisions;
 mod schedule;
+mod storm;
 mod world;
 
 use std::collections::BTreeMap;

@@ -209,13 +209,19 @@ impl RuleQueries for Body {
         queries: Vec<RuleQuery>,
     ) -> BoxFuture<'_, Result<Vec<RuleQueryResult>, ApiError>> {
         let hangs = queries.iter().any(|query| query.query.text == "hangs");
-        let answer = |query: RuleQuery| {
+        let answer = move |query: RuleQuery| {
             let instances: Vec<String> = match query.query.text.as_str() {
                 "storm" if is_down(0, query.time_ms) => (0..STORM).map(|at| format!("s{at}")).collect(),
                 "up == 0" => (0..INSTANCES)
                     .filter(|at| is_down(*at, query.time_ms))
                     .map(|at| at.to_string())
                     .collect(),
+                // Each stored write of `ALERTS` is one series, which is named after its number of samples.
+                "ALERTS" => {
+                    let writes = self.world.alerts_writes().into_iter();
+                    let of_tick = writes.filter(|write| write.time_ms == query.time_ms);
+                    of_tick.map(|write| format!("sees {}", write.samples)).collect()
+                }
                 // A number stands for that many series.
                 count => (0..count.parse().unwrap_or(0))
                     .map(|at: u32| at.to_string())
@@ -254,14 +260,25 @@ impl Recorder for Body {
         samples: Vec<&'a Sample>,
     ) -> BoxFuture<'a, Result<Option<Refusal>, ApiError>> {
         async move {
+            let began_ms = self.world.now_ms();
             self.step().await;
             match self.world.setting.storage {
                 Storage::Well => {}
+                Storage::Slow => sleep(Duration::from_secs(1)).await,
                 Storage::Full => return Err(error(ErrorCode::Overloaded)),
                 Storage::Silent => {
                     sleep(Duration::from_secs(10)).await;
                     return Err(error(ErrorCode::Timeout));
                 }
+            }
+            let is_alerts = |(_, sample): &&&Sample| sample.labels.get("__name__") == Some("ALERTS");
+            let alerts: Vec<_> = samples.iter().filter(is_alerts).collect();
+            for of_tick in alerts.chunk_by(|a, b| a.0 == b.0) {
+                self.world.state.lock().alerts_writes.push(AlertsWrite {
+                    began_ms,
+                    time_ms: of_tick[0].0,
+                    samples: of_tick.len(),
+                });
             }
             let is_refused = |(_, sample): &&Sample| sample.labels.get("__name__") == Some("refused");
             Ok(samples.iter().any(is_refused).then(|| Refusal {

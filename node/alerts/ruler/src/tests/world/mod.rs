@@ -75,6 +75,16 @@ pub(super) struct Delivery {
     pub(super) alerts: Vec<(String, String, bool)>,
 }
 
+/// A write of `ALERTS` that storage has taken.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct AlertsWrite {
+    /// When the node began to write.
+    pub(super) began_ms: i64,
+    /// The timestamp of the samples.
+    pub(super) time_ms: i64,
+    pub(super) samples: usize,
+}
+
 /// The health of a node.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Health {
@@ -96,6 +106,8 @@ pub(super) enum Trouble {
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Storage {
     Well,
+    /// A write takes a second.
+    Slow,
     Full,
     Silent,
 }
@@ -112,6 +124,8 @@ pub(super) struct Setting {
     /// How long the receiver takes to answer.
     pub(super) respond_after_ms: u64,
     pub(super) evaluates_rules: bool,
+    /// The factor by which the limits of alerts exceed those of [`options`].
+    pub(super) limits_factor: usize,
 }
 
 impl Setting {
@@ -123,6 +137,7 @@ impl Setting {
         has_long_elections: false,
         respond_after_ms: 0,
         evaluates_rules: true,
+        limits_factor: 1,
     };
 }
 
@@ -153,6 +168,7 @@ struct State {
     ended_at_ms: i64,
     failures: Vec<(usize, i64)>,
     deliveries: Vec<Delivery>,
+    alerts_writes: Vec<AlertsWrite>,
     /// The log queries that were read.
     searches: Vec<String>,
 }
@@ -307,6 +323,7 @@ impl World {
                     ended_at_ms: 0,
                     failures: Vec::new(),
                     deliveries: Vec::new(),
+                    alerts_writes: Vec::new(),
                     searches: Vec::new(),
                 })),
                 clock: VirtualClock(Instant::now()),
@@ -442,6 +459,10 @@ impl World {
         self.state.lock().deliveries.clone()
     }
 
+    pub(super) fn alerts_writes(&self) -> Vec<AlertsWrite> {
+        self.state.lock().alerts_writes.clone()
+    }
+
     pub(super) fn searches(&self) -> Vec<String> {
         self.state.lock().searches.clone()
     }
@@ -532,6 +553,9 @@ impl World {
         }
         let mut ruler = new_ruler(node, self.clock);
         ruler.options.evaluates_rules = self.setting.evaluates_rules;
+        ruler.options.max_alerts *= self.setting.limits_factor;
+        ruler.options.max_alerts_bytes *= self.setting.limits_factor;
+        ruler.options.max_routed *= self.setting.limits_factor;
         ruler.notifier = Arc::new(body.clone());
         ruler.client = ruler.client.with_network(Arc::new(body.clone()));
         let ruler = Arc::new(ruler);

@@ -1,0 +1,147 @@
+//! What comes before the first notification of a storm, and what after it.
+
+use std::time::Duration;
+
+use quorate_ruler_api::{RulerRequest, RulerResponse};
+
+use super::world::{AlertsWrite, CONFIG, Delivery, Setting, Storage, World, until};
+
+/// The fewest alerts whose `ALERTS` are deferred.
+const ALERTS: usize = 5_000;
+const POLL: Duration = Duration::from_millis(10);
+const LARGE: Setting = Setting {
+    limits_factor: 25,
+    ..Setting::USUAL
+};
+/// The receiver responds after the samples have stopped waiting for it.
+const SLOW_RECEIVER: Setting = Setting {
+    respond_after_ms: 9_000,
+    ..LARGE
+};
+
+/// Starts a storm whose alerts are all in one group. `more_rules` follow its rule in the rule group.
+async fn start_storm(world: &World, interval: &str, more_rules: &str) {
+    let config = CONFIG.replace("[instance]", "[alertname]");
+    let rules = format!("{{alert: Storm, expr: '{ALERTS}'}}, {more_rules}");
+    let group = format!("{{name: g, interval: {interval}, rules: [{rules}]}}");
+    world.set_up("t", &config, &group).await;
+}
+
+async fn first_delivery(world: &World) -> Delivery {
+    until("a delivery", POLL, || !world.deliveries().is_empty()).await;
+    world.deliveries().remove(0)
+}
+
+async fn first_write(world: &World) -> AlertsWrite {
+    until("a write of ALERTS", POLL, || !world.alerts_writes().is_empty()).await;
+    world.alerts_writes().remove(0)
+}
+
+#[test]
+fn the_series_of_a_storm_are_written_right_after_its_notification() {
+    let setting = Setting {
+        respond_after_ms: 2_000,
+        ..LARGE
+    };
+    World::with(1, setting, async |world| {
+        start_storm(world, "5m", "").await;
+        let delivery = first_delivery(world).await;
+        let write = first_write(world).await;
+        assert_eq!(delivery.alerts.len(), ALERTS);
+        assert_eq!(write.samples, ALERTS);
+        let later_ms = write.began_ms - delivery.at_ms;
+        assert!((0..100).contains(&later_ms), "{later_ms} ms");
+    });
+}
+
+#[test]
+fn the_series_of_a_storm_wait_five_seconds_for_a_slow_receiver() {
+    World::with(1, SLOW_RECEIVER, async |world| {
+        start_storm(world, "5m", "").await;
+        world.until_sending().await;
+        // `until_sending` returns a second after the decision to notify.
+        let decided_ms = world.now_ms() - 1_000;
+        let waited_ms = first_write(world).await.began_ms - decided_ms;
+        // An idle worker wakes up once a second.
+        assert!((4_900..6_100).contains(&waited_ms), "{waited_ms} ms");
+    });
+}
+
+#[test]
+fn a_node_that_loses_the_leadership_writes_the_series_that_waited() {
+    World::with(1, SLOW_RECEIVER, async |world| {
+        start_storm(world, "5m", "").await;
+        world.until_sending().await;
+        assert!(world.alerts_writes().is_empty());
+        let lost_ms = world.now_ms();
+        world.transfer_lead();
+        let write = first_write(world).await;
+        assert_eq!(write.samples, ALERTS);
+        assert!(write.time_ms < lost_ms, "the samples are of a later tick");
+    });
+}
+
+#[test]
+fn the_series_that_waited_are_written_before_their_stale_markers() {
+    World::with(1, SLOW_RECEIVER, async |world| {
+        start_storm(world, "5m", "").await;
+        world.until_sending().await;
+        world
+            .put_rules("t", "{name: g, rules: [{record: r, expr: '1'}]}")
+            .await;
+        until("two writes", POLL, || world.alerts_writes().len() == 2).await;
+        let writes = world.alerts_writes();
+        assert!(writes[0].time_ms < writes[1].time_ms, "{writes:?}");
+    });
+}
+
+#[test]
+fn the_series_that_waited_are_written_when_the_next_tick_begins() {
+    World::with(1, SLOW_RECEIVER, async |world| {
+        start_storm(world, "1s", "").await;
+        world.until_sending().await;
+        assert_eq!(
+            world.alerts_writes().first().map(|write| write.samples),
+            Some(ALERTS)
+        );
+    });
+}
+
+#[test]
+fn a_later_rule_of_the_group_sees_the_series_of_a_storm_at_the_same_tick() {
+    let setting = Setting {
+        storage: Storage::Slow,
+        limits_factor: 50,
+        ..LARGE
+    };
+    World::with(1, setting, async |world| {
+        start_storm(world, "5m", "{alert: Reader, expr: ALERTS}").await;
+        first_delivery(world).await;
+        let Ok(RulerResponse::Rules(groups)) = world.message("t", RulerRequest::Rules).await else {
+            panic!("no rules")
+        };
+        let alerts = groups[0].rules[1].alerts.iter();
+        let seen = Vec::from_iter(alerts.filter_map(|alert| alert.labels.get("instance")));
+        assert_eq!(seen, [format!("sees {ALERTS}")]);
+    });
+}
+
+/// Checks ALR-3.
+#[test]
+fn a_storm_is_sent_and_its_rule_says_so_if_its_series_are_not_stored() {
+    let setting = Setting {
+        storage: Storage::Full,
+        ..LARGE
+    };
+    World::with(1, setting, async |world| {
+        start_storm(world, "1m", "").await;
+        assert_eq!(first_delivery(world).await.alerts.len(), ALERTS);
+        // The rule shows the error from its next tick on.
+        tokio::time::sleep(Duration::from_mins(1)).await;
+        let Ok(RulerResponse::Rules(groups)) = world.message("t", RulerRequest::Rules).await else {
+            panic!("no rules")
+        };
+        let error = &groups[0].rules[0].last_error;
+        assert!(error.contains("ALERTS is not stored"), "{error}");
+    });
+}
