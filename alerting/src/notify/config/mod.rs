@@ -193,6 +193,11 @@ impl NotifyConfig {
         all
     }
 
+    /// Whether no alert can change the notification of another: each has a group of its own, and none is inhibited.
+    pub fn notifies_each_alert_alone(&self) -> bool {
+        self.inhibit_rules.is_empty() && self.routes.iter().all(|route| route.group_by.is_none())
+    }
+
     /// Returns the list of integrations that the positions in a receiver's stored state refer to. For a receiver with a
     /// schedule, these are the integrations of all people and fallbacks.
     pub fn integrations(&self, receiver: &str) -> &[Integration] {

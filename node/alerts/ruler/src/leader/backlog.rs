@@ -25,6 +25,7 @@ pub(super) struct Backlog {
     /// those that no rule fires any more are resolved.
     pub(super) unconfirmed: Vec<Labels>,
     pub(super) is_reconciling: bool,
+    /// Whether only a part of an evaluation's alerts has been routed.
     pub(super) is_within_batch: bool,
     /// How many alerts of rules fire under each set of labels. Several rules can produce the same labels, and so can
     /// relabelling.
@@ -34,11 +35,6 @@ pub(super) struct Backlog {
 impl Backlog {
     pub(super) fn len(&self) -> usize {
         self.len + self.unconfirmed.len()
-    }
-
-    /// Whether only a part of an evaluation's alerts has been routed, or a reconciliation is under way.
-    pub(super) fn is_within_batch(&self) -> bool {
-        self.is_within_batch || self.is_reconciling
     }
 
     pub(super) fn push(&mut self, changes: Vec<AlertChange>, at_ms: i64, generator_url: Arc<str>) {

@@ -229,10 +229,9 @@ impl Worker {
             let began = Instant::now();
             self.route_backlog(slice);
             self.follow_catch_up(is_quiet);
-            // The alerts of one evaluation go out together.
-            if !self.backlog.is_within_batch() && !is_quiet {
+            if !is_quiet && let Some(max) = self.alerts_to_flush() {
                 self.with_notifications(|notifications, context| {
-                    notifications.flush_some(slice, context, &mut new_id)
+                    notifications.flush_some(max, context, &mut new_id)
                 });
             }
             self.slice = match began.elapsed() {
@@ -278,6 +277,23 @@ impl Worker {
             self.leadership.evaluator.external.evaluated(alerts);
         }
         Ok(())
+    }
+
+    /// Returns how many alerts this step may flush, or `None` if the groups have to wait for the backlog.
+    fn alerts_to_flush(&self) -> Option<usize> {
+        if self.backlog.is_reconciling {
+            return None;
+        }
+        if !self.backlog.is_within_batch {
+            return Some(self.slice);
+        }
+        // The alerts of one evaluation go out together, because a later one may join the group of an earlier one, or
+        // inhibit it. Where neither can happen, a few are flushed meanwhile: enough to keep a receiver busy, but too
+        // few to slow down the routing, which the tenant's next ticks wait for.
+        self.tenant
+            .config
+            .notifies_each_alert_alone()
+            .then_some(FEW.min(self.slice))
     }
 
     /// Resumes escalations once the rules with alerts have caught up. They may have missed ticks before the takeover or

@@ -5,6 +5,7 @@ use std::time::Duration;
 use quorate_ruler_api::{RulerRequest, RulerResponse};
 
 use super::world::{AlertsWrite, CONFIG, Delivery, Setting, Storage, World, until};
+use crate::rows::{self, Kind};
 
 /// The fewest alerts whose `ALERTS` are deferred.
 const ALERTS: usize = 5_000;
@@ -144,4 +145,29 @@ fn a_storm_is_sent_and_its_rule_says_so_if_its_series_are_not_stored() {
         let error = &groups[0].rules[0].last_error;
         assert!(error.contains("ALERTS is not stored"), "{error}");
     });
+}
+
+/// Returns how many of a storm's alerts were stored as routed when the first of them had been delivered.
+fn routed_at_first_delivery(config: &str) -> usize {
+    let mut routed = 0;
+    World::with(1, LARGE, async |world| {
+        let group = format!("{{name: g, rules: [{{alert: Storm, expr: '{ALERTS}'}}]}}");
+        world.set_up("t", config, &group).await;
+        first_delivery(world).await;
+        let ruler = world.any_ruler(0);
+        let (table, _) = ruler.replica.lock().clone().unwrap();
+        routed = rows::of_kinds(&table, "t", &[Kind::Alert]).len();
+    });
+    routed
+}
+
+#[test]
+fn only_alerts_that_cannot_affect_each_other_are_sent_before_all_are_routed() {
+    let alone = CONFIG.replace("[instance]", "['...']");
+    let routed = routed_at_first_delivery(&alone);
+    assert!(routed < ALERTS, "{routed}");
+    let grouped_below = alone.replace("4h}", "4h, routes: [{matchers: [a=b], group_by: [a]}]}");
+    assert_eq!(routed_at_first_delivery(&grouped_below), ALERTS);
+    let inhibited = format!("{alone}inhibit_rules: [{{source_matchers: [a=b], target_matchers: [a=c]}}]");
+    assert_eq!(routed_at_first_delivery(&inhibited), ALERTS);
 }
