@@ -1,5 +1,6 @@
 //! Rows that remember which of them changed, so that only those are stored again.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Values by key.
@@ -54,10 +55,12 @@ impl<K: Ord + Clone, V: PartialEq> Rows<K, V> {
 
     /// Sets a row. Setting the value that it already has doesn't count as a change.
     pub fn put(&mut self, key: K, value: V) {
-        if self.rows.get(&key) != Some(&value) {
-            self.changed.insert(key.clone());
-            self.rows.insert(key, value);
+        let entry = self.rows.entry(key);
+        if matches!(&entry, Entry::Occupied(row) if *row.get() == value) {
+            return;
         }
+        self.changed.insert(entry.key().clone());
+        entry.insert_entry(value);
     }
 
     /// Removes a row.

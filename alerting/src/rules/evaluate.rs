@@ -484,24 +484,17 @@ fn template_data(sample: &VectorSample, context: GroupContext<'_>) -> (Value, Ve
 
 /// `ALERTS` and `ALERTS_FOR_STATE` of an alert.
 fn samples_of(alert: &ActiveAlert) -> [RuleResult; 2] {
-    let series = |metric: &str, state: Option<AlertState>| {
-        let mut labels = LabelsBuilder::from(&alert.labels);
-        labels.set("__name__", metric);
-        if let Some(state) = state {
-            labels.set("alertstate", state.as_str());
-        }
-        labels.build()
-    };
+    let mut labels = LabelsBuilder::from(&alert.labels);
+    let for_state = labels.set("__name__", "ALERTS_FOR_STATE").build();
+    labels.set("__name__", "ALERTS");
+    labels.set("alertstate", alert.state.as_str());
     let sample = |labels, value| RuleResult {
         labels,
         value,
         histogram: None,
     };
     let active_at_seconds = alert.active_at_ms.div_euclid(1_000) as f64;
-    [
-        sample(series("ALERTS", Some(alert.state)), 1.0),
-        sample(series("ALERTS_FOR_STATE", None), active_at_seconds),
-    ]
+    [sample(labels.build(), 1.0), sample(for_state, active_at_seconds)]
 }
 
 /// The series that alerts of the last evaluation wrote.

@@ -297,15 +297,22 @@ impl Notifications {
 
     /// Adds or updates an alert of a rule.
     pub fn put(&mut self, alert: Alert, context: Context<'_>) {
-        let known = self.alerts.get(&alert.labels);
-        let continues = known.is_some_and(|known| !known.is_resolved(context.now_ms));
-        self.update(alert, continues, context);
+        let known = self.alerts.get(&alert.labels).cloned();
+        let continues = known
+            .as_ref()
+            .is_some_and(|known| !known.is_resolved(context.now_ms));
+        self.update(alert, known, continues, context);
     }
 
-    /// Adds or updates an alert. If the alert fires, `continues` says that it continues the known episode instead of
-    /// starting a new one.
-    pub(super) fn update(&mut self, mut alert: Alert, continues: bool, context: Context<'_>) {
-        let known = self.alerts.get(&alert.labels).cloned();
+    /// Adds or updates an alert. `known` is the stored alert with the same labels. If the alert fires, `continues` says
+    /// that it continues the known episode instead of starting a new one.
+    pub(super) fn update(
+        &mut self,
+        mut alert: Alert,
+        known: Option<Arc<Alert>>,
+        continues: bool,
+        context: Context<'_>,
+    ) {
         let fired = known
             .as_ref()
             .is_some_and(|known| !known.is_resolved(context.now_ms));

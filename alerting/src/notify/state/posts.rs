@@ -26,7 +26,8 @@ impl Notifications {
         if alert.ends_at_ms == 0 {
             alert.ends_at_ms = now_ms.saturating_add(context.config.resolve_timeout_ms);
         }
-        self.update(alert, continues, context);
+        let known = self.alerts.get(&alert.labels).cloned();
+        self.update(alert, known, continues, context);
     }
 
     /// Whether a post continues the episode of the `known` alert. The start time decides this, because any earlier post
