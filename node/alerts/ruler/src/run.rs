@@ -24,6 +24,8 @@ use crate::{leader, no_majority, record};
 
 /// The pause after a failure, before the leader starts again.
 const RETRY: Duration = Duration::from_millis(200);
+/// How long an election may take to be confirmed.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Ruler {
     /// Leads whenever this node's replica is elected. The replica may leave the node, and another one may come.
@@ -105,17 +107,29 @@ impl Ruler {
         succession: &Mutex<Succession>,
         calls: &mut mpsc::Receiver<Call>,
     ) {
+        // The attempts in a row that failed to confirm the leadership.
+        let mut failures: u64 = 0;
         loop {
             let Some(term) = log.lead_term() else {
+                failures = 0;
                 if log.changed(None).await {
                     continue;
                 }
                 return;
             };
-            let led = leader::lead(self, evaluator.clone(), table, (log, term), succession, calls);
-            if let Err(error) = led.await {
-                tracing::warn!(%error, "the evaluation of rules restarts from what is committed");
+            if let Err(error) = log.catch_up(CONFIRM_TIMEOUT).await {
+                failures += 1;
+                if failures.is_power_of_two() {
+                    tracing::warn!(%error, failures, "no rule is evaluated until a quorum confirms this leader");
+                }
                 tokio::time::sleep(RETRY).await;
+            } else {
+                failures = 0;
+                let led = leader::lead(self, evaluator.clone(), table, (log, term), succession, calls);
+                if let Err(error) = led.await {
+                    tracing::warn!(%error, "the evaluation of rules restarts from what is committed");
+                    tokio::time::sleep(RETRY).await;
+                }
             }
             // Dropping a call makes its sender look for the leader again.
             while calls.try_recv().is_ok() {}

@@ -25,7 +25,6 @@ mod worker;
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use commit::Committer;
 use parking_lot::Mutex;
@@ -44,8 +43,6 @@ use crate::message::Call;
 use crate::succession::Succession;
 use crate::{Ruler, rows};
 
-/// How long an election may take to be confirmed.
-const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most changes of one tenant that may wait for its worker.
 const MAX_CALLS: usize = 256;
 
@@ -70,7 +67,8 @@ struct Workers {
     inboxes: HashMap<String, mpsc::Sender<Call>>,
 }
 
-/// Does the leader's work until this replica loses the leadership, or something fails.
+/// Does the leader's work until this replica loses the leadership, or something fails. The caller has confirmed the
+/// leadership with [`Log::catch_up`].
 pub(crate) async fn lead(
     ruler: &Arc<Ruler>,
     evaluator: Evaluator,
@@ -79,7 +77,6 @@ pub(crate) async fn lead(
     succession: &Mutex<Succession>,
     calls: &mut mpsc::Receiver<Call>,
 ) -> Result<(), ApiError> {
-    log.catch_up(CONFIRM_TIMEOUT).await?;
     let (number, (tenants, staged)) = off_worker(true, || {
         let state = table.state();
         (state.number, rows::by_tenant(state.rows))

@@ -13,6 +13,7 @@ mod on_call;
 mod revisions;
 mod schedule;
 mod storm;
+mod warnings;
 mod world;
 
 use std::collections::BTreeMap;

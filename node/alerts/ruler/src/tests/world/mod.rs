@@ -429,6 +429,16 @@ impl World {
             .send_replace(Health::CutOff);
     }
 
+    /// Cuts the leader off for the given time, during which it believes that it still leads.
+    pub(super) async fn cut_off_leader_for(&self, duration: Duration) {
+        let leader = self.state.lock().leader.unwrap();
+        self.state.lock().nodes[leader]
+            .health
+            .send_replace(Health::CutOff);
+        sleep(duration).await;
+        self.state.lock().nodes[leader].health.send_replace(Health::Well);
+    }
+
     /// Pauses the leader for good, when the next call of another node has reached it.
     pub(super) async fn pause_leader_at_next_call(&self) {
         let leader = self.state.lock().leader.unwrap();
