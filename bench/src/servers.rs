@@ -500,8 +500,10 @@ impl Running {
         let target = self.targets.first().context("no target")?;
         let body = ask(target, "query", &[("query", query), ("time", &time)])?;
         let json: serde_json::Value = serde_json::from_str(&body)?;
-        let result = json["data"]["result"].as_array().context("no result")?.iter();
+        let result = json["data"]["result"].as_array();
+        let result = result.with_context(|| format!("{query} has no result: {body:.500}"))?;
         result
+            .iter()
             .map(|series| Ok(series["value"][1].as_str().context("no value")?.parse()?))
             .collect()
     }

@@ -9,8 +9,13 @@ use tempfile::TempDir;
 use super::args::Args;
 use crate::servers::{Product, Running};
 
-/// With these flags, VictoriaMetrics shows the newest samples to the queries that check a run.
-const PEER_FLAGS: [&str; 2] = ["-search.disableCache", "-search.latencyOffset=1ms"];
+/// With these flags, VictoriaMetrics shows the newest samples to the queries that check a run, and finishes them: at a
+/// million series on a busy machine, they can take longer than its default limit of 30 s.
+const PEER_FLAGS: [&str; 3] = [
+    "-search.disableCache",
+    "-search.latencyOffset=1ms",
+    "-search.maxQueryDuration=10m",
+];
 /// Nodes begin to move leaders some seconds after their start, so a cluster has never settled before this age.
 const MIN_AGE: Duration = Duration::from_secs(12);
 /// A node moves one leader a second. After this time without an election, it has none left to move.
