@@ -14,6 +14,7 @@ mod lines;
 pub mod load;
 mod loki;
 pub mod measure;
+mod memory;
 pub mod peer;
 pub mod pushes;
 pub mod servers;

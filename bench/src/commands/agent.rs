@@ -14,6 +14,7 @@ use quorate_ingest::lines::{LineContext, LineFormat, LineLimits};
 use quorate_mocks::{Request, Response};
 use quorate_test_support::process::{Process, quorate_binary};
 
+use crate::memory::MemoryReader;
 use crate::servers::DataArgs;
 use crate::{measure, table};
 
@@ -69,6 +70,10 @@ pub(super) fn run(args: &Args) -> Result<()> {
             Ok(fluent_bit(program, folder, receiver))
         })?);
     }
+    let readers = shippers
+        .iter()
+        .map(|shipper| MemoryReader::start(&[shipper.process.pid()]));
+    let readers = readers.collect::<Result<Vec<_>>>()?;
     let backlog = written;
     let phase = Duration::from_secs(args.seconds.into());
     for shipper in &mut shippers {
@@ -92,13 +97,16 @@ pub(super) fn run(args: &Args) -> Result<()> {
         "µs a line, backlog",
         "µs a line, live",
         "% of a core, idle",
-        "peak MiB",
+        "peak anonymous MiB",
+        "program MiB",
     ];
     let mut rows = vec![head.map(String::from).to_vec()];
-    for mut shipper in shippers {
+    for (mut shipper, reader) in shippers.into_iter().zip(readers) {
         let idle = shipper.cpu_until(written)? * 100.0 / phase.as_secs_f64();
-        let peak_mib = measure::peak_memory_bytes(shipper.process.pid())? >> 20;
-        shipper.row.extend([format!("{idle:.2}"), peak_mib.to_string()]);
+        let memory = reader.finish()?;
+        shipper.row.push(format!("{idle:.2}"));
+        shipper.row.push((memory.peak_bytes >> 20).to_string());
+        shipper.row.push((memory.program_bytes >> 20).to_string());
         rows.push(shipper.row);
     }
     println!(

@@ -9,8 +9,9 @@ use anyhow::{Context as _, Result, ensure};
 use crate::fleet;
 use crate::load::LoadOptions;
 use crate::measure::now_ms;
+use crate::memory::{Memory, MemoryReader};
 use crate::servers::{DataArgs, Product, Running, ask, measure_each};
-use crate::{measure, table};
+use crate::table;
 
 /// Servers accept samples this far in the future.
 const AHEAD_S: i64 = 600;
@@ -171,8 +172,8 @@ struct Timing {
     refresh_ms: f64,
     /// The same if nothing may come from a cache.
     refresh_uncached_ms: f64,
-    /// The peak memory of the queried server, including its stored data.
-    server_memory_bytes: u64,
+    /// The memory of the queried process, including its stored data.
+    server_memory: Memory,
 }
 
 pub(super) fn run(args: &Args) -> Result<()> {
@@ -191,6 +192,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
 fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> {
     let directory = args.data.directory()?;
     let running = product.start(directory.path())?;
+    let reader = MemoryReader::start(&running.pids[..1])?;
     let began = Instant::now();
     load(&running, args, end_s)?;
     let load_s = began.elapsed().as_secs_f64();
@@ -221,8 +223,7 @@ fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> 
     }
     let dashboard_ms = ask_all(target, args, end_s)?;
     let (refresh_ms, refresh_uncached_ms) = refresh(&running, args, end_s)?;
-    let first = running.pids.first().context("no process")?;
-    let server_memory_bytes = measure::peak_memory_bytes(*first)?;
+    let server_memory = reader.finish()?;
     running.stop()?;
     Ok(Timing {
         product: product.name(),
@@ -233,7 +234,7 @@ fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> 
         dashboard_ms,
         refresh_ms,
         refresh_uncached_ms,
-        server_memory_bytes,
+        server_memory,
     })
 }
 
@@ -340,12 +341,13 @@ fn show(timing: &Timing) -> String {
         ]);
     }
     format!(
-        "{}all panels, {BROWSER_CONNECTIONS} at a time: {:.0} ms; refreshed one by one: {:.0} ms, {:.0} ms without a cache; the server's memory: {:.0} MB; loaded in {:.0} s",
+        "{}all panels, {BROWSER_CONNECTIONS} at a time: {:.0} ms; refreshed one by one: {:.0} ms, {:.0} ms without a cache; the server's peak anonymous memory: {:.0} MB; its program: {:.0} MB; loaded in {:.0} s",
         table::render(&rows),
         timing.dashboard_ms,
         timing.refresh_ms,
         timing.refresh_uncached_ms,
-        timing.server_memory_bytes as f64 / 1e6,
+        timing.server_memory.peak_bytes as f64 / 1e6,
+        timing.server_memory.program_bytes as f64 / 1e6,
         timing.load_s
     )
 }

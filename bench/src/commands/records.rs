@@ -8,6 +8,7 @@ use anyhow::{Result, anyhow, ensure};
 use crate::batches::{self, Batch};
 use crate::load::LoadOptions;
 use crate::measure::{self, now_ms};
+use crate::memory::{Memory, MemoryReader};
 use crate::servers::{DataArgs, Product, Running, until};
 use crate::table;
 
@@ -63,10 +64,8 @@ pub(super) struct Cost {
     /// Of all copies, with background work and the last flush.
     cpu_us_per_record: f64,
     pub(super) bytes_per_record_and_copy: f64,
-    /// The sum of the peaks of its processes, until all records were stored.
-    peak_memory_mb: f64,
-    /// The highest of these peaks.
-    node_peak_memory_mb: f64,
+    /// The memory until all records were stored.
+    memory: Memory,
     /// The median time of each read.
     pub(super) reads_ms: Vec<f64>,
 }
@@ -167,22 +166,21 @@ impl Cost {
         send: impl FnOnce(&Running) -> Result<()>,
         finish: impl FnOnce(&Running) -> Result<()>,
     ) -> Result<Cost> {
+        let reader = MemoryReader::start(&running.pids)?;
         let before_s = running.cpu_seconds()?;
         let began = Instant::now();
         send(&running)?;
         let records_per_second = records as f64 / began.elapsed().as_secs_f64();
         finish(&running)?;
         running.await_quiet(QUIET)?;
-        let peaks = running.pids.iter().map(|pid| measure::peak_memory_bytes(*pid));
-        let peak_bytes = peaks.collect::<Result<Vec<u64>>>()?;
+        let memory = reader.finish()?;
         let cpu_s = stop_and_take_cpu_seconds(running)? - before_s;
         Ok(Cost {
             product: product.name(),
             records_per_second,
             cpu_us_per_record: cpu_s * 1e6 / records as f64,
             bytes_per_record_and_copy: f64::NAN,
-            peak_memory_mb: peak_bytes.iter().sum::<u64>() as f64 / 1e6,
-            node_peak_memory_mb: peak_bytes.into_iter().fold(0, u64::max) as f64 / 1e6,
+            memory,
             reads_ms: Vec::new(),
         })
     }
@@ -265,8 +263,9 @@ pub(super) fn print_costs(Signal { record, .. }: &Signal, reads: &[&str], costs:
         format!("{record}s/s"),
         format!("CPU of all copies, µs a {record}"),
         format!("bytes a {record} and copy"),
-        "peak memory of all nodes, MB".to_owned(),
-        "peak memory of one node, MB".to_owned(),
+        "peak anonymous memory of all nodes, MB".to_owned(),
+        "peak anonymous memory of one node, MB".to_owned(),
+        "program, MB".to_owned(),
     ];
     let names = names
         .into_iter()
@@ -276,8 +275,9 @@ pub(super) fn print_costs(Signal { record, .. }: &Signal, reads: &[&str], costs:
             cost.records_per_second,
             cost.cpu_us_per_record,
             cost.bytes_per_record_and_copy,
-            cost.peak_memory_mb,
-            cost.node_peak_memory_mb,
+            cost.memory.peak_bytes as f64 / 1e6,
+            cost.memory.process_peak_bytes as f64 / 1e6,
+            cost.memory.program_bytes as f64 / 1e6,
         ];
         [&own[..], &cost.reads_ms].concat()
     };

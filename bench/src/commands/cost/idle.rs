@@ -29,6 +29,7 @@ struct Idle {
     total_cpu_percent: f64,
     /// The mean over the product's processes.
     anonymous_memory_bytes: u64,
+    program_bytes: u64,
 }
 
 impl Figures for Idle {
@@ -42,6 +43,7 @@ impl Figures for Idle {
             Column::plain("busiest node", self.busiest_cpu_percent, 3),
             Column::plain("all nodes", self.total_cpu_percent, 3),
             Column::plain("anonymous MB", self.anonymous_memory_bytes as f64 / 1e6, 0),
+            Column::plain("program MB", self.program_bytes as f64 / 1e6, 0),
         ]
     }
 }
@@ -153,5 +155,6 @@ fn measure_one(started: &Started, length: Duration) -> Result<Idle> {
         busiest_cpu_percent: percents.iter().copied().fold(0.0, f64::max),
         total_cpu_percent: percents.iter().sum(),
         anonymous_memory_bytes: memory.sum::<Result<u64>>()? / pids.len() as u64,
+        program_bytes: measure::program_bytes(pids[0])?,
     })
 }

@@ -11,6 +11,7 @@ use super::runs::Runs;
 use crate::fleet::Stamps;
 use crate::load::{LoadOptions, Sent};
 use crate::measure;
+use crate::memory::{Memory, MemoryReader};
 use crate::servers::{Product, Running};
 
 /// How long requests are sent at half of a server's highest rate.
@@ -32,8 +33,8 @@ struct Cost {
     p99_ms: f64,
     /// The 99th percentile of the latency at half of `samples_per_second`.
     p99_at_half_ms: Option<f64>,
-    peak_memory_bytes: u64,
-    /// The memory per active series. It is based on a process's resident memory at the end, minus that of an empty
+    memory: Memory,
+    /// The memory per active series. It is based on a process's anonymous memory at the end, minus that of an empty
     /// process.
     memory_bytes_per_series: f64,
     /// Bytes written to disk for each copy of a sample, logs included.
@@ -56,7 +57,8 @@ impl Figures for Cost {
             Column::plain("p50 ms", self.p50_ms, 1),
             Column::plain("p99 ms", self.p99_ms, 1),
             Column::plain("at half", self.p99_at_half_ms, 1),
-            Column::compared("peak MB", self.peak_memory_bytes as f64 / 1e6, 0),
+            Column::compared("peak anonymous MB", self.memory.peak_bytes as f64 / 1e6, 0),
+            Column::plain("program MB", self.memory.program_bytes as f64 / 1e6, 0),
             Column::plain("B/series", self.memory_bytes_per_series, 0),
             Column::plain("written B/sample", self.written_bytes_per_sample, 1),
             Column::compared(
@@ -132,14 +134,15 @@ fn measure_product(product: Product, load: LoadOptions, args: &Args) -> Result<C
     std::fs::create_dir(directory.path().join(product.name()))?;
     let running = product.start_program(&args.peer.program(product)?, directory.path(), |_| {})?;
     let processes = running.pids.len() as f64;
-    let empty_bytes: u64 = sum(&running, measure::memory_bytes)?;
+    let empty_bytes = running.anonymous_memory_bytes()?;
+    let reader = MemoryReader::start(&running.pids)?;
     let cpu_before_s = running.cpu_seconds()?;
     let written_before = sum(&running, measure::written_bytes)?;
     let sent = running.send(&load)?;
     let used_s = running.cpu_seconds()? - cpu_before_s;
     let written: u64 = sum(&running, measure::written_bytes)? - written_before;
-    let peak_memory_bytes = sum(&running, measure::peak_memory_bytes)?;
-    let full_bytes: u64 = sum(&running, measure::memory_bytes)?;
+    let memory = reader.finish()?;
+    let full_bytes = running.anonymous_memory_bytes()?;
     running
         .await_samples(&load)
         .with_context(|| format!("{} does not have what it took", product.name()))?;
@@ -168,7 +171,7 @@ fn measure_product(product: Product, load: LoadOptions, args: &Args) -> Result<C
         p50_ms: sent.latency_ms(0.5),
         p99_ms: sent.latency_ms(0.99),
         p99_at_half_ms: half.map(|half| half.latency_ms(0.99)),
-        peak_memory_bytes,
+        memory,
         memory_bytes_per_series: full_bytes.saturating_sub(empty_bytes) as f64
             / processes
             / load.series as f64,

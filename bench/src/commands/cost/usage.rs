@@ -1,16 +1,15 @@
 //! What a server uses while samples arrive at their own pace.
 
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 
 use super::args::INTERVAL;
 use super::report::{Column, Figures};
-use super::server::{POLL, Server};
+use super::server::Server;
 use crate::load::Sent;
 use crate::measure;
+use crate::memory::{Memory, MemoryReader};
 use crate::servers::Running;
 
 /// The resources that a server used. All figures are sums over the serving processes, which don't include `quorate dev`
@@ -27,9 +26,6 @@ pub(crate) struct Usage {
     p50_ms: Option<f64>,
     p99_ms: Option<f64>,
     memory: Memory,
-    /// The size of the program's file. All processes share its pages, and the kernel can drop them, so they are not
-    /// part of `memory`.
-    program_bytes: u64,
     /// What was written to disk for all copies: logs, flushes and compactions.
     written_bytes_per_sample: f64,
     /// The disk space of samples, indexes and logs after a shutdown. It includes all copies and the warm-up, but no
@@ -56,51 +52,6 @@ pub(crate) struct Window<'s> {
     memory: MemoryReader,
 }
 
-/// Anonymous resident memory, from a reading each second.
-#[derive(Debug)]
-struct Memory {
-    mean_bytes: u64,
-    peak_bytes: u64,
-}
-
-/// Reads the memory of processes until it is finished or dropped.
-struct MemoryReader {
-    stop: mpsc::Sender<()>,
-    thread: JoinHandle<Result<Memory>>,
-}
-
-impl MemoryReader {
-    fn start(pids: Vec<u32>) -> MemoryReader {
-        let (stop, stopped) = mpsc::channel();
-        let thread = std::thread::spawn(move || {
-            let mut sum_bytes = 0;
-            let mut peak_bytes = 0;
-            let mut readings = 0;
-            loop {
-                let of_each = pids.iter().map(|pid| measure::anonymous_memory_bytes(*pid));
-                let bytes = of_each.sum::<Result<u64>>()?;
-                sum_bytes += bytes;
-                peak_bytes = bytes.max(peak_bytes);
-                readings += 1;
-                if stopped.recv_timeout(POLL) != Err(RecvTimeoutError::Timeout) {
-                    let mean_bytes = sum_bytes / readings;
-                    return Ok(Memory {
-                        mean_bytes,
-                        peak_bytes,
-                    });
-                }
-            }
-        });
-        MemoryReader { stop, thread }
-    }
-
-    fn finish(self) -> Result<Memory> {
-        drop(self.stop);
-        let ended = self.thread.join();
-        ended.map_err(|_| anyhow!("the thread that reads the memory panicked"))?
-    }
-}
-
 fn written_bytes(running: &Running) -> Result<u64> {
     running.pids.iter().map(|pid| measure::written_bytes(*pid)).sum()
 }
@@ -114,7 +65,7 @@ impl<'s> Window<'s> {
             length: INTERVAL * intervals,
             cpu_before_s: server.running.cpu_seconds()?,
             written_before_bytes: written_bytes(&server.running)?,
-            memory: MemoryReader::start(server.running.pids.clone()),
+            memory: MemoryReader::start(&server.running.pids)?,
         })
     }
 
@@ -132,7 +83,6 @@ impl<'s> Window<'s> {
             p50_ms: sent.map(|sent| sent.latency_ms(0.5)),
             p99_ms: sent.map(|sent| sent.latency_ms(0.99)),
             memory: self.memory.finish()?,
-            program_bytes: measure::program_bytes(running.pids[0])?,
             written_bytes_per_sample: (written_bytes(running)? - self.written_before_bytes) as f64
                 / samples as f64,
             bytes_at_rest: None,
@@ -163,7 +113,11 @@ impl Figures for Usage {
             self.memory.peak_bytes as f64 / 1e6,
             0,
         ));
-        columns.push(Column::plain("program MB", self.program_bytes as f64 / 1e6, 0));
+        columns.push(Column::plain(
+            "program MB",
+            self.memory.program_bytes as f64 / 1e6,
+            0,
+        ));
         columns.push(Column::compared(
             "written B/sample",
             self.written_bytes_per_sample,
