@@ -12,6 +12,8 @@ mod moves;
 mod on_call;
 mod revisions;
 mod schedule;
+mod storm;
+mod warnings;
 mod world;
 
 use std::collections::BTreeMap;
