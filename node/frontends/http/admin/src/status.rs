@@ -5,6 +5,7 @@ use axum::response::Response;
 use http::Extensions;
 use quorate_api::{LimitValue, Need};
 use quorate_http_server::app::{App, grant};
+use quorate_http_server::build_info::BuildInfo;
 use quorate_http_server::response::{Envelope, JsonResult, constant};
 use quorate_http_server::routes::description::Body::Data;
 use quorate_http_server::routes::description::ErrorFormat;
@@ -52,15 +53,29 @@ pub(super) fn section() -> Section {
     }
 }
 
-/// The build info, with the version of Prometheus whose API this is. Grafana enables features by that version.
-const BUILD_INFO: &str = concat!(
-    "{\"version\":\"3.14.0\",\"revision\":\"quorate-",
-    env!("CARGO_PKG_VERSION"),
-    "\",\"branch\":\"\",\"buildUser\":\"\",\"buildDate\":\"\",\"goVersion\":\"\",\"features\":{\"ruler_config_api\":\"true\"}}"
-);
+/// The release of Prometheus whose API this is. Grafana enables features by it.
+const PROMETHEUS_VERSION: &str = "3.14.0";
 
-async fn build_info() -> Response {
-    constant(BUILD_INFO)
+/// Prometheus's build info, with the field `features` that Mimir adds.
+#[derive(Serialize)]
+struct PrometheusBuildInfo {
+    #[serde(flatten)]
+    build: BuildInfo,
+    features: MimirFeatures,
+}
+
+#[derive(Serialize)]
+struct MimirFeatures {
+    ruler_config_api: &'static str,
+}
+
+async fn build_info() -> JsonResult<PrometheusBuildInfo> {
+    Envelope::of(&PrometheusBuildInfo {
+        build: BuildInfo::new(PROMETHEUS_VERSION),
+        features: MimirFeatures {
+            ruler_config_api: "true",
+        },
+    })
 }
 
 /// Every key of the configuration and its value. Limits are those in force for the tenant, or for all, as soon as the
@@ -77,8 +92,31 @@ fn settings(app: &App, tenant: Option<&str>) -> Vec<(String, String)> {
     settings
 }
 
-/// Describes the process in the fields that Prometheus has.
-async fn runtime_info(State(app): State<App>, extensions: Extensions) -> Response {
+/// The process, described in Prometheus's fields. The fields about Go's runtime have placeholders.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct RuntimeInfo {
+    start_time: String,
+    #[serde(rename = "CWD")]
+    working_directory: String,
+    hostname: String,
+    server_time: String,
+    reload_config_success: bool,
+    last_config_time: String,
+    corruption_count: u64,
+    goroutine_count: u64,
+    #[serde(rename = "GOMAXPROCS")]
+    cores: usize,
+    #[serde(rename = "GOMEMLIMIT")]
+    go_memory_limit: i64,
+    #[serde(rename = "GOGC")]
+    go_gc: &'static str,
+    #[serde(rename = "GODEBUG")]
+    go_debug: &'static str,
+    storage_retention: String,
+}
+
+async fn runtime_info(State(app): State<App>, extensions: Extensions) -> JsonResult<RuntimeInfo> {
     let now = jiff::Timestamp::from_millisecond(app.clock.now_ms()).unwrap_or_default();
     let started = jiff::Timestamp::from_millisecond(app.started_ms).unwrap_or_default();
     let tenant = grant(&extensions).ok().map(|grant| grant.tenant.clone());
@@ -86,22 +124,21 @@ async fn runtime_info(State(app): State<App>, extensions: Extensions) -> Respons
     let retention = settings.find_map(|(key, value)| (key == "limits.retention").then_some(value));
     let directory = std::env::current_dir().unwrap_or_default();
     let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    let data = serde_json::json!({
-        "startTime": started.to_string(),
-        "CWD": directory.display().to_string(),
-        "hostname": hostname,
-        "serverTime": now.to_string(),
-        "reloadConfigSuccess": true,
-        "lastConfigTime": started.to_string(),
-        "corruptionCount": 0,
-        "goroutineCount": 0,
-        "GOMAXPROCS": std::thread::available_parallelism().map_or(1, usize::from),
-        "GOMEMLIMIT": i64::MAX,
-        "GOGC": "",
-        "GODEBUG": "",
-        "storageRetention": retention.unwrap_or_default(),
-    });
-    constant(data.to_string())
+    Envelope::of(&RuntimeInfo {
+        start_time: started.to_string(),
+        working_directory: directory.display().to_string(),
+        hostname,
+        server_time: now.to_string(),
+        reload_config_success: true,
+        last_config_time: started.to_string(),
+        corruption_count: 0,
+        goroutine_count: 0,
+        cores: std::thread::available_parallelism().map_or(1, usize::from),
+        go_memory_limit: i64::MAX,
+        go_gc: "",
+        go_debug: "",
+        storage_retention: retention.unwrap_or_default(),
+    })
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -2,6 +2,7 @@
 
 use axum::extract::{Request, State};
 use quorate_api::Need;
+use quorate_http_server::build_info::BuildInfo;
 use quorate_http_server::routes::description::Body::{self, Data, Empty, Form, Json, Media};
 use quorate_http_server::routes::description::{ErrorFormat, Parameter, optional, required};
 use quorate_http_server::routes::parameters::READ_OPTIONS;
@@ -197,7 +198,7 @@ fn others() -> Vec<Route> {
             .parameters(&[required("query", Text, "A query in LogQL.")]).request(Form).errors(&[422]),
         route(&[Get], "/loki/api/v1/status/buildinfo", status::build_info)
             .guard(Need::Login, "loki_status")
-            .describe("Get the version of Loki's API", 200, Json(Schema::of::<status::BuildInfo>())),
+            .describe("Get the version of Loki's API", 200, Json(Schema::of::<BuildInfo>())),
         route(&[Get], "/loki/api/v1/drilldown-limits", status::drilldown_limits)
             .guard(READ, "loki_status")
             .describe("Get the limits for Logs Drilldown", 200, Json(Schema::of::<status::DrilldownLimits>())),

@@ -6,6 +6,7 @@ use axum::response::Response;
 use quorate_api::Limit;
 use quorate_api::limits::{LINE_RETENTION, MAX_QUERY_RANGE};
 use quorate_http_server::app::App;
+use quorate_http_server::build_info::BuildInfo;
 use quorate_records_api::MAX_LINES;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -14,19 +15,6 @@ use crate::call::respond;
 
 /// The release of Loki whose API this is. Clients choose features by it.
 const VERSION: &str = "3.4.6";
-
-#[derive(Default, Serialize, JsonSchema)]
-#[serde(rename = "LokiBuildInfo", rename_all = "camelCase")]
-pub(crate) struct BuildInfo {
-    /// The release of Loki whose API this is.
-    version: &'static str,
-    /// The release of Quorate.
-    revision: &'static str,
-    branch: &'static str,
-    build_user: &'static str,
-    build_date: &'static str,
-    go_version: &'static str,
-}
 
 #[derive(Serialize, JsonSchema)]
 #[serde(rename = "LokiDrilldownLimits")]
@@ -51,11 +39,7 @@ struct Limits {
 }
 
 pub(crate) async fn build_info() -> Json<BuildInfo> {
-    Json(BuildInfo {
-        version: VERSION,
-        revision: concat!("quorate-", env!("CARGO_PKG_VERSION")),
-        ..BuildInfo::default()
-    })
+    Json(BuildInfo::new(VERSION))
 }
 
 pub(crate) async fn drilldown_limits(State(app): State<App>, request: Request) -> Response {

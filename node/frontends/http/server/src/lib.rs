@@ -6,6 +6,7 @@ pub mod admission;
 pub mod app;
 mod backend;
 pub mod body;
+pub mod build_info;
 mod elasticsearch;
 pub mod escape;
 mod fallback;

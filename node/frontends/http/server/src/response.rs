@@ -89,6 +89,13 @@ pub struct ErrorBody<'a> {
 #[schemars(inline, description = "", extend("format" = "date-time"))]
 pub struct Rfc3339(pub String);
 
+/// The JSON `{}`.
+#[derive(Default, Serialize)]
+pub struct EmptyObject {}
+
+/// The JSON `[]`.
+pub type EmptyArray = [(); 0];
+
 /// A value as JSON.
 pub fn to_json(value: &impl Serialize) -> Result<String, ApiError> {
     serde_json::to_string(value).map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))

@@ -7,7 +7,6 @@ use http::HeaderValue;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, VARY};
 use quorate_api::{ApiError, ResponseCharge};
 use serde::Serialize;
-use serde_json::Value;
 
 use crate::body;
 use crate::response::to_json;
@@ -26,14 +25,24 @@ pub struct Success {
     warnings: Vec<String>,
 }
 
+#[derive(Serialize)]
+struct WithWarnings<'a, T> {
+    #[serde(flatten)]
+    object: &'a T,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
 impl Success {
-    /// A JSON object. It gets the field `warnings` only if there are any, because strict decoders refuse unknown fields.
-    pub fn object(mut object: Value, warnings: impl IntoIterator<Item = String>) -> Success {
+    /// Returns a JSON object. The object gets the field `warnings` only if there are any, because strict decoders refuse
+    /// unknown fields.
+    pub fn object(
+        object: &impl Serialize,
+        warnings: impl IntoIterator<Item = String>,
+    ) -> Result<Success, ApiError> {
         let warnings = Vec::from_iter(warnings);
-        if !warnings.is_empty() {
-            object["warnings"] = warnings.into();
-        }
-        Success::json(iter::once(object.to_string()))
+        let text = to_json(&WithWarnings { object, warnings })?;
+        Ok(Success::json(iter::once(text)))
     }
 
     /// The JSON text that `parts` make together.

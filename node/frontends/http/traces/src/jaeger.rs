@@ -14,16 +14,16 @@ use quorate_http_server::success::Success;
 use quorate_promql::value::Value as PromqlValue;
 use quorate_proto::ErrorCode;
 use quorate_records_api::MAX_TRACES;
-use quorate_span::Kind;
+use quorate_span::{Kind, TraceId};
 use quorate_traceql::{Query, Search, SimpleQuery};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::call::{Call, Fetched, not_found, respond};
 use super::jaeger_model;
 use super::parameters::{
     MICROSECONDS, durations, json_tags, required, trace_id, trace_ids, trace_limit, window,
 };
-use super::response::{Protocol, comma};
+use super::response::{JaegerError, JaegerOperation, JaegerResponse, Protocol, comma, json_text};
 
 /// Jaeger's default for the number of traces.
 pub(super) const DEFAULT_TRACES: usize = 100;
@@ -33,35 +33,36 @@ const DEFAULT_LOOKBACK_MS: i64 = 24 * 3_600_000;
 const REQUESTS: &str = "traces_service_graph_request_total";
 const REQUESTS_INTERVAL_MS: i64 = 15_000;
 
-/// The field `errors`. It also says why a successful response is incomplete.
-fn errors(warnings: impl IntoIterator<Item = String>, more: impl IntoIterator<Item = Value>) -> Value {
-    let errors = Vec::from_iter(
-        warnings
-            .into_iter()
-            .map(|warning| json!({"msg": warning}))
-            .chain(more),
-    );
-    if errors.is_empty() {
-        Value::Null
-    } else {
-        errors.into()
-    }
+/// The requests from one service to another.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Dependency<'a> {
+    parent: &'a str,
+    child: &'a str,
+    call_count: u64,
 }
 
-fn list(data: Vec<impl Into<Value>>, warnings: impl IntoIterator<Item = String>) -> Success {
-    let mut envelope =
-        json!({"total": data.len(), "limit": 0, "offset": 0, "errors": errors(warnings, None)});
-    envelope["data"] = data.into();
-    Success::object(envelope, None)
+/// Returns the field `errors` of a successful response, which says why the response is incomplete.
+fn errors(
+    warnings: impl IntoIterator<Item = String>,
+    unknown_traces: &[TraceId],
+) -> Option<Vec<JaegerError>> {
+    let mut errors = Vec::from_iter(warnings.into_iter().map(JaegerError::warning));
+    errors.extend(unknown_traces.iter().copied().map(JaegerError::unknown_trace));
+    (!errors.is_empty()).then_some(errors)
 }
 
+fn list(data: Vec<impl Serialize>, warnings: impl IntoIterator<Item = String>) -> Result<Success, ApiError> {
+    let response = JaegerResponse::new(Some(data), errors(warnings, &[]));
+    Success::object(&response, None)
+}
+
+/// Returns traces in the format of a [`JaegerResponse`], written span by span.
 fn whole_traces(fetched: Fetched) -> Success {
-    let unknown = fetched.unknown.iter();
-    let unknown = unknown.map(|id| json!({"msg": "trace not found", "traceID": id.to_string()}));
     let close = format!(
         "],\"total\":{},\"limit\":0,\"offset\":0,\"errors\":{}}}",
         fetched.traces.len(),
-        errors(fetched.warnings, unknown)
+        json_text(&errors(fetched.warnings, &fetched.unknown))
     );
     let traces = fetched.traces.into_iter().enumerate();
     let traces = traces
@@ -72,7 +73,7 @@ fn whole_traces(fetched: Fetched) -> Success {
 pub(crate) async fn services(State(app): State<App>, request: Request) -> Response {
     respond(&app, request, Protocol::Jaeger, async |call: Call| {
         let (names, warning) = call.services().await?;
-        Ok(list(names, warning))
+        list(names, warning)
     })
     .await
 }
@@ -85,7 +86,7 @@ pub(crate) async fn operation_names(
     respond(&app, request, Protocol::Jaeger, async move |call: Call| {
         let (operations, warning) = call.operations(&service, "spanKind").await?;
         let names = BTreeSet::from_iter(operations.iter().map(|(name, _)| &**name));
-        Ok(list(Vec::from_iter(names), warning))
+        list(Vec::from_iter(names), warning)
     })
     .await
 }
@@ -96,14 +97,14 @@ pub(crate) async fn operations(State(app): State<App>, request: Request) -> Resp
             .operations(required(&call.params, "service")?, "spanKind")
             .await?;
         let operations = operations.iter().map(|(name, kind)| {
-            let kind = if *kind == Kind::Unspecified {
+            let span_kind = if *kind == Kind::Unspecified {
                 ""
             } else {
                 kind.name()
             };
-            json!({"name": &**name, "spanKind": kind})
+            JaegerOperation { name, span_kind }
         });
-        Ok(list(operations.collect(), warning))
+        list(operations.collect(), warning)
     })
     .await
 }
@@ -189,10 +190,12 @@ pub(crate) async fn dependencies(State(app): State<App>, request: Request) -> Re
                 calls.insert((client, server), count);
             }
         }
-        let links = calls.into_iter();
-        let links = links
-            .map(|((parent, child), count)| json!({"parent": parent, "child": child, "callCount": count}));
-        Ok(list(links.collect(), answer.warnings.clone()))
+        let dependencies = calls.into_iter().map(|((parent, child), call_count)| Dependency {
+            parent,
+            child,
+            call_count,
+        });
+        list(dependencies.collect(), answer.warnings.clone())
     })
     .await
 }

@@ -12,24 +12,25 @@ use quorate_records_api::warnings::trace_warning;
 use quorate_sorting::Order as _;
 use quorate_span::{Event, Kind, Span, SpanId, Status, TraceId};
 use serde::{Serialize, Serializer};
-use serde_json::{Value as Json, json};
 
 use super::otlp::double;
-use super::response::{comma, enclosed};
+use super::response::{comma, enclosed, json_text};
 
 /// JavaScript rounds larger integers, so Jaeger sends them as strings.
 const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
 
-/// The parts of the JSON of a trace.
+/// Returns the parts of the JSON of a trace.
 pub(super) fn trace(id: TraceId, trace: Trace) -> impl Iterator<Item = String> {
-    let warnings = json!(trace_warning(&trace).map(|warning| [warning]));
-    let open = format!("{{\"traceID\":\"{id}\",\"warnings\":{warnings},\"processes\":{{");
+    let mut warnings = trace_warning(&trace).map(|warning| vec![warning]);
+    let open = format!(
+        "{{\"traceID\":\"{id}\",\"warnings\":{},\"processes\":{{",
+        json_text(&warnings)
+    );
     let (streams, numbers) = processes(&trace.spans);
     let processes = streams.into_iter().enumerate();
-    let processes =
-        processes.map(|(at, stream)| format!("{}\"p{}\":{}", comma(at), at + 1, process(&stream)));
+    let processes = processes
+        .map(|(at, stream)| format!("{}\"p{}\":{}", comma(at), at + 1, json_text(&process(&stream))));
     // Jaeger's UI and Grafana show only the warnings of spans, so the first span repeats those of the trace.
-    let mut warnings = warnings;
     let spans = iter::zip(trace.spans, numbers).map(move |(one, number)| span(&one, number, warnings.take()));
     let spans = enclosed("},\"spans\":[".to_owned(), spans, "]}".to_owned());
     iter::once(open).chain(processes).chain(spans)
@@ -42,7 +43,7 @@ fn processes(spans: &[Span]) -> (Vec<Arc<Stream>>, Vec<usize>) {
     let mut by_content = HashMap::new();
     let number = |span: &Span| {
         *by_address.entry(Arc::as_ptr(&span.stream)).or_insert_with(|| {
-            let content = process(&span.stream).to_string();
+            let content = json_text(&process(&span.stream));
             *by_content.entry(content).or_insert_with(|| {
                 streams.push(span.stream.clone());
                 streams.len()
@@ -53,14 +54,25 @@ fn processes(spans: &[Span]) -> (Vec<Arc<Stream>>, Vec<usize>) {
     (streams, numbers)
 }
 
-fn process(stream: &Stream) -> Json {
+/// A resource in Jaeger's JSON.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Process<'a> {
+    service_name: &'a str,
+    tags: Vec<Tag<'a>>,
+}
+
+fn process(stream: &Stream) -> Process<'_> {
     let others = stream.resource.iter().filter(|one| &*one.key != SERVICE_NAME);
     let mut others: Vec<_> = others.collect();
     others.order_by_key(|one| &one.key);
-    json!({"serviceName": stream.service(), "tags": Vec::from_iter(others.into_iter().map(Tag::of))})
+    Process {
+        service_name: stream.service(),
+        tags: others.into_iter().map(Tag::of).collect(),
+    }
 }
 
-/// A span in Jaeger's JSON. A response has thousands of tags, so spans are written without a tree of JSON values.
+/// A span in Jaeger's JSON. Times are in microseconds.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct JaegerSpan<'a> {
@@ -69,44 +81,75 @@ struct JaegerSpan<'a> {
     #[serde(rename = "spanID")]
     span_id: String,
     operation_name: &'a str,
-    references: Json,
+    references: Vec<Reference>,
     start_time: u64,
     duration: u64,
     tags: Vec<Tag<'a>>,
-    logs: Json,
+    logs: Vec<Log<'a>>,
     #[serde(rename = "processID")]
     process_id: String,
-    warnings: Json,
+    warnings: Option<Vec<String>>,
 }
 
-fn span(span: &Span, process: usize, warnings: Json) -> String {
-    let reference = |kind: &str, trace: TraceId, span: SpanId| json!({"refType": kind, "traceID": trace.to_string(), "spanID": span.to_string()});
+/// The parent of a span, or one of its links.
+#[derive(Serialize)]
+struct Reference {
+    #[serde(rename = "refType")]
+    kind: ReferenceKind,
+    #[serde(rename = "traceID")]
+    trace_id: String,
+    #[serde(rename = "spanID")]
+    span_id: String,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+enum ReferenceKind {
+    ChildOf,
+    FollowsFrom,
+}
+
+fn references(span: &Span) -> Vec<Reference> {
+    let reference = |kind, trace_id: TraceId, span_id: SpanId| Reference {
+        kind,
+        trace_id: trace_id.to_string(),
+        span_id: span_id.to_string(),
+    };
     let parent = span
         .parent_id
-        .map(|parent| reference("CHILD_OF", span.trace_id, parent));
+        .map(|parent| reference(ReferenceKind::ChildOf, span.trace_id, parent));
     let links = span.links.iter().map(|link| {
         let kind = match find(&link.attributes, "opentracing.ref_type").and_then(Value::as_text) {
-            Some("child_of") => "CHILD_OF",
-            _ => "FOLLOWS_FROM",
+            Some("child_of") => ReferenceKind::ChildOf,
+            _ => ReferenceKind::FollowsFrom,
         };
         reference(kind, link.trace_id, link.span_id)
     });
+    parent.into_iter().chain(links).collect()
+}
+
+fn span(span: &Span, process: usize, warnings: Option<Vec<String>>) -> String {
     let fields = fields(span);
     let attributes = span.attributes.iter().chain(&span.stream.scope_attributes);
     let attributes = attributes.filter(|one| find(&fields, &one.key).is_none());
+    let event_names = Vec::from_iter(span.events.iter().map(name_attribute));
+    let logs = iter::zip(&span.events, &event_names).map(|(event, name)| Log {
+        timestamp: event.time_ns / 1_000,
+        fields: name.iter().chain(&event.attributes).map(Tag::of).collect(),
+    });
     let span = JaegerSpan {
         trace_id: span.trace_id.to_string(),
         span_id: span.span_id.to_string(),
         operation_name: &span.name,
-        references: parent.into_iter().chain(links).collect(),
+        references: references(span),
         start_time: span.start_ns / 1_000,
         duration: span.duration_ns / 1_000,
         tags: attributes.chain(&fields).map(Tag::of).collect(),
-        logs: span.events.iter().map(log).collect(),
+        logs: logs.collect(),
         process_id: format!("p{process}"),
         warnings,
     };
-    serde_json::to_string(&span).expect("all keys are strings")
+    json_text(&span)
 }
 
 /// The fields of a span that Jaeger's spans lack, as attributes.
@@ -135,11 +178,17 @@ fn fields(span: &Span) -> Vec<Attribute> {
     fields
 }
 
-fn log(event: &Event) -> Json {
-    let is_named = !event.name.is_empty() && find(&event.attributes, "event").is_none();
-    let name = is_named.then(|| Attribute::new("event", &*event.name));
-    let fields = name.iter().chain(&event.attributes).map(Tag::of);
-    json!({"timestamp": event.time_ns / 1_000, "fields": Vec::from_iter(fields)})
+/// An event in Jaeger's JSON.
+#[derive(Serialize)]
+struct Log<'a> {
+    timestamp: u64,
+    fields: Vec<Tag<'a>>,
+}
+
+/// Returns the name of an event as the attribute `event`, unless the event has no name or already has that attribute.
+fn name_attribute(event: &Event) -> Option<Attribute> {
+    let is_needed = !event.name.is_empty() && find(&event.attributes, "event").is_none();
+    is_needed.then(|| Attribute::new("event", &*event.name))
 }
 
 #[derive(Serialize)]

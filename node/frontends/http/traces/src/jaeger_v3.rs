@@ -11,14 +11,46 @@ use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
 use quorate_records_api::warnings::{search_warnings, trace_warning};
 use quorate_span::Kind;
-use quorate_traceql::{Query, Search, ServiceSummary, SimpleQuery, TraceSummary};
-use serde_json::{Value, json};
+use quorate_traceql::{Query, Search, SimpleQuery, TraceSummary};
+use serde::Serialize;
 
 use super::call::{Call, Fetched, not_found, respond};
 use super::jaeger::DEFAULT_TRACES;
 use super::otlp::resource_spans;
 use super::parameters::{TimeFormat, durations, json_tags, refuse, required, trace_id, trace_limit, window};
-use super::response::{Protocol, enclosed, warnings_field};
+use super::response::{JaegerOperation, Protocol, enclosed, json_text, warnings_field};
+
+#[derive(Serialize)]
+struct Services {
+    services: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Operations<'a> {
+    operations: Vec<JaegerOperation<'a>>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Summary<'a> {
+    trace_id: String,
+    root_service_name: &'a str,
+    root_operation_name: &'a str,
+    min_start_time_unix_nano: String,
+    max_end_time_unix_nano: String,
+    span_count: u64,
+    error_span_count: u64,
+    orphan_span_count: u64,
+    services: Vec<ServiceCounts<'a>>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ServiceCounts<'a> {
+    name: &'a str,
+    span_count: u64,
+    error_span_count: u64,
+}
 
 /// The spelling of a parameter that the request uses. Jaeger has renamed them, and its clients use all names.
 fn spelling<'a>(params: &Params, names: &[&'a str]) -> &'a str {
@@ -28,8 +60,8 @@ fn spelling<'a>(params: &Params, names: &[&'a str]) -> &'a str {
 
 pub(crate) async fn services(State(app): State<App>, request: Request) -> Response {
     respond(&app, request, Protocol::JaegerV3, async |call: Call| {
-        let (names, warning) = call.services().await?;
-        Ok(Success::object(json!({"services": names}), warning))
+        let (services, warning) = call.services().await?;
+        Success::object(&Services { services }, warning)
     })
     .await
 }
@@ -43,11 +75,14 @@ pub(crate) async fn operations(State(app): State<App>, request: Request) -> Resp
             Kind::Unspecified => (&**name, Kind::Internal),
             kind => (&**name, *kind),
         });
-        let operations = BTreeSet::from_iter(operations).into_iter();
-        let operations: Value = operations
-            .map(|(name, kind)| json!({"name": name, "spanKind": kind.name()}))
+        let operations = BTreeSet::from_iter(operations)
+            .into_iter()
+            .map(|(name, kind)| JaegerOperation {
+                name,
+                span_kind: kind.name(),
+            })
             .collect();
-        Ok(Success::object(json!({"operations": operations}), warning))
+        Success::object(&Operations { operations }, warning)
     })
     .await
 }
@@ -101,7 +136,7 @@ pub(crate) async fn summaries(State(app): State<App>, request: Request) -> Respo
         let summaries = result
             .traces
             .into_iter()
-            .map(|found| summary_json(&found.summary));
+            .map(|found| json_text(&show_summary(&found.summary)));
         Ok(Success::json(enclosed(
             "{\"summaries\":[".to_owned(),
             summaries,
@@ -148,22 +183,22 @@ fn read_search(params: &Params) -> Result<Search, ApiError> {
     })
 }
 
-fn summary_json(summary: &TraceSummary) -> Value {
-    let (service, name) = summary
-        .root
-        .as_ref()
-        .map_or(("", ""), |(service, name)| (service, name));
-    let services = summary.services.iter();
-    let service_json = |one: &ServiceSummary| json!({"name": &*one.name, "spanCount": one.spans, "errorSpanCount": one.errors});
-    json!({
-        "traceId": summary.trace_id.to_string(),
-        "rootServiceName": service,
-        "rootOperationName": name,
-        "minStartTimeUnixNano": summary.start_ns.to_string(),
-        "maxEndTimeUnixNano": summary.start_ns.saturating_add(summary.duration_ns).to_string(),
-        "spanCount": services.clone().map(|one| one.spans).sum::<u64>(),
-        "errorSpanCount": services.clone().map(|one| one.errors).sum::<u64>(),
-        "orphanSpanCount": summary.orphans,
-        "services": services.map(service_json).collect::<Value>(),
-    })
+fn show_summary(summary: &TraceSummary) -> Summary<'_> {
+    let root = summary.root.as_ref();
+    let services = summary.services.iter().map(|service| ServiceCounts {
+        name: &service.name,
+        span_count: service.spans,
+        error_span_count: service.errors,
+    });
+    Summary {
+        trace_id: summary.trace_id.to_string(),
+        root_service_name: root.map_or("", |(service, _)| service),
+        root_operation_name: root.map_or("", |(_, name)| name),
+        min_start_time_unix_nano: summary.start_ns.to_string(),
+        max_end_time_unix_nano: summary.start_ns.saturating_add(summary.duration_ns).to_string(),
+        span_count: summary.services.iter().map(|service| service.spans).sum(),
+        error_span_count: summary.services.iter().map(|service| service.errors).sum(),
+        orphan_span_count: summary.orphans,
+        services: services.collect(),
+    }
 }

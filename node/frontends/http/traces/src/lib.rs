@@ -13,6 +13,7 @@ mod routes;
 mod tag_query;
 mod tempo;
 mod tempo_metrics;
+mod tempo_search_result;
 mod tempo_series;
 mod tempo_tags;
 mod unfinished_query;

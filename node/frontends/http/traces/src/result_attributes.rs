@@ -7,9 +7,8 @@ use std::mem::discriminant;
 
 use quorate_attribute::{Attribute, Text, Value};
 use quorate_traceql::Found;
-use serde_json::{Value as Json, json};
 
-use super::otlp::double;
+use super::tempo_series::{TempoLabel, TempoNumber, TempoValue};
 
 /// Writes the attributes of one response, with one scalar type for each key.
 pub(super) struct ResultAttributes {
@@ -32,18 +31,21 @@ impl ResultAttributes {
         ResultAttributes { mixed }
     }
 
-    /// A list of OTLP's `KeyValue`.
-    pub(super) fn json(&self, attributes: &[Attribute]) -> Json {
-        let one = |Attribute { key, value }: &Attribute| {
+    /// Converts attributes to OTLP's `KeyValue`. All values of a key with mixed types become strings.
+    pub(super) fn convert(&self, attributes: &[Attribute]) -> Vec<TempoLabel> {
+        let convert = |Attribute { key, value }: &Attribute| {
             let is_typed = !self.mixed.contains(key);
             let value = match value {
-                Value::Bool(value) if is_typed => json!({"boolValue": value}),
-                Value::Int(value) if is_typed => json!({"intValue": value.to_string()}),
-                Value::Float(value) if is_typed => json!({"doubleValue": double(*value)}),
-                other => json!({"stringValue": other.to_string()}),
+                Value::Bool(value) if is_typed => TempoValue::Bool(*value),
+                Value::Int(value) if is_typed => TempoValue::Int(value.to_string()),
+                Value::Float(value) if is_typed => TempoValue::Double(TempoNumber(*value)),
+                other => TempoValue::Text(other.to_string()),
             };
-            json!({"key": &**key, "value": value})
+            TempoLabel {
+                key: key.to_string(),
+                value,
+            }
         };
-        attributes.iter().map(one).collect()
+        attributes.iter().map(convert).collect()
     }
 }

@@ -1,6 +1,7 @@
 //! Routes that read and delete traces.
 
 use quorate_api::Need;
+use quorate_http_server::build_info::BuildInfo;
 use quorate_http_server::routes::description::Body::{self, Empty, Form, Json, Media};
 use quorate_http_server::routes::description::{ErrorFormat, Parameter, optional, required};
 use quorate_http_server::routes::parameters::READ_OPTIONS;
@@ -9,7 +10,7 @@ use quorate_http_server::routes::route::{ADMIN, READ, Section, route};
 use quorate_http_server::routes::schema::Schema::{
     self, Any, AnyOf, Array, Boolean, Enum, Integer, Map, Named, Null, Object, Text,
 };
-use quorate_http_server::routes::schema::{LABELS, TEXTS};
+use quorate_http_server::routes::schema::TEXTS;
 
 use super::tempo_series::{TempoInstantSeries, TempoMetrics, TempoRangeSeries};
 use super::{delete, jaeger, jaeger_v3, tempo, tempo_metrics, tempo_tags};
@@ -158,7 +159,7 @@ pub(super) fn tempo() -> Section {
             .describe("Test a Tempo data source", 200, Media(&["text/plain"], "the word `echo`")),
         route(&[Get], "/tempo/api/status/buildinfo", tempo::build_info)
             .guard(Need::Login, "tempo_status")
-            .describe("Get the version of Tempo's API", 200, Json(LABELS)),
+            .describe("Get the version of Tempo's API", 200, Json(Schema::of::<BuildInfo>())),
         route(&[Get], "/tempo/api/metrics/query_range", tempo_metrics::range)
             .guard(READ, "tempo_metrics")
             .describe("Compute time series from spans", 200, Json(Schema::of::<TempoMetrics<TempoRangeSeries>>()))

@@ -1,6 +1,7 @@
 //! Tempo's API: traces by id, and searches.
 
 use std::collections::HashMap;
+use std::iter;
 use std::sync::Arc;
 
 use axum::extract::{Path, Request, State};
@@ -10,6 +11,7 @@ use prost::Message as _;
 use quorate_api::ApiError;
 use quorate_attribute::{Attribute, SERVICE_NAME, Stream, UNKNOWN_SERVICE, find};
 use quorate_http_server::app::App;
+use quorate_http_server::build_info::BuildInfo;
 use quorate_http_server::params::{Params, invalid};
 use quorate_http_server::query_call::about;
 use quorate_http_server::success::Success;
@@ -18,15 +20,15 @@ use quorate_proto::ErrorCode;
 use quorate_records_api::warnings::{reach_warning, search_warnings, trace_warning};
 use quorate_runtime::off_worker;
 use quorate_span::Span;
-use quorate_traceql::{Found, Query, Search, SpanSet};
-use serde_json::{Map, Value, json};
+use quorate_traceql::{Query, Search};
 
 use super::call::{Call, not_found, respond};
 use super::otlp::{in_protobuf_json, resource_spans};
 use super::parameters::{SECONDS, durations, refuse, trace_id, trace_limit, window};
-use super::response::{PROTOBUF, Protocol, enclosed, warnings_field};
+use super::response::{PROTOBUF, Protocol, enclosed, json_text, warnings_field};
 use super::result_attributes::ResultAttributes;
 use super::tag_query;
+use super::tempo_search_result::{SearchMetrics, TempoTrace};
 
 /// The version of Tempo whose API this is. Grafana enables features by it.
 const VERSION: &str = "2.8.0";
@@ -34,8 +36,6 @@ const VERSION: &str = "2.8.0";
 const DEFAULT_TRACES: usize = 20;
 const DEFAULT_SPANS_PER_SET: usize = 3;
 const MAX_SPANS_PER_SET: usize = 100;
-/// Tempo's name for the service of a trace without a root.
-const NO_ROOT: &str = "<root span not yet received>";
 /// Encoding more spans than this takes too long for a thread that serves connections.
 const MANY_SPANS: usize = 500;
 
@@ -57,11 +57,8 @@ pub(crate) async fn echo() -> Response {
 }
 
 pub(crate) async fn build_info() -> Response {
-    let revision = concat!("quorate-", env!("CARGO_PKG_VERSION"));
-    let info = json!({
-        "version": VERSION, "revision": revision, "branch": "", "buildUser": "", "buildDate": "", "goVersion": "",
-    });
-    Success::object(info, None).respond(false)
+    let info = json_text(&BuildInfo::new(VERSION));
+    Success::json(iter::once(info)).respond(false)
 }
 
 fn wants_protobuf(request: &Request) -> bool {
@@ -145,7 +142,7 @@ pub(crate) async fn trace_v2(State(app): State<App>, Path(id): Path<String>, req
             } else {
                 ""
             };
-            let message = warning.map(|message| format!(",\"message\":{}", json!(message)));
+            let message = warning.map(|message| format!(",\"message\":{}", json_text(&message)));
             let close = format!("]}}{status}{}}}", message.unwrap_or_default());
             json("{\"trace\":{\"resourceSpans\":[", trace.spans, close)
         };
@@ -163,27 +160,26 @@ pub(crate) async fn search(State(app): State<App>, request: Request) -> Response
         };
         let result = call.search(read_search(&call.params)?).await;
         let result = result.map_err(|error| about(error, source))?;
-        let mut metrics = json!({"inspectedTraces": count(result.inspected_traces)});
         let mut warnings = search_warnings(&result);
-        if let Some(warning) = warnings.first() {
-            // An incomplete search without results fails. Grafana shows no warnings, so an empty result would look as
-            // if no trace matched.
-            if result.traces.is_empty() {
-                return Err(ApiError::new(ErrorCode::Timeout, warning.clone()));
-            }
-            metrics["completedJobs"] = 0.into();
-            metrics["totalJobs"] = 1.into();
+        // An incomplete search without results fails. Grafana shows no warnings, so an empty result would look as if no
+        // trace matched.
+        if let Some(warning) = warnings.first()
+            && result.traces.is_empty()
+        {
+            return Err(ApiError::new(ErrorCode::Timeout, warning.clone()));
         }
+        let is_incomplete = !warnings.is_empty();
         warnings.extend(reach_warning(&result));
         let close = format!(
-            "],\"metrics\":{metrics}{}}}",
+            "],\"metrics\":{}{}}}",
+            json_text(&SearchMetrics::new(result.inspected_traces, is_incomplete)),
             warnings_field(call.tempo_body_warnings(&warnings))
         );
         let attributes = ResultAttributes::new(&result.traces);
         let traces = result
             .traces
             .into_iter()
-            .map(move |found| found_json(&found, &attributes));
+            .map(move |found| json_text(&TempoTrace::new(&found, &attributes)));
         Ok(Success::json(enclosed("{\"traces\":[".to_owned(), traces, close)).warning_of(warnings))
     })
     .await
@@ -222,56 +218,5 @@ fn read_search(params: &Params) -> Result<Search, ApiError> {
         limit: trace_limit(params, "limit", DEFAULT_TRACES)?,
         spans_per_set,
         wants_only_ids: false,
-    })
-}
-
-/// Caps a count at 32 bits. Tempo's counts have that size, and its clients fail to decode larger ones.
-fn count(number: u64) -> u32 {
-    u32::try_from(number).unwrap_or(u32::MAX)
-}
-
-fn found_json(found: &Found, attributes: &ResultAttributes) -> Value {
-    let summary = &found.summary;
-    let (service, name) = summary
-        .root
-        .as_ref()
-        .map_or((NO_ROOT, ""), |(service, name)| (service, name));
-    let stats = summary.services.iter().map(|service| {
-        let stats = json!({"spanCount": count(service.spans), "errorCount": count(service.errors)});
-        (service.name.to_string(), stats)
-    });
-    let sets: Vec<Value> = found
-        .span_sets
-        .iter()
-        .map(|set| span_set_json(set, attributes))
-        .collect();
-    let mut trace = json!({
-        "traceID": summary.trace_id.to_string(),
-        "rootServiceName": service,
-        "rootTraceName": name,
-        "startTimeUnixNano": summary.start_ns.to_string(),
-        "durationMs": count(summary.duration_ns / 1_000_000),
-        "serviceStats": stats.collect::<Map<_, _>>(),
-    });
-    // Older clients read only this deprecated field.
-    if let Some(first) = sets.first() {
-        trace["spanSet"] = first.clone();
-    }
-    trace["spanSets"] = sets.into();
-    trace
-}
-
-fn span_set_json(set: &SpanSet, attributes: &ResultAttributes) -> Value {
-    let spans = set.spans.iter().map(|span| {
-        json!({
-            "spanID": span.span_id.to_string(),
-            "name": &*span.name,
-            "startTimeUnixNano": span.start_ns.to_string(),
-            "durationNanos": span.duration_ns.to_string(),
-            "attributes": attributes.json(&span.attributes),
-        })
-    });
-    json!({
-        "spans": spans.collect::<Value>(), "matched": count(set.matched), "attributes": attributes.json(&set.attributes),
     })
 }

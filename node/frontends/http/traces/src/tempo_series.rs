@@ -74,14 +74,14 @@ struct TempoExemplar {
 }
 
 #[derive(Serialize, JsonSchema)]
-struct TempoLabel {
-    key: String,
-    value: TempoValue,
+pub(super) struct TempoLabel {
+    pub(super) key: String,
+    pub(super) value: TempoValue,
 }
 
 /// OTLP's `AnyValue`.
 #[derive(Serialize, JsonSchema)]
-enum TempoValue {
+pub(super) enum TempoValue {
     #[serde(rename = "stringValue")]
     Text(String),
     #[serde(rename = "boolValue")]
@@ -94,7 +94,7 @@ enum TempoValue {
 
 /// A number, or the string `Infinity`, `-Infinity` or `NaN`.
 #[derive(JsonSchema)]
-struct TempoNumber(#[schemars(schema_with = "number_schema")] f64);
+pub(super) struct TempoNumber(#[schemars(schema_with = "number_schema")] pub(super) f64);
 
 impl Serialize for TempoNumber {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {

@@ -9,13 +9,14 @@ use quorate_api::ApiError;
 use quorate_attribute::Value;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
+use quorate_http_server::response::EmptyObject;
 use quorate_http_server::success::Success;
 use quorate_proto::ErrorCode;
 use quorate_records_api::warnings::list_warning;
 use quorate_records_api::{Listed, Reply, Selection};
 use quorate_span::{Field, Scope};
 use quorate_traceql::{INTRINSICS, parse_field};
-use serde_json::json;
+use serde::Serialize;
 
 use super::call::{Call, respond};
 use super::parameters::{SECONDS, window};
@@ -24,6 +25,38 @@ use super::unfinished_query::without_open_comparisons;
 
 /// Tempo's scope for the fields that are not attributes.
 const INTRINSIC: &str = "intrinsic";
+
+/// A list, and the field `metrics` that Tempo sends with it.
+#[derive(Serialize)]
+struct ListResponse {
+    #[serde(flatten)]
+    list: List,
+    metrics: EmptyObject,
+}
+
+/// The items of a response, under the name of their field.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+enum List {
+    TagNames(Vec<String>),
+    Scopes(Vec<ScopeTags>),
+    TagValues(Vec<String>),
+    #[serde(rename = "tagValues")]
+    TypedValues(Vec<TypedValue>),
+}
+
+#[derive(Serialize)]
+struct ScopeTags {
+    name: &'static str,
+    tags: Vec<String>,
+}
+
+/// The text of a value, with Tempo's name for its type. Editors put only strings into quotes.
+#[derive(Serialize)]
+struct TypedValue {
+    r#type: &'static str,
+    value: String,
+}
 
 /// A request for a list, and the warnings that it has caused.
 struct Listing<'a> {
@@ -69,9 +102,14 @@ impl<'a> Listing<'a> {
         Ok(listed.entries)
     }
 
-    fn success(self, body: serde_json::Value) -> Success {
+    fn success(self, list: List) -> Result<Success, ApiError> {
         let warnings = Vec::from_iter(self.warnings);
-        Success::object(body, self.call.tempo_body_warnings(&warnings).to_vec()).warning_of(warnings)
+        let response = ListResponse {
+            list,
+            metrics: EmptyObject {},
+        };
+        let success = Success::object(&response, self.call.tempo_body_warnings(&warnings).to_vec())?;
+        Ok(success.warning_of(warnings))
     }
 
     fn limited<T>(&mut self, entries: impl IntoIterator<Item = T>) -> Vec<T> {
@@ -143,7 +181,7 @@ pub(crate) async fn tags(State(app): State<App>, request: Request) -> Response {
         let mut listing = Listing::new(&call)?;
         let scopes = listing.tags(false).await?;
         let names = listing.limited(BTreeSet::from_iter(scopes.into_iter().flat_map(|(_, tags)| tags)));
-        Ok(listing.success(json!({"tagNames": names, "metrics": {}})))
+        listing.success(List::TagNames(names))
     })
     .await
 }
@@ -152,9 +190,11 @@ pub(crate) async fn tags_v2(State(app): State<App>, request: Request) -> Respons
     respond(&app, request, Protocol::Tempo, async |call: Call| {
         let mut listing = Listing::new(&call)?;
         let scopes = listing.tags(true).await?.into_iter();
-        let scopes =
-            Vec::from_iter(scopes.map(|(name, tags)| json!({"name": name, "tags": listing.limited(tags)})));
-        Ok(listing.success(json!({"scopes": scopes, "metrics": {}})))
+        let scopes = Vec::from_iter(scopes.map(|(name, tags)| ScopeTags {
+            name,
+            tags: listing.limited(tags),
+        }));
+        listing.success(List::Scopes(scopes))
     })
     .await
 }
@@ -203,9 +243,9 @@ pub(crate) async fn values(State(app): State<App>, Path(tag): Path<String>, requ
         let mut listing = Listing::new(&call)?;
         let values = listing.values(&fields).await?;
         let values = listing.limited(BTreeSet::from_iter(
-            values.iter().map(|value| typed(&fields, value).1),
+            values.iter().map(|value| typed(&fields, value).value),
         ));
-        Ok(listing.success(json!({"tagValues": values, "metrics": {}})))
+        listing.success(List::TagValues(values))
     })
     .await
 }
@@ -215,24 +255,28 @@ pub(crate) async fn values_v2(State(app): State<App>, Path(tag): Path<String>, r
         let fields = field(&unescaped(tag))?;
         let mut listing = Listing::new(&call)?;
         let values = listing.values(&fields).await?;
-        let values = listing.limited(values.iter().map(|value| {
-            let (kind, text) = typed(&fields, value);
-            json!({"type": kind, "value": text})
-        }));
-        Ok(listing.success(json!({"tagValues": values, "metrics": {}})))
+        let values = listing.limited(values.iter().map(|value| typed(&fields, value)));
+        listing.success(List::TypedValues(values))
     })
     .await
 }
 
-/// Tempo's name for the type of a value, and its text. Editors put only strings into quotes.
-fn typed(fields: &[Field], value: &Value) -> (&'static str, String) {
-    let kind = match (fields, value) {
-        ([Field::Duration], Value::Int(ns)) => return ("duration", format!("{ns}ns")),
+fn typed(fields: &[Field], value: &Value) -> TypedValue {
+    let r#type = match (fields, value) {
+        ([Field::Duration], Value::Int(ns)) => {
+            return TypedValue {
+                r#type: "duration",
+                value: format!("{ns}ns"),
+            };
+        }
         ([Field::Kind | Field::Status], _) => "keyword",
         (_, Value::Bool(_)) => "bool",
         (_, Value::Int(_)) => "int",
         (_, Value::Float(_)) => "float",
         _ => "string",
     };
-    (kind, value.to_string())
+    TypedValue {
+        r#type,
+        value: value.to_string(),
+    }
 }

@@ -11,13 +11,12 @@ use quorate_api::ApiError;
 use quorate_http_server::app::App;
 use quorate_http_server::params::invalid;
 use quorate_http_server::precondition::{with_412, with_author, with_etag};
-use quorate_http_server::response::{self, Envelope, JsonResult};
+use quorate_http_server::response::{self, Envelope, JsonResult, to_json};
 use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse, keep_secrets};
 use quorate_runtime::off_worker;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, check_aliases};
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::json;
 
 use super::bad;
 use crate::call::{HandlerResult, RulerCall, not_found, unexpected};
@@ -33,13 +32,18 @@ const CHANGE: &str = "change the notification configuration";
 const MAX_WARNINGS: usize = 100;
 
 /// The configuration and its templates, as Grafana and mimirtool exchange them.
+#[derive(Serialize)]
+struct ConfigWithTemplates<'a> {
+    alertmanager_config: String,
+    template_files: BTreeMap<&'a String, &'a String>,
+}
+
 pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
     let shown = async {
         let call = RulerCall::read(&app, request).await?;
         let (source, revision) = stored(&app, &call).await?;
         let source = source.ok_or_else(|| not_found(NO_CONFIG))?;
         let files = source.templates.iter().map(|file| (&file.name, &file.text));
-        let files: BTreeMap<_, _> = files.collect();
         let masked = match call.params()?.get("masks") {
             None | Some("plain") => off_worker(true, || mask_secrets(&source.text)),
             Some("named") => {
@@ -58,7 +62,10 @@ pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
             }
         };
         // JSON is YAML too.
-        let text = json!({"template_files": files, "alertmanager_config": masked});
+        let text = to_json(&ConfigWithTemplates {
+            alertmanager_config: masked,
+            template_files: files.collect(),
+        })?;
         let response = ([(CONTENT_TYPE, "application/yaml")], format!("{text}\n")).into_response();
         let saved = call.last_change(&app, |words| words == CHANGE)?;
         Ok(with_author(with_etag(response, revision), saved))

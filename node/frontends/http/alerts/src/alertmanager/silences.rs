@@ -18,7 +18,6 @@ use quorate_runtime::off_worker;
 use quorate_sorting::Order as _;
 use schemars::{JsonSchema, SchemaGenerator, json_schema};
 use serde::Serialize;
-use serde_json::json;
 
 use super::{SLOW_TO_PARSE_BYTES, bad, done, respond};
 use crate::call::{RulerCall, not_found, unexpected};
@@ -140,6 +139,12 @@ pub(crate) async fn one(State(app): State<App>, Path(id): Path<String>, request:
     with_etag(response, revision)
 }
 
+#[derive(Serialize)]
+struct SavedSilence {
+    #[serde(rename = "silenceID")]
+    id: String,
+}
+
 pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
         let call = RulerCall::read(&app, request).await?;
@@ -159,7 +164,7 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
             (None, _) => return Err(bad("If-Match and If-None-Match need a silence with an id")),
         };
         match call.change(&app, what, change).await? {
-            RulerResponse::Silence(id) => to_json(&json!({"silenceID": id})),
+            RulerResponse::Silence(id) => to_json(&SavedSilence { id }),
             other => Err(unexpected(&other)),
         }
     };

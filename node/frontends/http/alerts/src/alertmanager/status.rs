@@ -7,14 +7,14 @@ use axum::response::Response;
 use quorate_alerting::notify::{Fragment, mask_for_amtool, mask_fragment, show_time};
 use quorate_api::ApiError;
 use quorate_http_server::app::App;
+use quorate_http_server::build_info::{BuildInfo, REVISION};
 use quorate_http_server::params::Params;
-use quorate_http_server::response::{self, to_json};
+use quorate_http_server::response::{EmptyArray, Envelope, JsonResult, to_json};
 use quorate_runtime::off_worker;
 use quorate_series::Matcher;
 use quorate_yaml::{Diagnostics, Fields, Node};
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::json;
 
 use super::{SLOW_TO_PARSE_BYTES, respond};
 use crate::call::RulerCall;
@@ -23,15 +23,31 @@ use crate::filters::matchers;
 /// The newest version of Alertmanager whose API is fully implemented. 0.32 added annotations of silences, which nodes
 /// don't store.
 const VERSION: &str = "0.31.1";
-const REVISION: &str = concat!("quorate-", env!("CARGO_PKG_VERSION"));
 
 /// The configuration that is shown if there is none. Alertmanager always has a route, and its clients rely on that.
 const NO_CONFIG: &str = "route: {receiver: none}\nreceivers: [{name: none}]\n";
 
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    cluster: ClusterStatus,
+    config: ShownConfig,
+    /// The time at which the node started.
+    uptime: String,
+    version_info: BuildInfo,
+}
+
+#[derive(Serialize)]
+struct ClusterStatus {
+    name: &'static str,
+    status: &'static str,
+    peers: EmptyArray,
+}
+
 /// The configuration that is in force, without its secrets.
 #[derive(Serialize)]
 struct ShownConfig {
-    /// It includes the fragments.
+    /// The whole configuration, including its fragments.
     original: String,
     /// Each fragment on its own. Alertmanager has no such field.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -60,27 +76,49 @@ pub(crate) async fn status(State(app): State<App>, request: Request) -> Response
         let fragments = call.on_call(&app).await?.fragments;
         let is_slow = text.len() > SLOW_TO_PARSE_BYTES || !fragments.is_empty();
         let config = off_worker(is_slow, || ShownConfig::of(&text, &fragments));
-        to_json(&json!({
-            "cluster": {"name": "quorate", "status": "ready", "peers": []},
-            "config": config,
-            "uptime": show_time(app.started_ms),
-            "versionInfo": {
-                "version": VERSION, "revision": REVISION,
-                "branch": "", "buildDate": "", "buildUser": "", "goVersion": "",
+        to_json(&Status {
+            cluster: ClusterStatus {
+                name: "quorate",
+                status: "ready",
+                peers: [],
             },
-        }))
+            config,
+            uptime: show_time(app.started_ms),
+            version_info: BuildInfo::new(VERSION),
+        })
     };
     respond(status.await)
 }
 
-/// Responds with the build info. Grafana offers to write a tenant's first configuration only if `application` has this
-/// value.
-pub(crate) async fn build_info() -> Response {
-    let info = json!({
-        "application": "Grafana Mimir", "version": VERSION, "revision": REVISION, "branch": "", "goVersion": "",
-        "features": {"alertmanager_config_api": "true"},
-    });
-    response::constant(info.to_string())
+/// The build info of Mimir's Alertmanager, whose fields differ from those of [`BuildInfo`].
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct MimirBuildInfo {
+    application: &'static str,
+    version: &'static str,
+    revision: &'static str,
+    branch: &'static str,
+    go_version: &'static str,
+    features: MimirFeatures,
+}
+
+#[derive(Serialize)]
+struct MimirFeatures {
+    alertmanager_config_api: &'static str,
+}
+
+pub(crate) async fn build_info() -> JsonResult<MimirBuildInfo> {
+    Envelope::of(&MimirBuildInfo {
+        // Grafana offers to write a tenant's first configuration only if `application` has this value.
+        application: "Grafana Mimir",
+        version: VERSION,
+        revision: REVISION,
+        branch: "",
+        go_version: "",
+        features: MimirFeatures {
+            alertmanager_config_api: "true",
+        },
+    })
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 /// The shape of a JSON value, or the type of a parameter.
 ///
-/// A body that has a Rust type is [derived](Schema::of). The other variants are for parameters, and for the formats of other
-/// systems that are written or parsed without such a type.
+/// The schema of a body is usually [derived](Schema::of) from its Rust type. The other variants are for parameters, and
+/// for the formats of other systems.
 #[derive(Debug, Clone, Copy)]
 pub enum Schema {
     /// Any value.
