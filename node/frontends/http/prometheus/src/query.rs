@@ -14,9 +14,10 @@ use quorate_http_server::escape::unescape_label_name;
 use quorate_http_server::json::{self, Data, Success};
 use quorate_http_server::params::{MAX_TIME_MS, MIN_TIME_MS, Params};
 use quorate_http_server::query_call::{QueryCall, about, check_matches, read_call};
-use quorate_http_server::response::{failure, write_json};
+use quorate_http_server::response::{failure, to_json, write_json};
 use quorate_promql::value::Value;
 use quorate_proto::ErrorCode;
+use serde::Serialize;
 
 const TRUNCATED: &str = "results truncated due to limit";
 /// Response header: `limit` has cut the result, and the last warning says so.
@@ -69,27 +70,57 @@ impl Reply {
     }
 }
 
-/// Returns a query's cost in the format of Prometheus's `stats`, if the request asks for it. The time for sorting and
-/// reading counts as evaluation, and each sample is counted once however many steps look at it.
-fn stats(params: &Params, cost: &QueryCost) -> Option<String> {
-    params.get("stats")?;
-    let stats = serde_json::json!({
-        "timings": {
-            "evalTotalTime": (cost.prepared + cost.evaluated).as_secs_f64(),
-            "resultSortTime": 0,
-            "queryPreparationTime": cost.prepared.as_secs_f64(),
-            "innerEvalTime": cost.evaluated.as_secs_f64(),
-            "execQueueTime": cost.queued.as_secs_f64(),
-            "execTotalTime": (cost.queued + cost.prepared + cost.evaluated).as_secs_f64(),
+/// A query's cost in the format of Prometheus's `stats`.
+#[derive(Serialize)]
+struct Stats {
+    timings: Timings,
+    samples: SampleCounts,
+}
+
+/// The durations of a query's phases, in seconds. The time for sorting and reading counts as evaluation.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Timings {
+    eval_total_time: f64,
+    result_sort_time: u32,
+    query_preparation_time: f64,
+    inner_eval_time: f64,
+    exec_queue_time: f64,
+    exec_total_time: f64,
+}
+
+/// The samples of a query. Each sample is counted once, however many steps look at it.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct SampleCounts {
+    total_queryable_samples: u64,
+    samples_read: u64,
+    peak_samples: u64,
+    peak_memory_bytes: u64,
+}
+
+/// Returns the JSON of a query's cost, if the request asks for it.
+fn stats(params: &Params, cost: &QueryCost) -> Result<Option<String>, ApiError> {
+    if params.get("stats").is_none() {
+        return Ok(None);
+    }
+    let stats = Stats {
+        timings: Timings {
+            eval_total_time: (cost.prepared + cost.evaluated).as_secs_f64(),
+            result_sort_time: 0,
+            query_preparation_time: cost.prepared.as_secs_f64(),
+            inner_eval_time: cost.evaluated.as_secs_f64(),
+            exec_queue_time: cost.queued.as_secs_f64(),
+            exec_total_time: (cost.queued + cost.prepared + cost.evaluated).as_secs_f64(),
         },
-        "samples": {
-            "totalQueryableSamples": cost.samples,
-            "samplesRead": cost.samples,
-            "peakSamples": cost.peak_samples,
-            "peakMemoryBytes": cost.peak_memory_bytes,
+        samples: SampleCounts {
+            total_queryable_samples: cost.samples,
+            samples_read: cost.samples,
+            peak_samples: cost.peak_samples,
+            peak_memory_bytes: cost.peak_memory_bytes,
         },
-    });
-    Some(stats.to_string())
+    };
+    to_json(&stats).map(Some)
 }
 
 pub(super) async fn instant(State(app): State<App>, request: Request) -> Response {
@@ -108,7 +139,7 @@ pub(super) async fn instant(State(app): State<App>, request: Request) -> Respons
             .await
             .map_err(|error| about(error, "query"))?;
         let truncated = truncate_value(&mut answer.value, limit);
-        let stats = stats(&params, &answer.cost);
+        let stats = stats(&params, &answer.cost)?;
         Ok(Reply::new(answer, truncated, Data::Value).with_stats(stats))
     })
     .await
@@ -133,7 +164,7 @@ pub(super) async fn range(State(app): State<App>, request: Request) -> Response 
             .await
             .map_err(|error| about(error, "query"))?;
         let truncated = truncate_value(&mut answer.value, limit);
-        let stats = stats(&params, &answer.cost);
+        let stats = stats(&params, &answer.cost)?;
         Ok(Reply::new(answer, truncated, Data::Value).with_stats(stats))
     })
     .await
