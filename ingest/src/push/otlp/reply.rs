@@ -1,6 +1,6 @@
 //! Responses to OTLP requests, as protobuf or JSON.
 
-use serde_json::json;
+use serde::Serialize;
 
 use crate::wire::{len_key, put_varint, varint_key};
 
@@ -10,31 +10,75 @@ const PARTIAL_SUCCESS: u32 = 1;
 const NUMBER: u32 = 1;
 const TEXT: u32 = 2;
 
+/// An export response in JSON.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ExportResponse {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    partial_success: Option<PartialSuccess>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct PartialSuccess {
+    #[serde(flatten)]
+    rejected: RejectedCount,
+    error_message: String,
+}
+
+/// The number of rejected items, whose field has another name for each signal. Protobuf's JSON writes integers of 64 bits
+/// as strings.
+#[derive(Serialize)]
+enum RejectedCount {
+    #[serde(rename = "rejectedDataPoints")]
+    DataPoints(String),
+    #[serde(rename = "rejectedSpans")]
+    Spans(String),
+    #[serde(rename = "rejectedLogRecords")]
+    LogRecords(String),
+}
+
+/// A `google.rpc.Status` in JSON.
+#[derive(Serialize)]
+struct Status<'a> {
+    code: u64,
+    message: &'a str,
+}
+
 /// Encodes an `ExportMetricsServiceResponse`. `rejected` is the number of points that aren't stored, and why.
 pub fn response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
-    export_response("rejectedDataPoints", rejected, as_json)
+    export_response(RejectedCount::DataPoints, rejected, as_json)
 }
 
 /// Encodes an `ExportTraceServiceResponse`. `rejected` is the number of spans that aren't stored, and why. With the
 /// number 0, the message is a warning.
 pub fn spans_response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
-    export_response("rejectedSpans", rejected, as_json)
+    export_response(RejectedCount::Spans, rejected, as_json)
 }
 
 /// Encodes an `ExportLogsServiceResponse`. No line is rejected, so its partial success can only be a warning.
 pub fn lines_response(warning: Option<String>, as_json: bool) -> Vec<u8> {
-    export_response("rejectedLogRecords", warning.map(|warning| (0, warning)), as_json)
+    export_response(
+        RejectedCount::LogRecords,
+        warning.map(|warning| (0, warning)),
+        as_json,
+    )
 }
 
-fn export_response(count_name: &str, rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
+fn export_response(
+    to_count: fn(String) -> RejectedCount,
+    rejected: Option<(u64, String)>,
+    as_json: bool,
+) -> Vec<u8> {
+    if as_json {
+        let partial_success = rejected.map(|(count, why)| PartialSuccess {
+            rejected: to_count(count.to_string()),
+            error_message: why,
+        });
+        return to_json(&ExportResponse { partial_success });
+    }
     match rejected {
-        None if as_json => "{}".into(),
         None => Vec::new(),
-        Some((count, why)) if as_json => {
-            json!({"partialSuccess": {count_name: count.to_string(), "errorMessage": why}})
-                .to_string()
-                .into()
-        }
         Some((count, why)) => with_field(Vec::new(), PARTIAL_SUCCESS, &number_and_text(count, &why)),
     }
 }
@@ -42,10 +86,14 @@ fn export_response(count_name: &str, rejected: Option<(u64, String)>, as_json: b
 /// Encodes a `google.rpc.Status`.
 pub fn status(code: u64, message: &str, as_json: bool) -> Vec<u8> {
     if as_json {
-        json!({"code": code, "message": message}).to_string().into()
+        to_json(&Status { code, message })
     } else {
         number_and_text(code, message)
     }
+}
+
+fn to_json(message: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(message).expect("all keys are strings")
 }
 
 fn number_and_text(number: u64, text: &str) -> Vec<u8> {

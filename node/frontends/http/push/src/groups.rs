@@ -1,5 +1,6 @@
 //! The API of Prometheus's Pushgateway.
 
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 use axum::extract::{Request, State};
@@ -7,16 +8,16 @@ use axum::response::Response;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use http::{Method, StatusCode};
-use quorate_api::{ApiError, Caller, GroupPush, PushedGroup, WriteReport};
+use quorate_api::{ApiError, Caller, GroupPush, GroupingKey, PushedGroup, WriteReport};
 use quorate_config::duration;
 use quorate_http_server::app::{App, tenant};
 use quorate_http_server::body;
-use quorate_http_server::response::{self, plain, refused};
+use quorate_http_server::response::{Envelope, JsonResult, plain, refused};
 use quorate_ingest::ExpositionFormat;
 use quorate_proto::ErrorCode;
 use quorate_runtime::off_worker;
 use quorate_series::show_time_ms;
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::grouping_key::key_in_path;
 use super::headers::encoding;
@@ -98,38 +99,105 @@ fn ttl_ms(head: &Parts) -> Result<Option<i64>, ApiError> {
     })
 }
 
-pub(crate) async fn list(State(app): State<App>, head: Parts) -> Response {
-    let groups = async {
-        app.backend
-            .apis()?
-            .pushgateway
-            .groups(&tenant(&head.extensions)?)
-            .await
-    };
-    match groups.await {
-        Ok(groups) => response::constant(off_worker(!groups.is_empty(), || {
-            let groups: Vec<_> = groups.iter().map(|group| show(group).to_string()).collect();
-            format!("[{}]", groups.join(","))
-        })),
-        Err(error) => response::failure(&error),
+/// A group in the Pushgateway's JSON. The values of pushed metrics are left out, because queries provide them.
+#[derive(Serialize)]
+pub(crate) struct ShownGroup<'a> {
+    labels: &'a GroupingKey,
+    last_push_successful: bool,
+    push_time_seconds: TimeGauge<'a>,
+    push_failure_time_seconds: TimeGauge<'a>,
+    #[serde(flatten)]
+    families: BTreeMap<&'a str, Family>,
+}
+
+/// The fields of [`ShownGroup`]. A pushed family with such a name is not shown, because its key would occur twice.
+const GROUP_FIELDS: [&str; 4] = [
+    "labels",
+    "last_push_successful",
+    "push_time_seconds",
+    "push_failure_time_seconds",
+];
+
+#[derive(Serialize)]
+struct Family {
+    time_stamp: String,
+}
+
+/// A metric family whose only sample is a time in Unix seconds.
+#[derive(Serialize)]
+struct TimeGauge<'a> {
+    time_stamp: String,
+    r#type: &'static str,
+    metrics: [Sample<'a>; 1],
+}
+
+#[derive(Serialize)]
+struct Sample<'a> {
+    labels: &'a GroupingKey,
+    value: String,
+}
+
+pub(crate) async fn list(State(app): State<App>, head: Parts) -> JsonResult<Vec<ShownGroup<'static>>> {
+    let apis = app.backend.apis()?;
+    let groups = apis.pushgateway.groups(&tenant(&head.extensions)?).await?;
+    off_worker(!groups.is_empty(), || {
+        Envelope::of(&Vec::from_iter(groups.iter().map(show)))
+    })
+}
+
+fn show(group: &PushedGroup) -> ShownGroup<'_> {
+    let mut families = BTreeMap::new();
+    for (name, time_ms) in &group.families {
+        if !GROUP_FIELDS.contains(&name.as_str()) {
+            let time_stamp = show_time_ms(*time_ms);
+            families.insert(name.as_str(), Family { time_stamp });
+        }
+    }
+    ShownGroup {
+        labels: &group.key,
+        last_push_successful: group.pushed_ms > group.failed_ms,
+        push_time_seconds: time_gauge(&group.key, group.pushed_ms),
+        push_failure_time_seconds: time_gauge(&group.key, group.failed_ms),
+        families,
     }
 }
 
-/// Returns a group in the Pushgateway's JSON. The values of pushed metrics are left out; queries provide them.
-fn show(group: &PushedGroup) -> Value {
-    let families = group
-        .families
-        .iter()
-        .map(|(name, ms)| (name, json!({"time_stamp": show_time_ms(*ms)})));
-    let mut shown: Value = families.collect();
-    for (name, ms) in [
-        ("push_time_seconds", group.pushed_ms),
-        ("push_failure_time_seconds", group.failed_ms),
-    ] {
-        let sample = json!({"labels": group.key, "value": (ms as f64 / 1_000.0).to_string()});
-        shown[name] = json!({"time_stamp": show_time_ms(ms), "type": "GAUGE", "metrics": [sample]});
+fn time_gauge(labels: &GroupingKey, time_ms: i64) -> TimeGauge<'_> {
+    let value = (time_ms as f64 / 1_000.0).to_string();
+    TimeGauge {
+        time_stamp: show_time_ms(time_ms),
+        r#type: "GAUGE",
+        metrics: [Sample { labels, value }],
     }
-    shown["labels"] = json!(group.key);
-    shown["last_push_successful"] = json!(group.pushed_ms > group.failed_ms);
-    shown
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_family_does_not_replace_a_field_of_its_group() {
+        let names = GROUP_FIELDS.into_iter().chain(["up"]);
+        let group = PushedGroup {
+            key: [("job".to_owned(), "a".to_owned())].into(),
+            pushed_ms: 1_500,
+            failed_ms: 0,
+            families: names.map(|name| (name.to_owned(), 1_000)).collect(),
+        };
+        let gauge = |time_ms, value| {
+            let sample = json!({"labels": {"job": "a"}, "value": value});
+            json!({"time_stamp": show_time_ms(time_ms), "type": "GAUGE", "metrics": [sample]})
+        };
+        let expected = json!({
+            "labels": {"job": "a"},
+            "last_push_successful": true,
+            "push_time_seconds": gauge(1_500, "1.5"),
+            "push_failure_time_seconds": gauge(0, "0"),
+            "up": {"time_stamp": show_time_ms(1_000)},
+        });
+        let text = serde_json::to_string(&show(&group)).unwrap();
+        assert_eq!(text.parse::<Value>().unwrap(), expected);
+    }
 }

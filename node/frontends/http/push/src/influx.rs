@@ -8,9 +8,11 @@ use http::request::Parts;
 use http::{StatusCode, Uri};
 use quorate_api::{ApiError, Charge};
 use quorate_http_server::app::App;
+use quorate_http_server::response::EmptyArray;
 use quorate_http_server::{body, response};
-use serde_json::{Value, json};
+use serde::Serialize;
 
+use super::error_bodies::{CodedError, ErrorMessage};
 use super::receiver::parameters;
 use super::replies::INFLUX_VERSION;
 
@@ -21,21 +23,81 @@ const ID: &str = "0000000000000001";
 const MAX_STATEMENTS: usize = 20;
 const NO_INFLUXQL: &str = "Quorate answers no InfluxQL; ask in PromQL at /api/v1/query";
 
+#[derive(Serialize)]
+struct Health {
+    name: &'static str,
+    status: &'static str,
+    checks: EmptyArray,
+}
+
+#[derive(Serialize)]
+struct QueryResults<'a> {
+    results: Vec<StatementResult<'a>>,
+}
+
+#[derive(Serialize)]
+struct StatementResult<'a> {
+    statement_id: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    series: Vec<Table<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'static str>,
+}
+
+/// A result of InfluxQL with one column.
+#[derive(Serialize)]
+struct Table<'a> {
+    name: &'static str,
+    columns: [&'static str; 1],
+    values: Vec<[&'a str; 1]>,
+}
+
+#[derive(Serialize)]
+struct Organizations {
+    orgs: [Organization; 1],
+}
+
+#[derive(Serialize)]
+struct Organization {
+    id: String,
+    name: String,
+    status: &'static str,
+}
+
+#[derive(Serialize)]
+struct Buckets<'a> {
+    buckets: Vec<Bucket<'a>>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Bucket<'a> {
+    id: &'static str,
+    #[serde(rename = "orgID")]
+    organization_id: &'static str,
+    r#type: &'static str,
+    name: &'a str,
+    /// A bucket has no retention of its own; the tenant's retention applies.
+    retention_rules: EmptyArray,
+}
+
 pub(crate) async fn ping() -> Response {
     (StatusCode::NO_CONTENT, [INFLUX_VERSION]).into_response()
 }
 
 pub(crate) async fn health(State(app): State<App>) -> Response {
-    let (status, word) = if app.backend.pending().is_empty() {
-        (StatusCode::OK, "pass")
-    } else {
-        (StatusCode::SERVICE_UNAVAILABLE, "fail")
+    let is_ready = app.backend.pending().is_empty();
+    let health = Health {
+        name: "quorate",
+        status: if is_ready { "pass" } else { "fail" },
+        checks: [],
     };
-    (
-        status,
-        Json(json!({"name": "quorate", "status": word, "checks": []})),
-    )
-        .into_response()
+    let status = if is_ready {
+        StatusCode::OK
+    } else {
+        StatusCode::SERVICE_UNAVAILABLE
+    };
+    (status, Json(health)).into_response()
 }
 
 /// Answers the InfluxQL that clients send before they write: Telegraf creates its database, and others check whether it
@@ -46,8 +108,8 @@ pub(crate) async fn query(State(app): State<App>, request: Request) -> Response 
         Err(error) => return response::refused(&error),
     };
     let field = |wanted: &str| {
-        let places = [head.uri.query().unwrap_or_default().as_bytes(), form.as_ref()];
-        let mut fields = places.into_iter().flat_map(form_urlencoded::parse);
+        let sources = [head.uri.query().unwrap_or_default().as_bytes(), form.as_ref()];
+        let mut fields = sources.into_iter().flat_map(form_urlencoded::parse);
         let found = fields.find(|(name, value)| name == wanted && !value.is_empty());
         found.map(|(_, value)| value.into_owned())
     };
@@ -59,27 +121,37 @@ pub(crate) async fn query(State(app): State<App>, request: Request) -> Response 
             names.push(name);
         }
     }
-    let rows: Vec<_> = names.chunks(1).collect();
     let mut results = Vec::new();
     for (id, statement) in statements(&text).enumerate() {
         if id == MAX_STATEMENTS {
             let error = format!("a query has at most {MAX_STATEMENTS} statements");
-            return respond(StatusCode::BAD_REQUEST, json!({"error": error}));
+            return respond(StatusCode::BAD_REQUEST, ErrorMessage { error: &error });
         }
-        let mut words = statement.split_whitespace();
-        results.push(match (words.next(), words.next()) {
-            (Some("CREATE"), Some(_)) => json!({"statement_id": id}),
-            (Some("SHOW"), Some("DATABASES")) => {
-                let databases = json!({"name": "databases", "columns": ["name"], "values": rows});
-                json!({"statement_id": id, "series": [databases]})
-            }
-            _ => json!({"statement_id": id, "error": NO_INFLUXQL}),
-        });
+        results.push(run_statement(id, statement, &names));
     }
-    if results.iter().all(|result| result.get("error").is_some()) {
-        return respond(StatusCode::BAD_REQUEST, json!({"error": NO_INFLUXQL}));
+    if results.iter().all(|result| result.error.is_some()) {
+        return respond(StatusCode::BAD_REQUEST, ErrorMessage { error: NO_INFLUXQL });
     }
-    respond(StatusCode::OK, json!({"results": results}))
+    respond(StatusCode::OK, QueryResults { results })
+}
+
+fn run_statement<'a>(statement_id: usize, statement: &str, databases: &'a [String]) -> StatementResult<'a> {
+    let mut result = StatementResult {
+        statement_id,
+        series: Vec::new(),
+        error: None,
+    };
+    let mut words = statement.split_whitespace();
+    match (words.next(), words.next()) {
+        (Some("CREATE"), Some(_)) => {}
+        (Some("SHOW"), Some("DATABASES")) => result.series.push(Table {
+            name: "databases",
+            columns: ["name"],
+            values: databases.iter().map(|name| [name.as_str()]).collect(),
+        }),
+        _ => result.error = Some(NO_INFLUXQL),
+    }
+    result
 }
 
 /// Splits a text at the semicolons outside of quotes.
@@ -99,19 +171,19 @@ fn statements(text: &str) -> impl Iterator<Item = &str> {
 }
 
 pub(crate) async fn organizations(uri: Uri) -> Response {
-    let name = parameter(&uri, "org").unwrap_or_else(|| "quorate".into());
-    let id = parameter(&uri, "orgID").unwrap_or_else(|| ID.into());
-    respond(
-        StatusCode::OK,
-        json!({"orgs": [{"id": id, "name": name, "status": "active"}]}),
-    )
+    let organization = Organization {
+        id: parameter(&uri, "orgID").unwrap_or_else(|| ID.into()),
+        name: parameter(&uri, "org").unwrap_or_else(|| "quorate".into()),
+        status: "active",
+    };
+    respond(StatusCode::OK, Organizations { orgs: [organization] })
 }
 
 pub(crate) async fn buckets(State(app): State<App>, uri: Uri) -> Response {
     let requested = parameter(&uri, "name").map(|name| vec![name]);
     let names = requested.as_ref().unwrap_or(&app.limits.naming.influx_databases);
     let buckets: Vec<_> = names.iter().map(|name| bucket(name)).collect();
-    respond(StatusCode::OK, json!({"buckets": buckets}))
+    respond(StatusCode::OK, Buckets { buckets })
 }
 
 pub(crate) async fn create_bucket(State(app): State<App>, request: Request) -> Response {
@@ -124,16 +196,24 @@ pub(crate) async fn create_bucket(State(app): State<App>, request: Request) -> R
             Ok(wanted) => respond(StatusCode::CREATED, bucket(&wanted.name)),
             Err(_) => respond(
                 StatusCode::BAD_REQUEST,
-                json!({"code": "invalid", "message": "expected a JSON object with the name of the bucket"}),
+                CodedError {
+                    code: "invalid",
+                    message: "expected a JSON object with the name of the bucket",
+                },
             ),
         },
         Err(error) => response::refused(&error),
     }
 }
 
-/// A bucket has no retention of its own; the tenant's retention applies.
-fn bucket(name: &str) -> Value {
-    json!({"id": ID, "orgID": ID, "type": "user", "name": name, "retentionRules": []})
+fn bucket(name: &str) -> Bucket<'_> {
+    Bucket {
+        id: ID,
+        organization_id: ID,
+        r#type: "user",
+        name,
+        retention_rules: [],
+    }
 }
 
 fn parameter(uri: &Uri, wanted: &str) -> Option<String> {
@@ -148,6 +228,6 @@ async fn read(app: &App, request: Request) -> Result<(Parts, impl AsRef<[u8]> + 
     Ok((head, body, charge))
 }
 
-fn respond(status: StatusCode, body: Value) -> Response {
+fn respond(status: StatusCode, body: impl Serialize) -> Response {
     (status, [INFLUX_VERSION], Json(body)).into_response()
 }

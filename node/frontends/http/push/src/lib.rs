@@ -2,6 +2,7 @@
 
 mod datadog;
 mod elasticsearch;
+mod error_bodies;
 mod grouping_key;
 mod groups;
 mod headers;

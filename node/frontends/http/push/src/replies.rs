@@ -9,7 +9,9 @@ use quorate_api::{ApiError, WriteReport};
 use quorate_http_server::response::{add_retry_after, plain, status_of};
 use quorate_ingest::push::otlp;
 use quorate_proto::ErrorCode;
-use serde_json::{Value, json};
+use serde::Serialize;
+
+use super::error_bodies::{CodedError, DatadogErrors, ErrorMessage, Influx3Error, LineError, OpenTsdbError};
 
 /// The version of InfluxDB that has both APIs for writing. Clients look for the header.
 pub(super) const INFLUX_VERSION: (&str, &str) = ("x-influxdb-version", "1.8.10");
@@ -43,17 +45,31 @@ impl WrongLine {
         let text = String::from_utf8_lossy(&line[..line.len().min(Self::MAX_BYTES)]).into_owned();
         WrongLine { number, text }
     }
+}
 
-    fn described(&self, message: &str) -> Value {
-        json!({"error_message": message, "line_number": self.number, "original_line": self.text})
-    }
+#[derive(Serialize)]
+struct DatadogAccepted<'a> {
+    status: &'static str,
+    errors: &'a [String],
+}
+
+#[derive(Serialize)]
+struct OpenTsdbCounts<'a> {
+    success: u64,
+    failed: u64,
+    errors: Vec<ErrorMessage<'a>>,
+}
+
+#[derive(Serialize)]
+struct ZabbixAccepted {
+    response: &'static str,
 }
 
 pub(super) struct Reply {
     pub(super) dialect: Dialect,
-    /// For OpenTelemetry: whether the response is JSON rather than protobuf, like the request. `points` is the number
-    /// of data points in the request.
+    /// For OpenTelemetry: whether the response is JSON rather than protobuf, like the request.
     pub(super) is_json: bool,
+    /// For OpenTelemetry: the number of data points in the request.
     pub(super) points: u64,
     /// For OpenTSDB: whether the response counts successes and failures.
     pub(super) wants_counts: bool,
@@ -79,24 +95,28 @@ impl Reply {
                 StatusCode::OK,
                 otlp::response(report.rejected_points(self.points), self.is_json),
             ),
-            (Dialect::Datadog, why) => (
-                StatusCode::ACCEPTED,
-                Json(json!({"status": "ok", "errors": why.as_slice()})),
-            )
-                .into_response(),
+            (Dialect::Datadog, why) => {
+                let body = DatadogAccepted {
+                    status: "ok",
+                    errors: why.as_slice(),
+                };
+                json_response(StatusCode::ACCEPTED, body)
+            }
             (Dialect::OpenTsdb, why) if self.wants_counts => {
                 let status = if why.is_some() {
                     StatusCode::BAD_REQUEST
                 } else {
                     StatusCode::OK
                 };
-                let errors: Vec<_> = report
-                    .rejections
-                    .iter()
-                    .map(|refused| json!({"error": refused.first}))
-                    .collect();
-                let counts = json!({"success": report.stored + report.duplicates, "failed": report.refused_samples(), "errors": errors});
-                (status, Json(counts)).into_response()
+                let errors = report.rejections.iter().map(|refused| ErrorMessage {
+                    error: &refused.first,
+                });
+                let counts = OpenTsdbCounts {
+                    success: report.stored + report.duplicates,
+                    failed: report.refused_samples(),
+                    errors: errors.collect(),
+                };
+                json_response(status, counts)
             }
             (Dialect::Influx1 | Dialect::Influx2 | Dialect::Influx3, None) => {
                 (StatusCode::NO_CONTENT, [INFLUX_VERSION]).into_response()
@@ -107,13 +127,14 @@ impl Reply {
             }
             // Clients of InfluxDB 3 recognize a partial write by exactly these words.
             (Dialect::Influx3, Some(why)) => {
-                let line = self.wrong_line.as_ref().map(|line| line.described(&why));
-                let data = [line.unwrap_or_else(|| json!({"error_message": why}))];
-                let body = json!({"error": "partial write of line protocol occurred", "data": data});
-                (StatusCode::BAD_REQUEST, Json(body)).into_response()
+                let body = Influx3Error {
+                    error: "partial write of line protocol occurred",
+                    data: [self.line_error(&why)],
+                };
+                json_response(StatusCode::BAD_REQUEST, body)
             }
             (Dialect::Plain200, None) => StatusCode::OK.into_response(),
-            (Dialect::Zabbix, None) => Json(json!({"response": "success"})).into_response(),
+            (Dialect::Zabbix, None) => json_response(StatusCode::OK, ZabbixAccepted { response: "success" }),
             (_, None) => StatusCode::NO_CONTENT.into_response(),
             (_, Some(why)) => self.error(StatusCode::BAD_REQUEST, why),
         }
@@ -121,38 +142,62 @@ impl Reply {
 
     pub(super) fn failed(&self, error: &ApiError) -> Response {
         let status = status_of(error);
-        let mut response = match (self.dialect, &self.wrong_line) {
-            (Dialect::Influx3, Some(line)) if error.code == ErrorCode::BadData => {
-                let data = line.described(&error.to_string());
-                let body = json!({"error": "parsing failed for write_lp endpoint", "data": data});
-                (status, Json(body)).into_response()
+        let message = error.to_string();
+        let mut response = match self.dialect {
+            Dialect::Influx3 if error.code == ErrorCode::BadData && self.wrong_line.is_some() => {
+                let body = Influx3Error {
+                    error: "parsing failed for write_lp endpoint",
+                    data: self.line_error(&message),
+                };
+                json_response(status, body)
             }
-            (Dialect::Otlp, _) => self.otlp(
+            Dialect::Otlp => self.otlp(
                 status,
-                otlp::status(error.code.grpc() as u64, &error.to_string(), self.is_json),
+                otlp::status(error.code.grpc() as u64, &message, self.is_json),
             ),
-            _ => self.error(status, error.to_string()),
+            _ => self.error(status, message),
         };
         add_retry_after(&mut response, error);
         response
     }
 
+    fn line_error<'a>(&'a self, message: &'a str) -> LineError<'a> {
+        LineError {
+            error_message: message,
+            line_number: self.wrong_line.as_ref().map(|line| line.number),
+            original_line: self.wrong_line.as_ref().map(|line| line.text.as_str()),
+        }
+    }
+
     fn error(&self, status: StatusCode, message: String) -> Response {
-        let body = match self.dialect {
-            Dialect::Otlp | Dialect::Plain | Dialect::Plain200 => return plain(status, message),
-            Dialect::Influx1 | Dialect::Influx3 | Dialect::Zabbix => json!({"error": message}),
+        match self.dialect {
+            Dialect::Otlp | Dialect::Plain | Dialect::Plain200 => plain(status, message),
+            Dialect::Influx1 | Dialect::Influx3 | Dialect::Zabbix => {
+                json_response(status, ErrorMessage { error: &message })
+            }
             Dialect::Influx2 => {
                 let code = match status {
                     StatusCode::SERVICE_UNAVAILABLE => "unavailable",
                     StatusCode::PAYLOAD_TOO_LARGE => "request too large",
                     _ => "invalid",
                 };
-                json!({"code": code, "message": message})
+                json_response(
+                    status,
+                    CodedError {
+                        code,
+                        message: &message,
+                    },
+                )
             }
-            Dialect::OpenTsdb => json!({"error": {"code": status.as_u16(), "message": message}}),
-            Dialect::Datadog => json!({"errors": [message]}),
-        };
-        (status, Json(body)).into_response()
+            Dialect::OpenTsdb => {
+                let error = CodedError {
+                    code: status.as_u16(),
+                    message: &message,
+                };
+                json_response(status, OpenTsdbError { error })
+            }
+            Dialect::Datadog => json_response(status, DatadogErrors { errors: [&message] }),
+        }
     }
 
     pub(super) fn otlp(&self, status: StatusCode, body: Vec<u8>) -> Response {
@@ -163,4 +208,8 @@ impl Reply {
         };
         (status, [(CONTENT_TYPE, media)], body).into_response()
     }
+}
+
+fn json_response(status: StatusCode, body: impl Serialize) -> Response {
+    (status, Json(body)).into_response()
 }

@@ -6,8 +6,8 @@ use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use quorate_http_server::app::App;
 use quorate_http_server::body;
-use quorate_http_server::response::{plain, refused};
-use serde_json::{Value, json};
+use quorate_http_server::response::{EmptyObject, plain, refused};
+use serde::Serialize;
 
 /// The version of Elasticsearch that is reported: the last minor version of 8. Beats refuse a server that is older than
 /// they are unless they are configured otherwise, and senders of version 7 don't know version 9.
@@ -33,32 +33,64 @@ fn if_ready(app: &App, response: impl IntoResponse) -> Response {
     }
 }
 
+#[derive(Serialize)]
+struct ServerInfo {
+    name: &'static str,
+    cluster_name: &'static str,
+    cluster_uuid: &'static str,
+    version: Version,
+    tagline: &'static str,
+}
+
+#[derive(Serialize)]
+struct Version {
+    number: &'static str,
+    build_flavor: &'static str,
+    build_type: &'static str,
+    build_hash: &'static str,
+    build_date: &'static str,
+    build_snapshot: bool,
+    lucene_version: &'static str,
+    minimum_wire_compatibility_version: &'static str,
+    minimum_index_compatibility_version: &'static str,
+}
+
 pub(super) async fn version(State(app): State<App>) -> Response {
-    let version = json!({
-        "number": VERSION,
-        "build_flavor": "default",
-        "build_type": NAME,
-        "build_hash": env!("CARGO_PKG_VERSION"),
-        "build_date": "1970-01-01T00:00:00Z",
-        "build_snapshot": false,
-        "lucene_version": "9.12.2",
-        "minimum_wire_compatibility_version": "7.17.0",
-        "minimum_index_compatibility_version": "7.0.0",
-    });
-    // Clients check that the tagline is exactly Elasticsearch's.
-    let body = json!({
-        "name": NAME,
-        "cluster_name": NAME,
-        "cluster_uuid": CLUSTER_UUID,
-        "version": version,
-        "tagline": "You Know, for Search",
-    });
-    if_ready(&app, Json(body))
+    let info = ServerInfo {
+        name: NAME,
+        cluster_name: NAME,
+        cluster_uuid: CLUSTER_UUID,
+        version: Version {
+            number: VERSION,
+            build_flavor: "default",
+            build_type: NAME,
+            build_hash: env!("CARGO_PKG_VERSION"),
+            build_date: "1970-01-01T00:00:00Z",
+            build_snapshot: false,
+            lucene_version: "9.12.2",
+            minimum_wire_compatibility_version: "7.17.0",
+            minimum_index_compatibility_version: "7.0.0",
+        },
+        // Clients check that the tagline is exactly Elasticsearch's.
+        tagline: "You Know, for Search",
+    };
+    if_ready(&app, Json(info))
+}
+
+#[derive(Serialize)]
+struct Health {
+    cluster_name: &'static str,
+    status: &'static str,
+    timed_out: bool,
 }
 
 pub(super) async fn health(State(app): State<App>) -> Response {
-    let body = json!({"cluster_name": NAME, "status": "green", "timed_out": false});
-    if_ready(&app, Json(body))
+    let health = Health {
+        cluster_name: NAME,
+        status: "green",
+        timed_out: false,
+    };
+    if_ready(&app, Json(health))
 }
 
 pub(super) async fn health_as_text(State(app): State<App>) -> Response {
@@ -66,13 +98,54 @@ pub(super) async fn health_as_text(State(app): State<App>) -> Response {
     if_ready(&app, plain(StatusCode::OK, format!("{seconds} {NAME} green")))
 }
 
+#[derive(Serialize)]
+pub(super) struct LicenseInfo {
+    license: License,
+    features: Features,
+}
+
+#[derive(Serialize)]
+struct License {
+    uid: &'static str,
+    r#type: &'static str,
+    mode: &'static str,
+    status: &'static str,
+}
+
+#[derive(Serialize)]
+struct Features {
+    #[serde(rename = "ilm")]
+    lifecycle_policies: Feature,
+}
+
+#[derive(Serialize)]
+struct Feature {
+    available: bool,
+    enabled: bool,
+}
+
 /// Reports an active licence. Logstash and Beats write only to a server that has one, and check whether it has
 /// lifecycle policies.
-pub(super) async fn license() -> Json<Value> {
-    Json(json!({
-        "license": {"uid": CLUSTER_UUID, "type": "basic", "mode": "basic", "status": "active"},
-        "features": {"ilm": {"available": true, "enabled": true}},
-    }))
+pub(super) async fn license() -> Json<LicenseInfo> {
+    Json(LicenseInfo {
+        license: License {
+            uid: CLUSTER_UUID,
+            r#type: "basic",
+            mode: "basic",
+            status: "active",
+        },
+        features: Features {
+            lifecycle_policies: Feature {
+                available: true,
+                enabled: true,
+            },
+        },
+    })
+}
+
+#[derive(Serialize)]
+struct Acknowledged {
+    acknowledged: bool,
 }
 
 /// Reports that whatever a sender asks for exists, so that it doesn't send a definition of some megabytes.
@@ -80,8 +153,8 @@ pub(super) async fn definition(request: Request) -> Response {
     let (head, unread) = request.into_parts();
     body::refuse(&head.headers, unread).await;
     match head.method {
-        Method::GET | Method::HEAD => Json(json!({})).into_response(),
-        _ => Json(json!({"acknowledged": true})).into_response(),
+        Method::GET | Method::HEAD => Json(EmptyObject {}).into_response(),
+        _ => Json(Acknowledged { acknowledged: true }).into_response(),
     }
 }
 
@@ -95,9 +168,28 @@ pub(super) async fn index(Path(index): Path<String>, request: Request) -> Respon
     }
 }
 
+#[derive(Serialize)]
+pub(super) struct Refreshed {
+    #[serde(rename = "_shards")]
+    shards: ShardCounts,
+}
+
+#[derive(Serialize)]
+struct ShardCounts {
+    total: u32,
+    successful: u32,
+    failed: u32,
+}
+
 /// Reports a successful refresh. There is nothing to do, because a line can be read as soon as it is acknowledged.
-pub(super) async fn refresh() -> Json<Value> {
-    Json(json!({"_shards": {"total": 1, "successful": 1, "failed": 0}}))
+pub(super) async fn refresh() -> Json<Refreshed> {
+    Json(Refreshed {
+        shards: ShardCounts {
+            total: 1,
+            successful: 1,
+            failed: 0,
+        },
+    })
 }
 
 /// Refuses an unsupported request. The error is plain text, because rsyslog without its bulk mode would treat JSON as a
