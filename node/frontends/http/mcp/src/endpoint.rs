@@ -15,7 +15,7 @@ use quorate_http_server::admission::check_listed_origin;
 use quorate_http_server::app::{App, tenant};
 use quorate_http_server::body;
 use quorate_http_server::query_call::within;
-use quorate_http_server::response::{add_retry_after, status_of, with_error_code};
+use quorate_http_server::response::{EmptyObject, add_retry_after, status_of, with_error_code};
 use quorate_http_server::routes::description::Body::Media;
 use quorate_http_server::routes::description::ErrorFormat;
 use quorate_http_server::routes::route::Method::Post;
@@ -23,11 +23,13 @@ use quorate_http_server::routes::route::{READ, Section, route};
 use quorate_http_server::rpc::{CountedAs, Rpc};
 use quorate_http_server::success::JSON;
 use quorate_proto::ErrorCode;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use crate::call::Call;
 use crate::protocol::{self, Code, Era, Message, ProtocolError};
 use crate::report::quoted;
+use crate::response::{Content, MethodResult, RpcError, RpcResponse};
 use crate::tools::{self, Tool};
 
 /// The largest request. Parsed JSON takes many times the memory of its text.
@@ -68,7 +70,12 @@ fn called_tool(body: &[u8]) -> Option<&'static str> {
 /// nothing of any other body. Its code is the HTTP status, which is outside of the range that JSON-RPC reserves.
 fn refusal(headers: &HeaderMap, error: &ApiError) -> Response {
     let status = status_of(error);
-    let body = protocol::error_response(&Value::Null, status.as_u16().into(), &error.message);
+    let rpc_error = RpcError {
+        code: status.as_u16().into(),
+        message: error.message.clone(),
+        data: None,
+    };
+    let body = RpcResponse::failure(&Value::Null, rpc_error);
     let mut response = (status, Json(body)).into_response();
     if error.code == ErrorCode::Unauthenticated {
         let challenge = if headers.contains_key(AUTHORIZATION) {
@@ -107,7 +114,7 @@ async fn serve(State(app): State<App>, request: Request) -> Response {
         Ok(exchange.respond(&bytes).await)
     };
     match outcome.await {
-        Ok(reply) => reply.into_http(),
+        Ok(response) => response,
         Err(error) => refusal(&head.headers, &error),
     }
 }
@@ -126,27 +133,29 @@ fn check_head(app: &App, head: &Parts) -> Result<(), ApiError> {
     Err(ApiError::new(ErrorCode::UnsupportedMedia, message))
 }
 
-/// The HTTP response to a message or a batch, and how the request metrics count it.
-struct Reply {
+/// The HTTP response to a message or a batch, and how the request metrics count it. The body of a batch is a list.
+struct Reply<B = RpcResponse> {
     status: StatusCode,
     /// The body of the response, or `None` for a notification.
-    body: Option<Value>,
+    body: Option<B>,
     counted: Option<CountedAs>,
 }
 
 impl Reply {
-    fn of(body: Option<Value>) -> Reply {
-        Reply {
-            status: body.as_ref().map_or(StatusCode::ACCEPTED, |_| StatusCode::OK),
-            body,
-            counted: None,
-        }
-    }
-
     fn failure(id: &Value, error: ProtocolError) -> Reply {
         Reply {
             status: error.status,
             body: Some(error.response(id)),
+            counted: None,
+        }
+    }
+}
+
+impl<B: Serialize> Reply<B> {
+    fn of(body: Option<B>) -> Reply<B> {
+        Reply {
+            status: body.as_ref().map_or(StatusCode::ACCEPTED, |_| StatusCode::OK),
+            body,
             counted: None,
         }
     }
@@ -171,8 +180,9 @@ struct Exchange<'a> {
 }
 
 impl Exchange<'_> {
-    async fn respond(&self, body: &[u8]) -> Reply {
-        let refuse = |code, message| Reply::failure(&Value::Null, ProtocolError::new(code, message));
+    async fn respond(&self, body: &[u8]) -> Response {
+        let refuse =
+            |code, message| Reply::failure(&Value::Null, ProtocolError::new(code, message)).into_http();
         match serde_json::from_slice(body) {
             Err(error) => refuse(Code::Parse, format!("the body is no JSON: {error}")),
             Ok(Value::Array(_)) if !protocol::allows_batches(self.headers) => refuse(
@@ -188,9 +198,9 @@ impl Exchange<'_> {
                 for message in batch {
                     responses.extend(self.reply(message).await.body);
                 }
-                Reply::of((!responses.is_empty()).then(|| responses.into()))
+                Reply::of((!responses.is_empty()).then_some(responses)).into_http()
             }
-            Ok(message) => self.reply(message).await,
+            Ok(message) => self.reply(message).await.into_http(),
         }
     }
 
@@ -212,21 +222,16 @@ impl Exchange<'_> {
         let mut counted = None;
         let result = match (era, request.method.as_str()) {
             (Era::Legacy, "initialize") => protocol::initialized(request),
-            (Era::Legacy, "ping") => json!({}),
-            (Era::Modern, "server/discover") => era.cacheable(protocol::discovered()),
-            (_, "tools/list")
-                if request
-                    .param("cursor")
-                    .as_str()
-                    .is_some_and(|cursor| !cursor.is_empty()) =>
-            {
-                return Err(era.refusal(
-                    Code::InvalidParams,
-                    "all tools are on one page; leave out cursor".into(),
-                ));
-            }
+            (Era::Legacy, "ping") => MethodResult::Ping(EmptyObject {}),
+            (Era::Modern, "server/discover") => protocol::discovered(),
             (_, "tools/list") => {
-                era.cacheable(json!({"tools": Value::from_iter(tools::ALL.iter().map(Tool::listed))}))
+                let cursor = request.param("cursor").as_str().unwrap_or_default();
+                if !cursor.is_empty() {
+                    let message = "all tools are on one page; leave out cursor".to_owned();
+                    return Err(era.refusal(Code::InvalidParams, message));
+                }
+                let tools = tools::ALL.iter().map(Tool::listed).collect();
+                MethodResult::ListTools { tools }
             }
             (_, "tools/call") => {
                 let name = request.tool().unwrap_or_default();
@@ -246,7 +251,10 @@ impl Exchange<'_> {
                 });
                 let is_error = outcome.is_err();
                 let text = outcome.unwrap_or_else(|error| tool.explain_failure(&error));
-                json!({"content": [{"type": "text", "text": text}], "isError": is_error})
+                MethodResult::CallTool {
+                    content: [Content::Text { text }],
+                    is_error,
+                }
             }
             (_, method) => {
                 let message = format!("unknown method {}; this server has only tools", quoted(method));

@@ -1,12 +1,14 @@
 //! The Model Context Protocol at `/mcp`: read-only tools with which an assistant reads a tenant's data.
 //!
-//! `endpoint` is the transport, `protocol` the messages and their revisions, and `tools` what is offered. There are no
-//! sessions, so any node serves any request. Each result is a `report`, which bounds its size.
+//! `endpoint` is the transport, `protocol` the requests and their revisions, `response` the JSON of responses, and `tools`
+//! what is offered. There are no sessions, so any node serves any request. Each tool's result is a `report`, which bounds
+//! its size.
 
 mod call;
 mod endpoint;
 mod protocol;
 mod report;
+mod response;
 mod schema;
 #[cfg(test)]
 mod tests;

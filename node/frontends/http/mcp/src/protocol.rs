@@ -7,9 +7,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderMap, StatusCode};
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use crate::report::quoted;
+use crate::response::{
+    Capabilities, MethodResult, ModernFields, RpcError, RpcResponse, RpcResult, SERVER_INFO,
+    UnsupportedRevision,
+};
 
 /// The revisions that are served, the newest first. All but the first begin with `initialize`.
 pub(crate) const REVISIONS: [&str; 5] = [
@@ -21,8 +25,6 @@ pub(crate) const REVISIONS: [&str; 5] = [
 ];
 /// The longest id of a request, which its response repeats.
 pub(crate) const MAX_ID_BYTES: usize = 256;
-/// For how long a client may keep the list of tools. It changes only with an upgrade.
-const CACHE_MS: u64 = 3_600_000;
 const VERSION_HEADER: &str = "MCP-Protocol-Version";
 const VERSION_KEY: &str = "io.modelcontextprotocol/protocolVersion";
 const CAPABILITIES_KEY: &str = "io.modelcontextprotocol/clientCapabilities";
@@ -51,34 +53,24 @@ pub(crate) enum Code {
 #[derive(Debug)]
 pub(crate) struct ProtocolError {
     pub(crate) status: StatusCode,
-    code: Code,
-    message: String,
-    data: Option<Value>,
+    error: RpcError,
 }
 
 impl ProtocolError {
     pub(crate) fn new(code: Code, message: impl Into<String>) -> ProtocolError {
         ProtocolError {
             status: StatusCode::BAD_REQUEST,
-            code,
-            message: message.into(),
-            data: None,
+            error: RpcError {
+                code: code as i32,
+                message: message.into(),
+                data: None,
+            },
         }
     }
 
-    pub(crate) fn response(self, id: &Value) -> Value {
-        let mut response = error_response(id, self.code as i32, &self.message);
-        if let Some(data) = self.data {
-            response["error"]["data"] = data;
-        }
-        response
+    pub(crate) fn response(self, id: &Value) -> RpcResponse {
+        RpcResponse::failure(id, self.error)
     }
-}
-
-pub(crate) fn error_response(id: &Value, code: i32, message: &str) -> Value {
-    // The schema says to leave out an unknown id, but the official Python client shows the message only if the id is
-    // null.
-    json!({"jsonrpc": "2.0", "id": id, "error": {"code": code, "message": message}})
 }
 
 /// Whether a request has a revision with batches. One without the header counts as 2025-03-26.
@@ -174,22 +166,10 @@ impl Era {
         Ok(Era::Modern)
     }
 
-    /// The response that carries a result.
-    pub(crate) fn response(self, id: &Value, mut result: Value) -> Value {
-        if self == Era::Modern {
-            result["resultType"] = "complete".into();
-            result["_meta"] = json!({"io.modelcontextprotocol/serverInfo": server_info()});
-        }
-        json!({"jsonrpc": "2.0", "id": id, "result": result})
-    }
-
-    /// Lets clients keep a result that is the same for all of them.
-    pub(crate) fn cacheable(self, mut result: Value) -> Value {
-        if self == Era::Modern {
-            result["ttlMs"] = CACHE_MS.into();
-            result["cacheScope"] = "public".into();
-        }
-        result
+    /// Returns the response that carries a result.
+    pub(crate) fn response(self, id: &Value, result: MethodResult) -> RpcResponse {
+        let modern = (self == Era::Modern).then(|| ModernFields::new(&result));
+        RpcResponse::success(id, RpcResult { result, modern })
     }
 
     /// Returns the error for an unknown method, tool or cursor. Legacy clients get it with the status 200, because they
@@ -238,30 +218,34 @@ fn unsupported(revision: &str) -> ProtocolError {
         "unsupported protocol version; use one of {}",
         REVISIONS.join(", ")
     );
-    let requested = String::from_iter(revision.chars().take(MAX_ID_BYTES));
-    ProtocolError {
-        data: Some(json!({"supported": REVISIONS, "requested": requested})),
-        ..ProtocolError::new(Code::UnsupportedVersion, message)
+    let mut refusal = ProtocolError::new(Code::UnsupportedVersion, message);
+    refusal.error.data = Some(UnsupportedRevision {
+        supported: &REVISIONS,
+        requested: revision.chars().take(MAX_ID_BYTES).collect(),
+    });
+    refusal
+}
+
+/// Returns the result of `initialize`. A client whose revision is unknown is offered the newest that has a handshake.
+pub(crate) fn initialized(request: &Message) -> MethodResult {
+    let requested = request.param("protocolVersion").as_str();
+    let known = REVISIONS[1..]
+        .iter()
+        .copied()
+        .find(|revision| Some(*revision) == requested);
+    MethodResult::Initialize {
+        protocol_version: known.unwrap_or(REVISIONS[1]),
+        capabilities: Capabilities::default(),
+        server_info: SERVER_INFO,
+        instructions: INSTRUCTIONS,
     }
 }
 
-fn server_info() -> Value {
-    json!({"name": "quorate", "title": "Quorate", "version": env!("CARGO_PKG_VERSION")})
-}
-
-/// The result of `initialize`. A client whose revision is unknown is offered the newest that has a handshake.
-pub(crate) fn initialized(request: &Message) -> Value {
-    let wanted = request.param("protocolVersion").as_str();
-    let revision = wanted.filter(|wanted| REVISIONS[1..].contains(wanted));
-    json!({
-        "protocolVersion": revision.unwrap_or(REVISIONS[1]),
-        "capabilities": {"tools": {}},
-        "serverInfo": server_info(),
-        "instructions": INSTRUCTIONS,
-    })
-}
-
-/// The result of `server/discover`.
-pub(crate) fn discovered() -> Value {
-    json!({"supportedVersions": REVISIONS, "capabilities": {"tools": {}}, "instructions": INSTRUCTIONS})
+/// Returns the result of `server/discover`.
+pub(crate) fn discovered() -> MethodResult {
+    MethodResult::Discover {
+        supported_versions: &REVISIONS,
+        capabilities: Capabilities::default(),
+        instructions: INSTRUCTIONS,
+    }
 }

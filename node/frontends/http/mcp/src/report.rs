@@ -1,13 +1,15 @@
 //! The result of a tool: a JSON object of at most [`MAX_RESULT_BYTES`], which says what it has left out.
 //!
 //! Everything that a tenant has stored passes through [`Report::field`] or [`Report::list`], which cut it and write it as
-//! JSON. The `notes` hold only Quorate's own sentences.
+//! JSON. They leave out the fields that are null or empty, and sort the others by name. The `notes` hold only Quorate's own
+//! sentences.
 
 use std::borrow::Cow;
 
 use quorate_records_api::NS_PER_MS;
 use quorate_series::number::non_finite;
 use quorate_series::show_time_ms;
+use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::call::Range;
@@ -101,8 +103,8 @@ impl Report {
     }
 
     /// Adds a member, unless its value is null or empty.
-    pub(crate) fn field(&mut self, name: &str, value: impl Into<Value>) {
-        let value = value.into();
+    pub(crate) fn field(&mut self, name: &str, value: impl Serialize) {
+        let value = to_value(value);
         if is_nothing(&value) {
             return;
         }
@@ -115,17 +117,15 @@ impl Report {
     }
 
     /// Adds the first items, as far as the bounds allow, and returns their number.
-    pub(crate) fn list(&mut self, list: List, items: impl ExactSizeIterator<Item = Value>) -> usize {
+    pub(crate) fn list(&mut self, list: List, items: impl ExactSizeIterator<Item = impl Serialize>) -> usize {
         let total = items.len();
         let room = self.room(list.name) * list.percent / 100;
         let wanted = total.min(list.limit);
         let mut json = String::new();
         let mut shown = 0;
         for item in items.take(wanted) {
-            let item = self.fit(
-                &item,
-                room.saturating_sub(json.len() + "[,]".len()) / (wanted - shown),
-            );
+            let share_bytes = room.saturating_sub(json.len() + "[,]".len()) / (wanted - shown);
+            let item = self.fit(&to_value(item), share_bytes);
             if json.len() + item.len() + "[,]".len() > room {
                 break;
             }
@@ -158,7 +158,7 @@ impl Report {
 
     /// Adds the node's warnings as a list and not as notes, because they may quote a tenant's labels.
     pub(crate) fn warnings(&mut self, warnings: impl IntoIterator<Item = String>) {
-        let warnings = Vec::from_iter(warnings.into_iter().map(Value::from));
+        let warnings = Vec::from_iter(warnings);
         if !warnings.is_empty() {
             let list = List::new("warnings", MAX_WARNINGS, "Correct these to see the others.");
             self.list(list.within_percent(15), warnings.into_iter());
@@ -253,6 +253,11 @@ impl Cut {
     }
 }
 
+/// Converts a value to a JSON tree, which can be cut without knowing its type.
+pub(crate) fn to_value(value: impl Serialize) -> Value {
+    serde_json::to_value(value).expect("all keys are strings")
+}
+
 fn is_nothing(value: &Value) -> bool {
     value.is_null()
         || value.as_array().is_some_and(Vec::is_empty)
@@ -296,12 +301,12 @@ pub(crate) fn rounded(value: f64) -> Value {
     exact(format!("{value:.5e}").parse().unwrap_or(value))
 }
 
-pub(crate) fn time(time_ms: i64) -> Value {
-    show_time_ms(time_ms).into()
+pub(crate) fn time(time_ms: i64) -> String {
+    show_time_ms(time_ms)
 }
 
 /// The millisecond of a span's or a line's time.
-pub(crate) fn time_of_ns(time_ns: u64) -> Value {
+pub(crate) fn time_of_ns(time_ns: u64) -> String {
     time((time_ns / NS_PER_MS) as i64)
 }
 

@@ -2,9 +2,10 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Not;
 
 use futures_util::future::try_join;
-use quorate_alerting::notify::{Silence, SilenceState, all_match, parse_matchers};
+use quorate_alerting::notify::{Silence, SilenceMatcher, SilenceState, all_match, parse_matchers};
 use quorate_alerting::rules::{Rule, RuleKind};
 use quorate_api::ApiError;
 use quorate_api::parsing::{is_quick, parse};
@@ -17,7 +18,7 @@ use quorate_runtime::off_worker;
 use quorate_sorting::Order as _;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::Arguments;
 use crate::call::{Call, Words};
@@ -131,10 +132,7 @@ fn alerts_report(
         let mut counts = Vec::from_iter(counts);
         counts.order_by_key(|(_, count)| Reverse(*count));
         let list = List::new("count_by_name", MAX_NAMES, "They are the most frequent.");
-        report.list(
-            list.within_percent(20),
-            counts.into_iter().map(|pair| json!(pair)),
-        );
+        report.list(list.within_percent(20), counts.into_iter());
     }
     let list = List::new(
         "alerts",
@@ -145,24 +143,65 @@ fn alerts_report(
     report
 }
 
-fn alert(entry: &Entry<'_>) -> Value {
-    let rule = entry.rule.zip(entry.group).map(|((rule, _), group)| {
-        json!({"query": rule.expr.trim(), "language": group.language.as_str(), "for": duration(rule.for_ms), "group": group.name})
+#[derive(Serialize)]
+struct ShownAlert<'a> {
+    labels: Value,
+    annotations: &'a BTreeMap<String, String>,
+    state: &'static str,
+    active_since: String,
+    value: Option<Value>,
+    rule: Option<RuleOfAlert<'a>>,
+    silenced_by: Option<&'a [String]>,
+    #[serde(skip_serializing_if = "Not::not")]
+    inhibited: bool,
+    acknowledged: Option<ShownAcknowledgement<'a>>,
+    receivers: BTreeSet<&'a str>,
+    #[serde(skip_serializing_if = "Not::not")]
+    notification_fails: bool,
+}
+
+#[derive(Serialize)]
+struct RuleOfAlert<'a> {
+    query: &'a str,
+    language: &'a str,
+    r#for: Option<String>,
+    group: &'a str,
+}
+
+#[derive(Serialize)]
+struct ShownAcknowledgement<'a> {
+    by: &'a str,
+    at: String,
+    comment: &'a str,
+}
+
+fn alert<'a>(entry: &'a Entry<'_>) -> ShownAlert<'a> {
+    let rule = entry.rule.zip(entry.group).map(|((rule, _), group)| RuleOfAlert {
+        query: rule.expr.trim(),
+        language: group.language.as_str(),
+        r#for: duration(rule.for_ms),
+        group: &group.name,
     });
-    let acknowledged = entry.acknowledgement();
-    json!({
-        "labels": object(entry.labels.iter()),
-        "annotations": object(entry.annotations),
-        "state": if entry.is_pending() { "pending" } else { "firing" },
-        "active_since": time(entry.since_ms),
-        "value": entry.rule.map(|(_, alert)| exact(alert.value)),
-        "rule": rule,
-        "silenced_by": entry.routed.map(|routed| &routed.silenced_by),
-        "inhibited": entry.routed.and_then(|routed| routed.inhibited_by).map(|_| true),
-        "acknowledged": acknowledged.map(|known| json!({"by": known.by, "at": time(known.at_ms), "comment": known.comment})),
-        "receivers": BTreeSet::from_iter(entry.receivers()),
-        "notification_fails": entry.is_retrying().then_some(true),
-    })
+    let acknowledged = entry
+        .acknowledgement()
+        .map(|acknowledgement| ShownAcknowledgement {
+            by: &acknowledgement.by,
+            at: time(acknowledgement.at_ms),
+            comment: &acknowledgement.comment,
+        });
+    ShownAlert {
+        labels: object(entry.labels.iter()),
+        annotations: entry.annotations,
+        state: if entry.is_pending() { "pending" } else { "firing" },
+        active_since: time(entry.since_ms),
+        value: entry.rule.map(|(_, alert)| exact(alert.value)),
+        rule,
+        silenced_by: entry.routed.map(|routed| routed.silenced_by.as_slice()),
+        inhibited: entry.routed.is_some_and(|routed| routed.inhibited_by.is_some()),
+        acknowledged,
+        receivers: entry.receivers().collect(),
+        notification_fails: entry.is_retrying(),
+    }
 }
 
 /// Lists alerting and recording rules with their queries, whether they fire or not. Those that fail come first, with their
@@ -209,21 +248,41 @@ impl Arguments for ListRules {
     }
 }
 
-fn rule(loaded: &LoadedGroup, rule: &Rule, state: &LoadedRule) -> Value {
-    json!({
-        "name": rule.name,
-        "type": if rule.kind == RuleKind::Alerting { "alerting" } else { "recording" },
-        "query": rule.expr.trim(),
-        "language": loaded.group.language.as_str(),
-        "for": duration(rule.for_ms),
-        "keep_firing_for": duration(rule.keep_firing_for_ms),
-        "interval": duration(loaded.interval_ms),
-        "labels": object(loaded.group.labels.iter().chain(&rule.labels)),
-        "annotations": object(&rule.annotations),
-        "namespace": loaded.namespace,
-        "group": loaded.group.name,
-        "error": Some(&state.last_error).filter(|error| !error.is_empty()),
-    })
+#[derive(Serialize)]
+struct ShownRule<'a> {
+    name: &'a str,
+    r#type: &'static str,
+    query: &'a str,
+    language: &'a str,
+    r#for: Option<String>,
+    keep_firing_for: Option<String>,
+    interval: Option<String>,
+    labels: Value,
+    annotations: &'a BTreeMap<String, String>,
+    namespace: &'a str,
+    group: &'a str,
+    error: Option<&'a str>,
+}
+
+fn rule<'a>(loaded: &'a LoadedGroup, rule: &'a Rule, state: &'a LoadedRule) -> ShownRule<'a> {
+    ShownRule {
+        name: &rule.name,
+        r#type: if rule.kind == RuleKind::Alerting {
+            "alerting"
+        } else {
+            "recording"
+        },
+        query: rule.expr.trim(),
+        language: loaded.group.language.as_str(),
+        r#for: duration(rule.for_ms),
+        keep_firing_for: duration(rule.keep_firing_for_ms),
+        interval: duration(loaded.interval_ms),
+        labels: object(loaded.group.labels.iter().chain(&rule.labels)),
+        annotations: &rule.annotations,
+        namespace: &loaded.namespace,
+        group: &loaded.group.name,
+        error: Some(state.last_error.as_str()).filter(|error| !error.is_empty()),
+    }
 }
 
 /// Lists the silences that mute alerts, with their authors and comments: the active ones, then the future ones, then the
@@ -279,14 +338,25 @@ impl Arguments for ListSilences {
     }
 }
 
-fn silence(id: &str, silence: &Silence, now_ms: i64) -> Value {
-    json!({
-        "id": id,
-        "state": silence.state(now_ms).as_str(),
-        "matchers": silence.matchers,
-        "start": time(silence.starts_at_ms),
-        "end": time(silence.ends_at_ms),
-        "created_by": silence.created_by,
-        "comment": silence.comment,
-    })
+#[derive(Serialize)]
+struct ShownSilence<'a> {
+    id: &'a str,
+    state: &'static str,
+    matchers: &'a [SilenceMatcher],
+    start: String,
+    end: String,
+    created_by: &'a str,
+    comment: &'a str,
+}
+
+fn silence<'a>(id: &'a str, silence: &'a Silence, now_ms: i64) -> ShownSilence<'a> {
+    ShownSilence {
+        id,
+        state: silence.state(now_ms).as_str(),
+        matchers: &silence.matchers,
+        start: time(silence.starts_at_ms),
+        end: time(silence.ends_at_ms),
+        created_by: &silence.created_by,
+        comment: &silence.comment,
+    }
 }

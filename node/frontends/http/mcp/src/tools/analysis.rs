@@ -5,12 +5,12 @@ use quorate_analysis_api::explain::ExplainParams;
 use quorate_api::{ApiError, ReadOptions};
 use quorate_http_server::query_call::about;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
 use super::Arguments;
 use crate::call::{Call, duration_ms};
-use crate::report::{List, Report, rounded, time};
+use crate::report::{List, Report, rounded, time, to_value};
 use crate::schema::number;
 
 /// The fields of a diagnosis that are times in Unix seconds.
@@ -73,13 +73,13 @@ pub(crate) fn diagnosis_report(mut diagnosis: Diagnosis, limit: usize) -> Report
         .map(|logs| std::mem::take(&mut logs.patterns));
     let warnings = diagnosis.other_warnings();
     diagnosis.warnings.clear();
-    for (name, value) in readable(json!(diagnosis)) {
+    for (name, value) in readable(diagnosis) {
         match value {
             Value::Object(_) => report.field(&name, readable(value)),
             _ => report.field(&name, value),
         }
     }
-    report.field("subject", readable(json!(subject)));
+    report.field("subject", readable(subject));
     report.warnings(warnings);
     let advice = "They are the best matches. Narrow it with `match`, or raise `limit`.";
     let percent = if patterns.as_ref().is_some_and(|patterns| !patterns.is_empty()) {
@@ -90,27 +90,24 @@ pub(crate) fn diagnosis_report(mut diagnosis: Diagnosis, limit: usize) -> Report
     let list = List::new("changes", limit, advice)
         .uncounted()
         .within_percent(percent);
-    report.list(list, changes.iter().map(|change| readable(json!(change)).into()));
+    report.list(list, changes.iter().map(readable));
     if let Some(patterns) = patterns {
         let list = List::new("log_patterns", limit, advice).uncounted();
-        report.list(
-            list,
-            patterns.iter().map(|pattern| readable(json!(pattern)).into()),
-        );
+        report.list(list, patterns.iter().map(readable));
     }
     report
 }
 
-/// The members of an object of the HTTP API, with times in RFC 3339 and numbers rounded.
-fn readable(object: Value) -> Map<String, Value> {
-    let Value::Object(mut members) = object else {
+/// Returns the members of an object of the HTTP API, with times in RFC 3339 and numbers rounded.
+fn readable(object: impl Serialize) -> Map<String, Value> {
+    let Value::Object(mut members) = to_value(object) else {
         return Map::new();
     };
     members.remove("values");
     for (name, value) in &mut members {
         match (value.as_f64(), value) {
             (Some(seconds), value) if TIMES.contains(&name.as_str()) => {
-                *value = time((seconds * 1e3).round() as i64)
+                *value = time((seconds * 1e3).round() as i64).into()
             }
             (Some(number), value) => *value = rounded(number),
             (_, Value::Array(similar)) if name == "similar" => similar.truncate(MAX_SIMILAR),
@@ -160,10 +157,7 @@ impl Arguments for Explain {
             self.limit,
             "They are the most unusual. Select by more labels, or raise `limit`.",
         );
-        report.list(
-            list.uncounted(),
-            found.series.iter().map(|one| readable(json!(one)).into()),
-        );
+        report.list(list.uncounted(), found.series.iter().map(readable));
         Ok(report)
     }
 }

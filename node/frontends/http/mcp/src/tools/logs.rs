@@ -1,6 +1,7 @@
 //! `query_logs` and `list_log_patterns`.
 
 use quorate_api::{ApiError, ReadOptions};
+use quorate_attribute::Text;
 use quorate_config::duration::format_ms;
 use quorate_http_server::params::invalid;
 use quorate_http_server::query_call::about;
@@ -10,8 +11,8 @@ use quorate_records_api::NS_PER_MS;
 use quorate_records_api::{LinePage, LineSearch, PatternSearch, parse_query, query_error};
 use quorate_runtime::off_worker;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::Arguments;
 use super::samples::{self, Order};
@@ -124,6 +125,14 @@ impl QueryLogs {
     }
 }
 
+#[derive(Serialize)]
+struct ShownLine<'a> {
+    time: String,
+    line: &'a str,
+    /// The line's labels that are not among the `common_labels` of the result.
+    labels: Value,
+}
+
 fn labels_of(entry: &Entry) -> impl Iterator<Item = &Label> {
     entry.labels.iter().chain(&entry.metadata).chain(&entry.parsed)
 }
@@ -139,7 +148,11 @@ fn lines_report(range: Range, page: &LinePage, direction: Direction, limit: usiz
     );
     let items = entries.iter().map(|entry| {
         let own = labels_of(entry).filter(|label| !common.contains(label));
-        json!({"time": time_of_ns(entry.time_ns), "line": entry.text, "labels": object(own.map(|(name, value)| (name, value)))})
+        ShownLine {
+            time: time_of_ns(entry.time_ns),
+            line: &entry.text,
+            labels: object(own.map(|(name, value)| (name, value))),
+        }
     });
     let time_ms = |entry: &Entry| entry.time_ns / NS_PER_MS;
     let advice = match direction {
@@ -226,19 +239,31 @@ impl Arguments for ListLogPatterns {
     }
 }
 
-fn pattern(pattern: &LinePattern) -> Value {
+#[derive(Serialize)]
+struct ShownPattern<'a> {
+    pattern: &'a str,
+    level: &'a str,
+    services: &'a [Text],
+    lines: u64,
+    /// The number of lines in each part of the range.
+    counts: [u64; PARTS as usize],
+    first_seen: String,
+    example: &'a str,
+}
+
+fn pattern(pattern: &LinePattern) -> ShownPattern<'_> {
     let mut counts = [0; PARTS as usize];
     for (step, lines) in &pattern.steps {
         // The range includes its end, which would begin a further step.
         counts[(*step as usize).min(PARTS as usize - 1)] += lines;
     }
-    json!({
-        "pattern": pattern.pattern,
-        "level": pattern.level,
-        "services": pattern.services,
-        "lines": pattern.lines,
-        "counts": counts,
-        "first_seen": time_of_ns(pattern.first_ns),
-        "example": pattern.example,
-    })
+    ShownPattern {
+        pattern: &pattern.pattern,
+        level: &pattern.level,
+        services: &pattern.services,
+        lines: pattern.lines,
+        counts,
+        first_seen: time_of_ns(pattern.first_ns),
+        example: &pattern.example,
+    }
 }

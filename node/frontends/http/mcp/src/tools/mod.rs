@@ -17,10 +17,11 @@ use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::call::Call;
 use crate::report::Report;
+use crate::response::{ListedTool, ToolHints};
 use crate::schema::InputSchema;
 
 /// The arguments of a tool, and what it does with them.
@@ -94,14 +95,14 @@ fn run<A: Arguments>(call: &Call, arguments: Value) -> BoxFuture<'_, Result<Repo
 
 impl Tool {
     /// Returns the tool's entry in the result of `tools/list`.
-    pub(crate) fn listed(&self) -> Value {
-        json!({
-            "name": self.name,
-            "title": self.title,
-            "description": self.schema.description,
-            "inputSchema": self.schema,
-            "annotations": {"readOnlyHint": true, "destructiveHint": false, "idempotentHint": true, "openWorldHint": false},
-        })
+    pub(crate) fn listed(&'static self) -> ListedTool {
+        ListedTool {
+            name: self.name,
+            title: self.title,
+            description: &self.schema.description,
+            input_schema: &self.schema,
+            annotations: ToolHints::READ_ONLY,
+        }
     }
 
     /// Calls the tool, and returns the text of its result.

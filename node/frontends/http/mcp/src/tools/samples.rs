@@ -6,7 +6,7 @@ use quorate_runtime::off_worker;
 use quorate_sorting::Order as _;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::call::Steps;
 use crate::report::{List, MAX_ENTRIES, Report, exact, object, rounded, time};
@@ -28,6 +28,40 @@ pub(super) enum Order {
     #[default]
     Highest,
     Lowest,
+}
+
+#[derive(Serialize)]
+struct ShownSample {
+    labels: Value,
+    value: Value,
+    histogram_count: Option<Value>,
+}
+
+#[derive(Serialize)]
+struct AllSeries {
+    count: usize,
+    min: Value,
+    max: Value,
+}
+
+/// A time in RFC 3339, and the value at that time.
+#[derive(Serialize)]
+struct Point(String, Value);
+
+#[derive(Serialize)]
+struct SeriesSummary {
+    labels: Value,
+    min: Option<Point>,
+    max: Option<Point>,
+    mean: Value,
+    last: Option<Value>,
+    /// The time of the last value, if the series ends before the range does. Otherwise that value would look current.
+    ended: Option<String>,
+    nan_values: Option<usize>,
+    missing_steps: Option<usize>,
+    /// The times before and after the longest gap. Points alone would suggest that the series continued between them.
+    longest_gap: Option<[String; 2]>,
+    points: Vec<Point>,
 }
 
 /// Adds the result of a query, and returns how many series it has.
@@ -70,9 +104,10 @@ fn write_vector(report: &mut Report, samples: &[VectorSample], limit: usize) {
     if samples.iter().any(|sample| sample.histogram.is_some()) {
         report.note(HISTOGRAMS);
     }
-    let items = samples.iter().map(|sample| {
-        let count = sample.histogram.as_ref().map(|histogram| exact(histogram.count));
-        json!({"labels": object(sample.labels.iter()), "value": exact(sample.value), "histogram_count": count})
+    let items = samples.iter().map(|sample| ShownSample {
+        labels: object(sample.labels.iter()),
+        value: exact(sample.value),
+        histogram_count: sample.histogram.as_ref().map(|histogram| exact(histogram.count)),
     });
     let advice = "They are in the order of the query. Use topk, bottomk or sum by, or raise `limit`.";
     report.list(List::new("series", limit, advice), items);
@@ -84,10 +119,12 @@ fn write_extremes(report: &mut Report, series: usize, values: impl Iterator<Item
         let (min, max) = values.fold((f64::NAN, f64::NAN), |(min, max), value| {
             (min.min(value), max.max(value))
         });
-        report.field(
-            "all_series",
-            json!({"count": series, "min": exact(min), "max": exact(max)}),
-        );
+        let all = AllSeries {
+            count: series,
+            min: exact(min),
+            max: exact(max),
+        };
+        report.field("all_series", all);
     }
 }
 
@@ -174,36 +211,37 @@ fn summary(
     extremes: Option<[usize; 2]>,
     steps: Option<Steps>,
     points: usize,
-) -> Value {
+) -> SeriesSummary {
     let MatrixSeries {
         timestamps_ms,
         values,
         ..
     } = series;
-    let point = |at: usize, show: fn(f64) -> Value| json!([time(timestamps_ms[at]), show(values[at])]);
+    let point = |at: usize, show: fn(f64) -> Value| Point(time(timestamps_ms[at]), show(values[at]));
     let numbers = values.iter().filter(|value| !value.is_nan());
     let count = numbers.clone().count();
     let missing = steps.map(|Steps { range, step_ms }| {
         let all = (range.end_ms - range.start_ms) / step_ms + 1;
         (all as usize).saturating_sub(values.len())
     });
-    // The gaps are reported, because points alone would suggest that the series continued between them.
     let gaps = timestamps_ms
         .windows(2)
         .filter(|pair| steps.is_some_and(|steps| pair[1] - pair[0] > steps.step_ms));
     let longest_gap = gaps.max_by_key(|pair| pair[1] - pair[0]);
-    // The end of a series is reported, because its last value would otherwise look like the current one.
     let has_ended = |last_ms: &i64| steps.is_some_and(|steps| steps.range.end_ms - last_ms >= steps.step_ms);
-    json!({
-        "labels": object(series.labels.iter()),
-        "min": extremes.map(|[min, _]| point(min, exact)),
-        "max": extremes.map(|[_, max]| point(max, exact)),
-        "mean": rounded(numbers.sum::<f64>() / count as f64),
-        "last": values.last().copied().map(exact),
-        "ended": timestamps_ms.last().copied().filter(has_ended).map(time),
-        "nan_values": Some(values.len() - count).filter(|nans| *nans > 0),
-        "missing_steps": missing.filter(|missing| *missing > 0),
-        "longest_gap": longest_gap.map(|pair| [time(pair[0]), time(pair[1])]),
-        "points": Value::from_iter(outline(values, points).into_iter().map(|at| point(at, rounded))),
-    })
+    SeriesSummary {
+        labels: object(series.labels.iter()),
+        min: extremes.map(|[min, _]| point(min, exact)),
+        max: extremes.map(|[_, max]| point(max, exact)),
+        mean: rounded(numbers.sum::<f64>() / count as f64),
+        last: values.last().copied().map(exact),
+        ended: timestamps_ms.last().copied().filter(has_ended).map(time),
+        nan_values: Some(values.len() - count).filter(|nans| *nans > 0),
+        missing_steps: missing.filter(|missing| *missing > 0),
+        longest_gap: longest_gap.map(|pair| [time(pair[0]), time(pair[1])]),
+        points: outline(values, points)
+            .into_iter()
+            .map(|at| point(at, rounded))
+            .collect(),
+    }
 }

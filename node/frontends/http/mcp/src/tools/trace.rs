@@ -15,8 +15,8 @@ use quorate_sorting::Order as _;
 use quorate_span::{Event, IdError, Span, SpanId, Status, TraceId, separate_shared_ids};
 use quorate_traceql::summarize;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
 use super::Arguments;
 use crate::call::Call;
@@ -68,6 +68,59 @@ impl Arguments for GetTrace {
     }
 }
 
+#[derive(Serialize)]
+struct Root<'a> {
+    service: &'a str,
+    name: &'a str,
+}
+
+/// A span without its attributes, events and links.
+#[derive(Serialize)]
+struct SpanOutline<'a> {
+    span_id: String,
+    parent_id: Option<String>,
+    service: &'a str,
+    name: &'a str,
+    kind: &'static str,
+    /// The time from the start of the trace to the start of the span.
+    offset_ms: Value,
+    duration_ms: Value,
+    self_ms: Value,
+    /// The status message of a failed span.
+    error: Option<&'a str>,
+}
+
+#[derive(Serialize)]
+struct FailedSpan<'a> {
+    #[serde(flatten)]
+    outline: SpanOutline<'a>,
+    attributes: Value,
+    /// The attributes of the span's last exception.
+    exception: Option<Value>,
+}
+
+#[derive(Serialize)]
+struct ShownOperation<'a> {
+    service: &'a str,
+    name: &'a str,
+    spans: usize,
+    errors: usize,
+    self_ms: Value,
+}
+
+#[derive(Serialize)]
+struct ShownEvent<'a> {
+    name: &'a str,
+    offset_ms: Value,
+    attributes: Value,
+}
+
+#[derive(Serialize)]
+struct ShownLink {
+    trace_id: String,
+    span_id: String,
+}
+
 pub(crate) fn trace_report(
     mut trace: Trace,
     span_id: Option<SpanId>,
@@ -80,7 +133,7 @@ pub(crate) fn trace_report(
     report.field("start", time_of_ns(summary.start_ns));
     report.field("duration_ms", milliseconds(summary.duration_ns));
     if let Some((service, name)) = &summary.root {
-        report.field("root", json!({"service": service, "name": name}));
+        report.field("root", Root { service, name });
     }
     report.field("span_count", trace.spans.len() as u64 + trace.omitted);
     report.field(
@@ -183,9 +236,15 @@ impl<'a> Tree<'a> {
         if self.spans.len() > limit {
             let mut operations = Vec::from_iter(operations);
             operations.order_by_key(|(_, operation)| Reverse(operation.self_ns));
-            let items = operations.into_iter().map(|((service, name), Operation { spans, errors, self_ns })| {
-                json!({"service": service, "name": name, "spans": spans, "errors": errors, "self_ms": milliseconds(self_ns)})
-            });
+            let items = operations
+                .into_iter()
+                .map(|((service, name), operation)| ShownOperation {
+                    service,
+                    name,
+                    spans: operation.spans,
+                    errors: operation.errors,
+                    self_ms: milliseconds(operation.self_ns),
+                });
             let list = List::new("operations", MAX_OPERATIONS, "They took the most time.");
             report.list(list.within_percent(30), items);
         }
@@ -210,10 +269,10 @@ impl<'a> Tree<'a> {
             list("events").within_percent(60),
             events.into_iter().map(|event| self.event(event)),
         );
-        let links = span
-            .links
-            .iter()
-            .map(|link| json!({"trace_id": link.trace_id.to_string(), "span_id": link.span_id.to_string()}));
+        let links = span.links.iter().map(|link| ShownLink {
+            trace_id: link.trace_id.to_string(),
+            span_id: link.span_id.to_string(),
+        });
         report.list(list("links").within_percent(30), links);
         let mut children = self.children(span).to_vec();
         children.order_by_key(|child| (!has_failed(child), Reverse(child.duration_ns)));
@@ -225,32 +284,35 @@ impl<'a> Tree<'a> {
         report.list(list, children.into_iter().map(|child| self.outline(child)));
     }
 
-    fn outline(&self, span: &Span) -> Value {
-        json!({
-            "span_id": span.span_id.to_string(),
-            "parent_id": span.parent_id.map(|id| id.to_string()),
-            "service": span.service(),
-            "name": span.name,
-            "kind": span.kind.name(),
-            "offset_ms": milliseconds(span.start_ns.saturating_sub(self.start_ns)),
-            "duration_ms": milliseconds(span.duration_ns),
-            "self_ms": milliseconds(self.self_ns(span)),
-            "error": has_failed(span).then_some(&span.status_message),
-        })
-    }
-
-    fn failure(&self, span: &Span) -> Value {
-        let mut failure = self.outline(span);
-        failure["attributes"] = attributes(&span.attributes);
-        if let Some(event) = span.events.iter().rfind(|event| &*event.name == EXCEPTION) {
-            failure["exception"] = attributes(&event.attributes);
+    fn outline<'s>(&self, span: &'s Span) -> SpanOutline<'s> {
+        SpanOutline {
+            span_id: span.span_id.to_string(),
+            parent_id: span.parent_id.map(|id| id.to_string()),
+            service: span.service(),
+            name: &span.name,
+            kind: span.kind.name(),
+            offset_ms: milliseconds(span.start_ns.saturating_sub(self.start_ns)),
+            duration_ms: milliseconds(span.duration_ns),
+            self_ms: milliseconds(self.self_ns(span)),
+            error: has_failed(span).then_some(&*span.status_message),
         }
-        failure
     }
 
-    fn event(&self, event: &Event) -> Value {
-        let offset_ms = milliseconds(event.time_ns.saturating_sub(self.start_ns));
-        json!({"name": event.name, "offset_ms": offset_ms, "attributes": attributes(&event.attributes)})
+    fn failure<'s>(&self, span: &'s Span) -> FailedSpan<'s> {
+        let exception = span.events.iter().rfind(|event| &*event.name == EXCEPTION);
+        FailedSpan {
+            outline: self.outline(span),
+            attributes: attributes(&span.attributes),
+            exception: exception.map(|event| attributes(&event.attributes)),
+        }
+    }
+
+    fn event<'e>(&self, event: &'e Event) -> ShownEvent<'e> {
+        ShownEvent {
+            name: &event.name,
+            offset_ms: milliseconds(event.time_ns.saturating_sub(self.start_ns)),
+            attributes: attributes(&event.attributes),
+        }
     }
 }
 

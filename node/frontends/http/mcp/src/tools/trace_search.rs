@@ -5,8 +5,8 @@ use quorate_http_server::query_call::about;
 use quorate_records_api::warnings::{reach_warning, search_warnings};
 use quorate_traceql::{Found, Query, Search};
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::Arguments;
 use super::trace::{attributes, milliseconds};
@@ -69,30 +69,49 @@ impl Arguments for SearchTraces {
     }
 }
 
-fn trace(found: &Found) -> Value {
+#[derive(Serialize)]
+struct ShownTrace<'a> {
+    trace_id: String,
+    root_service: Option<&'a str>,
+    root_name: Option<&'a str>,
+    start: String,
+    duration_ms: Value,
+    span_count: u64,
+    error_count: u64,
+    matched_count: u64,
+    first_matched: Vec<ShownSpan<'a>>,
+}
+
+#[derive(Serialize)]
+struct ShownSpan<'a> {
+    span_id: String,
+    name: &'a str,
+    duration_ms: Value,
+    attributes: Value,
+}
+
+fn trace(found: &Found) -> ShownTrace<'_> {
     let Found {
         summary, span_sets, ..
     } = found;
     let spans = span_sets
         .iter()
         .flat_map(|set| set.spans.iter().map(move |span| (set, span)));
-    let spans = spans.take(MATCHED_SPANS).map(|(set, span)| {
-        json!({
-            "span_id": span.span_id.to_string(),
-            "name": span.name,
-            "duration_ms": milliseconds(span.duration_ns),
-            "attributes": attributes(set.attributes.iter().chain(&span.attributes)),
-        })
+    let spans = spans.take(MATCHED_SPANS).map(|(set, span)| ShownSpan {
+        span_id: span.span_id.to_string(),
+        name: &span.name,
+        duration_ms: milliseconds(span.duration_ns),
+        attributes: attributes(set.attributes.iter().chain(&span.attributes)),
     });
-    json!({
-        "trace_id": summary.trace_id.to_string(),
-        "root_service": summary.root.as_ref().map(|(service, _)| service),
-        "root_name": summary.root.as_ref().map(|(_, name)| name),
-        "start": time_of_ns(summary.start_ns),
-        "duration_ms": milliseconds(summary.duration_ns),
-        "span_count": summary.services.iter().map(|service| service.spans).sum::<u64>(),
-        "error_count": summary.services.iter().map(|service| service.errors).sum::<u64>(),
-        "matched_count": span_sets.iter().map(|set| set.matched).sum::<u64>(),
-        "first_matched": Value::from_iter(spans),
-    })
+    ShownTrace {
+        trace_id: summary.trace_id.to_string(),
+        root_service: summary.root.as_ref().map(|(service, _)| &**service),
+        root_name: summary.root.as_ref().map(|(_, name)| &**name),
+        start: time_of_ns(summary.start_ns),
+        duration_ms: milliseconds(summary.duration_ns),
+        span_count: summary.services.iter().map(|service| service.spans).sum(),
+        error_count: summary.services.iter().map(|service| service.errors).sum(),
+        matched_count: span_sets.iter().map(|set| set.matched).sum(),
+        first_matched: spans.collect(),
+    }
 }
