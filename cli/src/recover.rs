@@ -123,7 +123,7 @@ pub(crate) async fn run(args: RecoverArgs) -> anyhow::Result<()> {
     print::line(
         "The cluster works again. Its groups may have only one replica: make a backup, and add nodes with \
          `quorate cluster invite`. Disable the service on the lost nodes, and keep their disks if they may have writes that the survivors lack. With their old \
-         peers, empty nodes would found a new cluster.",
+         peers, empty nodes would bootstrap a new cluster.",
     )
 }
 

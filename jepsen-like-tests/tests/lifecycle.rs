@@ -247,7 +247,7 @@ async fn a_wiped_node_rejoins_under_new_replica_ids() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
-async fn wiped_nodes_do_not_found_a_second_cluster() -> Result<()> {
+async fn wiped_nodes_do_not_bootstrap_a_second_cluster() -> Result<()> {
     let _turn = turn::take()?;
     let directory = directory()?;
     let servers = Server::cluster(3, directory.path())?;
@@ -296,14 +296,14 @@ async fn a_node_of_another_cluster_is_kept_out() -> Result<()> {
     foreign.first_mut().context("no node")?.terminate(SHUTDOWN)?;
     // The other cluster's node, with its data, takes the place of our third node.
     processes.pop().context("no third node")?.kill()?;
-    let place = ours.last().context("no third node")?;
+    let third = ours.last().context("no third node")?;
     let intruder = Server {
         data_dir: stranger.data_dir.clone(),
         log: directory.path().join("intruder.log"),
-        ..place.clone()
+        ..third.clone()
     };
     let mut intruder = intruder.start()?;
-    let http = Http::new(&place.http, Duration::from_secs(2));
+    let http = Http::new(&third.http, Duration::from_secs(2));
     never("an intruder became ready", async || {
         http.get("/-/ready").is_ok_and(|response| response.status == 200)
     })
@@ -323,8 +323,8 @@ async fn a_node_of_another_cluster_is_kept_out() -> Result<()> {
     }
     drop(intruder);
     // The real third node can still rejoin.
-    processes.push(place.start()?);
-    await_ready(&place.http, HEAL)?;
+    processes.push(third.start()?);
+    await_ready(&third.http, HEAL)?;
     readback::compare_replicas(&as_nodes(&ours), HEAL).await?;
     say(format_args!(
         "lifecycle: a node of another cluster {}",

@@ -44,10 +44,10 @@ async fn set(server: &Server, tenant: Option<&str>, name: &str, value: u64) -> R
 /// Sends new series through all nodes at once until no more are accepted, and returns how many are stored.
 async fn fill(servers: &[Server], tenant: &str, from: u64, at_ms: i64) -> Result<u64> {
     let mut tasks = Vec::new();
-    for (place, server) in (0u64..).zip(servers) {
+    for (index, server) in (0u64..).zip(servers) {
         let client = client(server, tenant)?;
         tasks.push(tokio::spawn(async move {
-            let first = from + place * 1_000_000;
+            let first = from + index * 1_000_000;
             let mut refused = None;
             for batch in 0..2 * MAX_SERIES / BATCH {
                 let range = first + batch * BATCH..first + (batch + 1) * BATCH;

@@ -151,13 +151,13 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
     }
     let _turn = turn::take()?;
     let directory = tempfile::tempdir()?;
-    let place = |name: &str| directory.path().join(name);
+    let path_of = |name: &str| directory.path().join(name);
     let text = |path: &Path| path.display().to_string();
     let samples = generated(now_ms() - SPAN_MS - 3_600_000);
     let count: usize = samples.values().map(BTreeMap::len).sum();
-    std::fs::write(place("made-up.om"), openmetrics(&samples))?;
-    create_blocks(&place("made-up.om"), &place("blocks"))?;
-    let original = dump(&place("blocks"))?;
+    std::fs::write(path_of("made-up.om"), openmetrics(&samples))?;
+    create_blocks(&path_of("made-up.om"), &path_of("blocks"))?;
+    let original = dump(&path_of("blocks"))?;
     ensure!(
         original.len() == count,
         "promtool made {} of {count} samples",
@@ -169,7 +169,7 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
     let [first, second, third] = servers.as_slice() else {
         anyhow::bail!("{} servers", servers.len())
     };
-    let blocks = text(&place("blocks"));
+    let blocks = text(&path_of("blocks"));
     let said = quorate(first, "moved", &["import", "--prometheus-tsdb", &blocks])?;
     ensure!(
         said.starts_with(&format!("{count} new samples were stored")),
@@ -184,10 +184,10 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
     let again = format!("0 new samples were stored, {count} already existed");
     ensure!(said.trim() == again, "{said}");
 
-    let exported = text(&place("exported.om"));
+    let exported = text(&path_of("exported.om"));
     quorate(third, "moved", &["export", "--openmetrics", &exported])?;
-    create_blocks(&place("exported.om"), &place("blocks-again"))?;
-    let copy = dump(&place("blocks-again"))?;
+    create_blocks(&path_of("exported.om"), &path_of("blocks-again"))?;
+    let copy = dump(&path_of("blocks-again"))?;
     ensure!(copy == original, "blocks made of what was exported differ");
 
     let said = quorate(second, "text", &["import", "--openmetrics", &exported])?;

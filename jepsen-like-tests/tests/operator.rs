@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::Result;
-use quorate_jepsen_like_tests::operator::{self, Place, Scenario, ScenarioOptions, ScenarioResult, Script};
+use quorate_jepsen_like_tests::operator::{
+    self, Scenario, ScenarioOptions, ScenarioResult, Script, StoreKind,
+};
 use quorate_jepsen_like_tests::process::quorate_binary;
 use quorate_jepsen_like_tests::report::{number_from_env, say, seed, skip};
 use quorate_jepsen_like_tests::testbed::{Medium, Testbed};
@@ -33,13 +35,13 @@ fn no_step_of_an_operator_destroys_or_locks_out_archived_data() -> Result<()> {
 #[test]
 #[ignore = "a measurement: the long tier has such sequences among others"]
 fn manual_no_step_loses_an_archive_in_directories() -> Result<()> {
-    play_sequences(Script::RandomIn(Place::Directory), 100)
+    play_sequences(Script::RandomIn(StoreKind::Directory), 100)
 }
 
 #[test]
 #[ignore = "needs programs from conda-forge: make test-conda"]
 fn conda_no_step_loses_an_archive_in_minio() -> Result<()> {
-    play_sequences(Script::RandomIn(Place::Minio), 2)
+    play_sequences(Script::RandomIn(StoreKind::Minio), 2)
 }
 
 /// Plays `usual` sequences of `script`, or as many as `QUORATE_TEST_ROUNDS` says.

@@ -224,7 +224,7 @@ fn the_first_node_loses_its_disk(has_certificates: bool) {
     cluster.await_write(1, "astray");
     (2..=3).for_each(|id| cluster.run(id));
     wait_until("the first node's complaint", || {
-        cluster.log(1).contains("has founded a second cluster")
+        cluster.log(1).contains("has bootstrapped a second cluster")
     });
     let refused = cluster.write(1, "refused");
     assert!(!refused.status.success(), "{refused:?}");
@@ -248,13 +248,13 @@ fn the_first_node_loses_its_disk(has_certificates: bool) {
 
 #[test]
 #[ignore = "long: make test-long"]
-fn with_certificates_a_founder_that_lost_its_disk_rejoins_or_takes_no_writes() {
+fn with_certificates_a_bootstrapping_node_that_lost_its_disk_rejoins_or_takes_no_writes() {
     the_first_node_loses_its_disk(true);
 }
 
 #[test]
 #[ignore = "long: make test-long"]
-fn without_certificates_a_founder_that_lost_its_disk_rejoins_or_takes_no_writes() {
+fn without_certificates_a_bootstrapping_node_that_lost_its_disk_rejoins_or_takes_no_writes() {
     the_first_node_loses_its_disk(false);
 }
 

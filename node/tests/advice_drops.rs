@@ -137,21 +137,21 @@ fn store_dashboard(http: &str) {
 }
 
 /// The items of all drops, by the job or the file that their comments name.
-fn items_by_place(report: &Report) -> BTreeMap<&'static str, String> {
+fn items_by_location(report: &Report) -> BTreeMap<&'static str, String> {
     let mut items: BTreeMap<&str, String> = BTreeMap::new();
     for advice in report
         .advice
         .iter()
         .filter(|line| line.kind == Kind::UnusedMetric)
     {
-        let mut places = Vec::new();
+        let mut locations = Vec::new();
         for text in advice.action.lines() {
             if text.starts_with("# In ") {
-                places = vec!["job \"web\"", "job \"gateway\"", "cleaning file"];
-                places.retain(|place| text.contains(place));
+                locations = vec!["job \"web\"", "job \"gateway\"", "cleaning file"];
+                locations.retain(|location| text.contains(location));
             }
-            for place in places.iter().filter(|_| text.starts_with("  ")) {
-                *items.entry(place).or_default() += &format!("{text}\n");
+            for location in locations.iter().filter(|_| text.starts_with("  ")) {
+                *items.entry(location).or_default() += &format!("{text}\n");
             }
         }
     }
@@ -238,7 +238,7 @@ fn every_proposed_drop_stops_its_metric_and_spares_what_is_used() {
         assert_contains!(line(&report, metric).action, "Delete the recording rule");
     }
     nodes.apply("rules apply --all-languages", ALERTING);
-    let items = items_by_place(&report);
+    let items = items_by_location(&report);
     scrape(&items["job \"web\""], &items["job \"gateway\""]);
     let dropping = &items["cleaning file"];
     nodes.apply(

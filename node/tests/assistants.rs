@@ -169,17 +169,18 @@ fn the_official_client_reads_its_tenant_by_every_tool_and_changes_nothing() {
             BTreeSet::from_iter(listed),
             BTreeSet::from_iter(calls.iter().map(|call| call.0))
         );
-        for (nth, (tool, _, place, expected)) in calls.iter().enumerate() {
+        for (nth, (tool, _, pointer, expected)) in calls.iter().enumerate() {
             let result = &outcome["results"][nth];
-            assert_eq!(result.pointer(place), Some(expected), "{tool}: {result}");
-            assert_eq!(result["is_error"], *place == "/code", "{tool}: {result}");
+            assert_eq!(result.pointer(pointer), Some(expected), "{tool}: {result}");
+            assert_eq!(result["is_error"], *pointer == "/code", "{tool}: {result}");
         }
     }
     assert_eq!(outcomes[2]["results"].as_array().unwrap().len(), calls.len());
-    for (nth, (tool, _, place, expected)) in calls.iter().enumerate().filter(|(_, call)| call.2 != "/code") {
+    for (nth, (tool, _, pointer, expected)) in calls.iter().enumerate().filter(|(_, call)| call.2 != "/code")
+    {
         let of_neighbour = &outcomes[2]["results"][nth];
         assert_ne!(
-            of_neighbour.pointer(place),
+            of_neighbour.pointer(pointer),
             Some(expected),
             "{tool}: {of_neighbour}"
         );

@@ -43,8 +43,8 @@ fn text_is_taken_whole_or_refused_aloud() {
     let directory = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(&directory.path().join("dev"), 1);
     let now = now_ms() / 1_000 - 60;
-    let place = directory.path().join("nightly.om");
-    let path = place.to_str().unwrap();
+    let file = directory.path().join("nightly.om");
+    let path = file.to_str().unwrap();
     let import = ["import", "--openmetrics", path];
 
     // The text as Windows saves it.
@@ -62,7 +62,7 @@ fn text_is_taken_whole_or_refused_aloud() {
     let same = r#"room{city="Zürich",path="C:\\Apps\\x"}"#;
     assert_eq!(count(&cluster, same), 3);
     std::fs::write(
-        &place,
+        &file,
         utf16(&format!("room{{city=\"Bern\"}} 1 {now}\r\n# EOF\r\n")),
     )
     .unwrap();
@@ -80,17 +80,17 @@ fn text_is_taken_whole_or_refused_aloud() {
         let line = |at: i64| format!("{metric}{{s=\"{}\"}} {at} {}\n", at % 60, start + at / 60);
         (0..101_000).map(line).collect::<String>() + end
     };
-    std::fs::write(&place, text("yesterday", "")).unwrap();
+    std::fs::write(&file, text("yesterday", "")).unwrap();
     let cut = fails(&cluster, &import, b"");
     assert_contains!(cut, "100000 new samples were stored", "# EOF");
-    std::fs::write(&place, text("today", "# EOF\n")).unwrap();
+    std::fs::write(&file, text("today", "# EOF\n")).unwrap();
     let other = succeeds(&cluster, &import, b"");
     assert_contains!(other, "has changed since the interrupted import");
     assert_eq!(count(&cluster, "today"), 101_000);
     // The first file is complete by now, and only its missing part is sent.
-    std::fs::write(&place, text("yesterday", "")).unwrap();
+    std::fs::write(&file, text("yesterday", "")).unwrap();
     fails(&cluster, &import, b"");
-    std::fs::write(&place, text("yesterday", "# EOF\n")).unwrap();
+    std::fs::write(&file, text("yesterday", "# EOF\n")).unwrap();
     let rest = succeeds(&cluster, &import, b"");
     assert!(
         rest.starts_with("1000 new samples were stored, 0 already existed"),

@@ -103,9 +103,9 @@ fn a_folder_is_applied_as_a_whole_or_not_at_all() {
         "--root"
     );
     // The command itself finds the first mistake. Only the node can detect the second.
-    for (expr, place) in [("up ==", "git/z.yml:1:"), ("info(up)", "z.yml:1:")] {
+    for (expr, location) in [("up ==", "git/z.yml:1:"), ("info(up)", "z.yml:1:")] {
         desk.put("git/z.yml", &rules("z", expr));
-        assert!(desk.fails("rules apply git --prune").contains(place));
+        assert!(desk.fails("rules apply git --prune").contains(location));
     }
     std::fs::remove_file(desk.folder.path().join("git/z.yml")).unwrap();
     assert_contains!(

@@ -112,14 +112,18 @@ fn a_window_knows_the_histogram_before_it() {
         columns.settle_hints();
         columns.histogram(0).map(|first| first.counter_reset_hint)
     };
-    for place in ["in memory", "flushed"] {
-        assert_eq!(first_hint(&node, 49), None, "{place}: a number");
+    for location in ["in memory", "flushed"] {
+        assert_eq!(first_hint(&node, 49), None, "{location}: a number");
         assert_eq!(
             first_hint(&node, 50),
             Some(CounterResetHint::Unknown),
-            "{place}: after a number"
+            "{location}: after a number"
         );
-        assert_eq!(first_hint(&node, 60), Some(CounterResetHint::NotReset), "{place}");
+        assert_eq!(
+            first_hint(&node, 60),
+            Some(CounterResetHint::NotReset),
+            "{location}"
+        );
         node.flush();
     }
 }

@@ -76,22 +76,22 @@ impl<T> Default for ByIntegration<T> {
 }
 
 impl<T> ByIntegration<T> {
-    fn find(&self, place: u32) -> Result<usize, usize> {
-        self.0.binary_search_by_key(&place, |(place, _)| *place)
+    fn find(&self, position: u32) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&position, |(position, _)| *position)
     }
 
     /// The value for an integration.
-    pub fn get(&self, place: u32) -> Option<&T> {
-        self.find(place).ok().map(|at| &self.0[at].1)
+    pub fn get(&self, position: u32) -> Option<&T> {
+        self.find(position).ok().map(|at| &self.0[at].1)
     }
 
     /// Sets the value for an integration.
-    pub fn insert(&mut self, place: u32, value: T) {
-        match self.find(place) {
+    pub fn insert(&mut self, position: u32, value: T) {
+        match self.find(position) {
             Ok(at) => self.0[at].1 = value,
             Err(at) => {
                 self.0.reserve_exact(1);
-                self.0.insert(at, (place, value));
+                self.0.insert(at, (position, value));
             }
         }
     }
@@ -102,22 +102,22 @@ impl<T> ByIntegration<T> {
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &T)> {
-        self.0.iter().map(|(place, value)| (*place, value))
+        self.0.iter().map(|(position, value)| (*position, value))
     }
 
     pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
-    pub(super) fn remove(&mut self, place: u32) -> Option<T> {
-        self.find(place).ok().map(|at| self.0.remove(at).1)
+    pub(super) fn remove(&mut self, position: u32) -> Option<T> {
+        self.find(position).ok().map(|at| self.0.remove(at).1)
     }
 
     /// Moves each value to the new position of its integration, or drops it.
-    pub(super) fn renumber(&mut self, new_place: impl Fn(u32) -> Option<u32>) {
+    pub(super) fn renumber(&mut self, new_position: impl Fn(u32) -> Option<u32>) {
         for (before, value) in std::mem::take(&mut self.0) {
-            if let Some(place) = new_place(before) {
-                self.insert(place, value);
+            if let Some(position) = new_position(before) {
+                self.insert(position, value);
             }
         }
     }

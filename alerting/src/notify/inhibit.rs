@@ -63,8 +63,8 @@ impl InhibitRule {
 
     /// Returns an alert's key in this rule's `Sources`, or `None` if the alert is not a source.
     fn source_key(&self, labels: &Labels) -> Option<(Vec<u8>, bool)> {
-        let place = || (self.key(labels, |pair| &pair.0), all_match(&self.target, labels));
-        all_match(&self.source, labels).then(place)
+        let key = || (self.key(labels, |pair| &pair.0), all_match(&self.target, labels));
+        all_match(&self.source, labels).then(key)
     }
 }
 
@@ -89,16 +89,16 @@ impl Inhibitions {
     pub(super) fn add(&mut self, rules: &[InhibitRule], alert: &Alert) {
         self.0.resize_with(rules.len(), Sources::new);
         for (rule, sources) in rules.iter().zip(&mut self.0) {
-            if let Some(place) = rule.source_key(&alert.labels) {
-                sources.entry(place).or_default().insert(entry(alert));
+            if let Some(source_key) = rule.source_key(&alert.labels) {
+                sources.entry(source_key).or_default().insert(entry(alert));
             }
         }
     }
 
     pub(super) fn remove(&mut self, rules: &[InhibitRule], alert: &Alert) {
         for (rule, sources) in rules.iter().zip(&mut self.0) {
-            if let Some(place) = rule.source_key(&alert.labels)
-                && let Entry::Occupied(mut equal) = sources.entry(place)
+            if let Some(source_key) = rule.source_key(&alert.labels)
+                && let Entry::Occupied(mut equal) = sources.entry(source_key)
             {
                 equal.get_mut().remove(&entry(alert));
                 if equal.get().is_empty() {
@@ -115,12 +115,13 @@ impl Inhibitions {
         let mut rules =
             rules.filter(|(rule, sources)| !sources.is_empty() && all_match(&rule.target, target));
         rules.find_map(|(rule, sources)| {
-            let firing = |place: &(Vec<u8>, bool)| {
-                let (ends_at_ms, source) = sources.get(place)?.last()?;
+            let firing = |source_key: &(Vec<u8>, bool)| {
+                let (ends_at_ms, source) = sources.get(source_key)?.last()?;
                 (*ends_at_ms > now_ms).then_some(source)
             };
-            let place = (rule.key(target, |pair| &pair.1), false);
-            firing(&place).or_else(|| firing(&(place.0, true)).filter(|_| !all_match(&rule.source, target)))
+            let source_key = (rule.key(target, |pair| &pair.1), false);
+            firing(&source_key)
+                .or_else(|| firing(&(source_key.0, true)).filter(|_| !all_match(&rule.source, target)))
         })
     }
 }

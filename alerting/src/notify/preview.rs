@@ -155,16 +155,16 @@ impl<'a> Preview<'a> {
                 continue;
             };
             let receiver = intent.group.receiver.to_string();
-            let place = intent.integration;
+            let position = intent.integration;
             let is_counted =
-                !intent.firing.is_empty() && !self.state.is_off_call(&intent.group, place, context);
+                !intent.firing.is_empty() && !self.state.is_off_call(&intent.group, position, context);
             let Some(notification) = self.state.claim(&id, context) else {
                 continue;
             };
             self.state.delivered(&id, 1, DeliveryDetails::default(), context);
             if is_counted {
                 let route = self.config.routes.get(notification.route);
-                let integration = self.config.integrations(&receiver).get(place as usize);
+                let integration = self.config.integrations(&receiver).get(position as usize);
                 let kind = integration.map(|integration| integration.kind());
                 self.count(receiver, kind, route.is_some_and(|route| route.is_escalation));
             }

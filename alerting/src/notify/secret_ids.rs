@@ -1,7 +1,7 @@
 //! The ids in named masks, which have the form `<secret>#ID`. An id stands for the secrets of one integration, and
 //! reveals nothing about them.
 //!
-//! A new id is a hash of the revision and of the integration's location (`Place`). When the integration is saved again
+//! A new id is a hash of the revision and of the integration's `Location`. When the integration is saved again
 //! with its masks, a comment in the stored text maps its new location to the old id. Without that comment, the id is
 //! unknown in the next revision. So an id never stands for other secrets than those it was made for.
 
@@ -9,19 +9,19 @@ use std::collections::BTreeMap;
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-/// The start of the last line of a stored text. Pairs of `PLACE=ID` follow it.
+/// The start of the last line of a stored text. Pairs of `LOCATION=ID` follow it.
 const COMMENT: &str = "# secret-ids:";
 
 /// Where an integration is in a configuration.
 #[derive(Clone, Copy)]
-pub(super) struct Place<'a> {
+pub(super) struct Location<'a> {
     pub(super) receiver: &'a str,
     pub(super) kind: &'a str,
     /// The index among the receiver's integrations of this kind.
     pub(super) index: usize,
 }
 
-impl Place<'_> {
+impl Location<'_> {
     fn key(self) -> String {
         let path = format!("{}/{}/{}", self.kind, self.index, self.receiver);
         format!("{:016x}", xxh3_64(path.as_bytes()))
@@ -31,7 +31,7 @@ impl Place<'_> {
 /// The ids of a stored configuration.
 pub(super) struct SecretIds<'a> {
     revision: u64,
-    /// The ids that were carried over from earlier revisions, by `Place::key`.
+    /// The ids that were carried over from earlier revisions, by `Location::key`.
     handed_on: BTreeMap<&'a str, &'a str>,
 }
 
@@ -50,8 +50,8 @@ impl<'a> SecretIds<'a> {
         }
     }
 
-    pub(super) fn at(&self, place: Place<'_>) -> String {
-        let key = place.key();
+    pub(super) fn at(&self, location: Location<'_>) -> String {
+        let key = location.key();
         match self.handed_on.get(key.as_str()) {
             Some(id) => (*id).to_owned(),
             None => format!("{:016x}", xxh3_64_with_seed(key.as_bytes(), self.revision)),
@@ -61,8 +61,8 @@ impl<'a> SecretIds<'a> {
 
 /// Returns the comment that is appended to a stored text so that the integrations at these locations keep their ids.
 /// Returns an empty string if `ids` is empty.
-pub(super) fn comment_of<'a>(ids: impl Iterator<Item = (Place<'a>, &'a str)>) -> String {
-    let pairs = String::from_iter(ids.map(|(place, id)| format!(" {}={id}", place.key())));
+pub(super) fn comment_of<'a>(ids: impl Iterator<Item = (Location<'a>, &'a str)>) -> String {
+    let pairs = String::from_iter(ids.map(|(location, id)| format!(" {}={id}", location.key())));
     if pairs.is_empty() {
         return pairs;
     }

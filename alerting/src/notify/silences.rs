@@ -52,7 +52,7 @@ struct ByValue {
 
 impl ByValue {
     /// Returns the buckets in which a matcher is indexed, and its keys in them.
-    fn places<'m>(&mut self, matcher: &'m Matcher) -> (&mut Buckets, Vec<&'m str>) {
+    fn buckets_and_keys<'m>(&mut self, matcher: &'m Matcher) -> (&mut Buckets, Vec<&'m str>) {
         match values_of(matcher) {
             Some(values) => (&mut self.whole, values),
             None if let Some(infix) = infix_of(matcher) => {
@@ -225,7 +225,7 @@ impl Silences {
             .by_label
             .entry(matcher.name().to_owned())
             .or_default()
-            .places(matcher);
+            .buckets_and_keys(matcher);
         for key in keys {
             buckets.entry(key.to_owned()).or_default().push(compiled.clone());
         }
@@ -244,7 +244,7 @@ impl Silences {
         let Some(by_value) = self.by_label.get_mut(matcher.name()) else {
             return;
         };
-        let (buckets, keys) = by_value.places(matcher);
+        let (buckets, keys) = by_value.buckets_and_keys(matcher);
         for key in keys {
             let is_empty = buckets.get_mut(key).is_some_and(|bucket| {
                 bucket.retain(|other| !Arc::ptr_eq(other, &compiled));

@@ -11,7 +11,7 @@ use super::mask::{Hide, MASKED_URL, Replaced, has_mask, id_of_mask, named_mask, 
 use super::newer::{entries, items};
 use super::origin::with_origin_of;
 use super::receivers::MASK;
-use super::secret_ids::{Place, SecretIds, comment_of};
+use super::secret_ids::{Location, SecretIds, comment_of};
 
 /// The keys of URLs that are only shown in a notification. No request goes to them.
 const SHOWN_URLS: [&str; 5] = ["avatar_url", "client_url", "icon_url", "image_url", "thumb_url"];
@@ -306,13 +306,13 @@ fn receivers_of(root: &Node) -> Receivers<'_> {
 }
 
 /// Returns the integrations of all receivers, each with its location.
-fn with_places<'a, 'b>(receivers: &'b Receivers<'a>) -> Vec<(Place<'a>, &'b Unit<'a>)> {
+fn with_locations<'a, 'b>(receivers: &'b Receivers<'a>) -> Vec<(Location<'a>, &'b Unit<'a>)> {
     let mut all = Vec::new();
     for (&receiver, kinds) in receivers {
         for (&kind, units) in kinds {
             for (index, unit) in units.iter().enumerate() {
                 all.push((
-                    Place {
+                    Location {
                         receiver,
                         kind,
                         index,
@@ -498,11 +498,11 @@ impl<'a, 'b> Stored<'a, 'b> {
         for (kind, units) in gone.iter().copied().flatten() {
             looks_of_gone.extend(units.iter().map(|unit| (*kind, unit.appearance())));
         }
-        let units = with_places(&old.receivers).into_iter();
+        let units = with_locations(&old.receivers).into_iter();
         Stored {
             receivers: &old.receivers,
             by_id: units
-                .map(|(place, unit)| (ids.at(place), (place.kind, unit)))
+                .map(|(location, unit)| (ids.at(location), (location.kind, unit)))
                 .collect(),
             gone,
             looks_of_gone,
@@ -555,8 +555,8 @@ pub fn mask_by_name(text: &str, revision: u64) -> String {
     let receivers = receivers_of(&root);
     let mut masks = Vec::new();
     let ids = SecretIds::of(text, revision);
-    for (place, unit) in with_places(&receivers) {
-        let id = ids.at(place);
+    for (location, unit) in with_locations(&receivers) {
+        let id = ids.at(location);
         let leaves = unit.leaves.values();
         masks.extend(leaves.filter_map(|leaf| Some((leaf.node, named_mask(leaf.mask?, &id)))));
     }
@@ -616,8 +616,8 @@ pub fn restore_secrets(text: &str, stored: &str, revision: u64) -> Result<String
     if let Some(leaf) = all.values().find(is_left) {
         return Err(refusal(leaf.node, NOT_STORED));
     }
-    let units = with_places(&config.receivers).into_iter();
-    let kept_ids = units.filter_map(|(place, unit)| Some((place, unit.kept_id()?)));
+    let units = with_locations(&config.receivers).into_iter();
+    let kept_ids = units.filter_map(|(location, unit)| Some((location, unit.kept_id()?)));
     let written = write_all(&root, |_| Hide::Nothing, &replaced) + &comment_of(kept_ids);
     Ok(with_origin_of(text, written))
 }

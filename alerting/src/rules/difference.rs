@@ -21,11 +21,11 @@ pub fn difference(old: Option<&RuleGroup>, new: Option<&RuleGroup>) -> String {
     let old = keyed(old);
     let new = keyed(new);
     let mut unmatched: BTreeMap<_, _> = old.iter().enumerate().map(|(at, (key, _))| (*key, at)).collect();
-    let mut old_places = Vec::new();
+    let mut old_positions = Vec::new();
     for (key, rule) in &new {
-        let old_place = unmatched.remove(key);
-        old_places.extend(old_place);
-        let before = old_place.and_then(|at| old.get(at)).map(|(_, before)| *before);
+        let old_position = unmatched.remove(key);
+        old_positions.extend(old_position);
+        let before = old_position.and_then(|at| old.get(at)).map(|(_, before)| *before);
         if before != Some(*rule) {
             compare(
                 &mut out,
@@ -37,7 +37,7 @@ pub fn difference(old: Option<&RuleGroup>, new: Option<&RuleGroup>) -> String {
     for (_, rule) in old.iter().filter(|(key, _)| unmatched.contains_key(key)) {
         compare(&mut out, &rule_lines(rule), &[]);
     }
-    if !old_places.is_sorted() {
+    if !old_positions.is_sorted() {
         out.push_str("  # the order of the rules changes\n");
     }
     out

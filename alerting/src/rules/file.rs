@@ -100,7 +100,7 @@ struct GroupDraft<'n> {
 struct RuleDraft<'n> {
     rule: Rule,
     /// The node of the rule's name.
-    place: &'n Node,
+    location: &'n Node,
     expr: Option<(&'n Node, Validity)>,
 }
 
@@ -204,9 +204,11 @@ impl<'a> Reader<'a> {
             language,
             ..draft.group
         };
-        for (at, RuleDraft { rule, place, expr }) in draft.rules.into_iter().enumerate() {
+        for (at, RuleDraft { rule, location, expr }) in draft.rules.into_iter().enumerate() {
             let of_expr = expr.and_then(|(node, validity)| Some((node, validity.error(language)?)));
-            let others = errors_of(&rule, language).into_iter().map(|what| (place, what));
+            let others = errors_of(&rule, language)
+                .into_iter()
+                .map(|what| (location, what));
             for (node, what) in of_expr.into_iter().chain(others) {
                 self.diagnostics.at(node, of_rule(at + 1, &rule.name, &what));
             }
@@ -295,7 +297,7 @@ fn read_rule<'n>(node: &'n Node, number: usize, reader: &Reader<'n>) -> RuleDraf
     let record = fields.scalar("record").filter(|(_, name)| !name.is_empty());
     let alert = fields.scalar("alert").filter(|(_, name)| !name.is_empty());
     let expr = fields.scalar("expr").filter(|(_, expr)| !expr.is_empty());
-    let (place, name) = alert.or(record).unwrap_or((node, ""));
+    let (location, name) = alert.or(record).unwrap_or((node, ""));
     let rule = Rule {
         kind: match alert {
             Some(_) => RuleKind::Alerting,
@@ -311,16 +313,19 @@ fn read_rule<'n>(node: &'n Node, number: usize, reader: &Reader<'n>) -> RuleDraf
     reader.end(fields);
     let wrong = |at: &Node, what: String| diagnostics.at(at, of_rule(number, name, &what));
     match (record, alert) {
-        (Some(_), Some(_)) => wrong(place, "only one of 'record' and 'alert' must be set".to_owned()),
-        (None, None) => wrong(place, "one of 'record' or 'alert' must be set".to_owned()),
+        (Some(_), Some(_)) => wrong(
+            location,
+            "only one of 'record' and 'alert' must be set".to_owned(),
+        ),
+        (None, None) => wrong(location, "one of 'record' or 'alert' must be set".to_owned()),
         _ => {}
     }
     if expr.is_none() {
-        wrong(place, "field 'expr' must be set in rule".to_owned());
+        wrong(location, "field 'expr' must be set in rule".to_owned());
     }
     RuleDraft {
         rule,
-        place,
+        location,
         expr: expr.map(|(at, expr)| (at, Validity::of(expr, reader.reading.features))),
     }
 }

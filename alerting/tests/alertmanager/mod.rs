@@ -73,9 +73,9 @@ fn notified(seed: u64) -> String {
         }
         state.flush(context, &mut new_id);
         for id in state.take_opened() {
-            let place = state.intents.get(&id).unwrap().integration as usize;
+            let position = state.intents.get(&id).unwrap().integration as usize;
             let notification = state.claim(&id, context).unwrap();
-            let integration = &config.receivers[&notification.receiver][place];
+            let integration = &config.receivers[&notification.receiver][position];
             notified += &line(second, &webhook::body(&config, integration, &notification));
             state.delivered(&id, 1, DeliveryDetails::default(), context);
         }

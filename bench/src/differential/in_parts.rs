@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use quorate_query::promqltest::{Memory, Places, TestStorage as _};
+use quorate_query::promqltest::{Memory, Shards, TestStorage as _};
 use quorate_query::value::{Annotation, EvalOptions, Evaluated, Value};
 use quorate_query::{EvalError, Features, Source, eval_instant, eval_range, parse_with};
 use quorate_series::{Histogram, Labels, SampleColumns, histogram::Span};
@@ -158,7 +158,7 @@ fn random_queries_come_to_the_same_in_parts() {
     let mut differences = Vec::new();
     for seed in 0..queries.div_ceil(QUERIES_PER_SEED) {
         let mut one = Memory::default();
-        let mut places = Places::new(PLACES);
+        let mut places = Shards::new(PLACES);
         let series = series(seed);
         one.append(&series).unwrap();
         places.append(&series).unwrap();

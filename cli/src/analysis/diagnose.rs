@@ -173,22 +173,22 @@ fn describe_logs(logs: &LogChanges, time: f64) -> String {
         return format!("{compared} none is new or far more frequent.");
     }
     let patterns = logs.patterns.iter().zip(1..);
-    let patterns = patterns.map(|(change, place)| describe_pattern(change, place, time));
+    let patterns = patterns.map(|(change, rank)| describe_pattern(change, rank, time));
     format!(
         "{compared} these are new or far more frequent:{}",
         String::from_iter(patterns)
     )
 }
 
-/// Describes a changed log pattern, with `place` as its rank. The query contains the pattern, and is not put in a
+/// Describes a changed log pattern, after its `rank`. The query contains the pattern, and is not put in a
 /// table, where it would wrap and couldn't be copied.
-fn describe_pattern(change: &PatternChange, place: usize, time: f64) -> String {
+fn describe_pattern(change: &PatternChange, rank: usize, time: f64) -> String {
     let mut counts = change.show_counts();
     if change.before > 0 {
         counts += &format!(", {} before", change.before);
     }
     let mut text = format!(
-        "\n\n{place}. {}: {counts}, onset {}  {}\n   {}\n   {}",
+        "\n\n{rank}. {}: {counts}, onset {}  {}\n   {}\n   {}",
         one_line(&change.service),
         show_onset(change.onset - time),
         count_chart(&change.values).trim_end(),

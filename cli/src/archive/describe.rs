@@ -19,7 +19,7 @@ pub(super) fn status(status: &ArchiveStatus) -> String {
     if !status.is_used {
         return UNUSED.to_owned();
     }
-    let mut lines = vec![place(status), signals(&status.signals)];
+    let mut lines = vec![location(status), signals(&status.signals)];
     lines.push("The sizes are those of one copy. Data that isn't flushed yet is not counted.".to_owned());
     lines.extend(status.signals.iter().flat_map(remarks));
     if !status.reads.is_empty() {
@@ -73,7 +73,7 @@ fn lost_heading(status: &ArchiveStatus) -> String {
     )
 }
 
-fn place(status: &ArchiveStatus) -> String {
+fn location(status: &ArchiveStatus) -> String {
     match (status.store.as_str(), status.interval_ms) {
         ("", _) => "This node can't read the archive, because store.url is not set.".to_owned(),
         (store, 0) => format!("The archive is in {store}. No backups are scheduled to move data there."),

@@ -47,7 +47,7 @@ impl ContextArgs {
 }
 
 /// Identifies a line in its stream by its time, and by how many lines with that time arrived before it.
-type Place = (u64, usize);
+type LinePosition = (u64, usize);
 
 #[derive(Default)]
 struct Shown {
@@ -95,7 +95,7 @@ async fn around(
     found: &[LogLine],
     [before, after]: [usize; 2],
 ) -> anyhow::Result<Vec<Shown>> {
-    let mut shown = BTreeMap::<Place, Shown>::new();
+    let mut shown = BTreeMap::<LinePosition, Shown>::new();
     for found in found.chunk_by(|a, b| a.time_ns == b.time_ns) {
         let labels = &found[0].labels;
         let time_ns = found[0].time_ns;
@@ -107,7 +107,7 @@ async fn around(
             lines.extend(later.into_iter().filter(|line| line.time_ns > time_ns));
         }
         let by_time = lines.chunk_by(|a, b| a.time_ns == b.time_ns);
-        let places =
+        let positions =
             Vec::from_iter(by_time.flat_map(|lines| (0..lines.len()).map(|at| (lines[0].time_ns, at))));
         let mut hits = Vec::from_iter((0..lines.len()).filter(|at| lines[*at].time_ns == time_ns));
         ensure!(
@@ -122,8 +122,8 @@ async fn around(
         }
         for hit in hits {
             for at in hit.saturating_sub(before)..lines.len().min(hit + after + 1) {
-                let continues = at > 0 && shown.contains_key(&places[at - 1]);
-                let entry = shown.entry(places[at]).or_insert_with(|| Shown {
+                let continues = at > 0 && shown.contains_key(&positions[at - 1]);
+                let entry = shown.entry(positions[at]).or_insert_with(|| Shown {
                     line: lines[at].clone(),
                     ..Shown::default()
                 });
@@ -136,7 +136,7 @@ async fn around(
 }
 
 /// Returns the lines of a stream at `time_ns`, followed by at least `wanted` more in one direction. If a time is
-/// included, so are all of its lines, so that the `Place` of each is known.
+/// included, so are all of its lines, so that the `LinePosition` of each is known.
 async fn beyond(
     source: &impl Source,
     labels: &[Label],

@@ -199,8 +199,8 @@ impl<'a> Pieces<'a> {
                     return Ok(Some(piece));
                 }
                 Err(error) if !depends_on_the_piece(&error) => {
-                    let place = format!("{} at {}", self.rule.name, show_time(start_ms, true));
-                    return Err(error).context(place);
+                    let location = format!("{} at {}", self.rule.name, show_time(start_ms, true));
+                    return Err(error).context(location);
                 }
                 Err(error) if ticks == 1 => {
                     self.failures.add(start_ms, &error);

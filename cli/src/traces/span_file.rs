@@ -131,9 +131,9 @@ fn as_otlp(mut value: &str) -> anyhow::Result<String> {
     };
     let mut otlp = before.to_owned();
     let mut copied = 0;
-    for (place, id) in base64_ids(value) {
-        write!(otlp, "{}\"{id}\"", &value[copied..place.start])?;
-        copied = place.end;
+    for (range, id) in base64_ids(value) {
+        write!(otlp, "{}\"{id}\"", &value[copied..range.start])?;
+        copied = range.end;
     }
     Ok(otlp + &value[copied..] + after)
 }

@@ -127,7 +127,7 @@ async fn one_failed_message_does_not_disturb_the_others() {
 }
 
 #[tokio::test]
-async fn messages_fail_at_their_deadline_and_free_their_place() {
+async fn messages_fail_at_their_deadline_and_free_their_slot() {
     let fake = Fake::start(std::iter::repeat_n(Step::Hang, 100));
     let stream = client(&[&fake])
         .timeout(Duration::from_millis(300))

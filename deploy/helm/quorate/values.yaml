@@ -158,7 +158,7 @@ agent:
   hostMetrics: true
   # How later mounts of the Node reach the agent. Choose None where the root isn't a shared mount, as in Docker Desktop.
   mountPropagation: HostToContainer
-  # The directory of each Node below which the agent buffers lines and keeps its places in the logs.
+  # The directory of each Node below which the agent buffers lines and keeps its positions in the logs.
   bufferDir: /var/lib/quorate-agent
   # The size of each of the two buffers, for samples and for lines.
   bufferMib: 256

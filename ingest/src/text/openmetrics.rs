@@ -104,8 +104,8 @@ pub(super) fn parse_seconds(text: &str) -> Option<i64> {
         return None;
     }
     let mut ms = 0;
-    for place in 0..3 {
-        ms = ms * 10 + i64::from(fraction.as_bytes().get(place).map_or(0, |digit| digit - b'0'));
+    for index in 0..3 {
+        ms = ms * 10 + i64::from(fraction.as_bytes().get(index).map_or(0, |digit| digit - b'0'));
     }
     Some(sign * whole.parse::<i64>().ok()?.checked_mul(1_000)?.checked_add(ms)?)
 }
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_has_a_place() {
+    fn what_is_wrong_has_a_position() {
         for (text, column, what) in [
             ("a", 2, "expected a value"),
             ("a 1", 4, "expected a timestamp in seconds"),

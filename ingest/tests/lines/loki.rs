@@ -126,7 +126,7 @@ fn a_time_that_no_query_can_ask_for_is_the_nodes() {
 }
 
 #[test]
-fn json_that_is_no_push_is_refused_with_its_place() {
+fn json_that_is_no_push_is_refused_with_its_position() {
     for (body, why) in [
         (
             r#"{"stream":{}}"#,

@@ -69,8 +69,8 @@ fn decode(format: Format, body: &[u8], options: bool) -> Result<Vec<String>, Dec
 
 pub(crate) fn damaged(body: &[u8], edits: &[(Index, Index, u8, u8)]) -> Vec<u8> {
     let mut damaged = body.to_vec();
-    for (place, other, byte, how) in edits {
-        let at = place.index(damaged.len() + 1);
+    for (position, other, byte, how) in edits {
+        let at = position.index(damaged.len() + 1);
         let piece = *other.get(&PIECES);
         let copied = &body[other.index(body.len())..];
         let (removed, added) = match how % 5 {

@@ -233,7 +233,7 @@ impl Worker {
                     return true;
                 }
                 Some(WriteResponse::NotLeader(leader)) => {
-                    let known = leader.and_then(|leader| self.world.hub.place_of(leader));
+                    let known = leader.and_then(|leader| self.world.hub.address_of(leader));
                     self.target = known
                         .filter(|leader| *leader != node)
                         .unwrap_or_else(|| self.random.between(1, self.world.plan.last_node()));

@@ -39,9 +39,9 @@ pub struct Meta {
 }
 
 impl Meta {
-    /// Creates the state of a cluster whose group has its replicas on `founders`. The cluster has one more node, which
+    /// Creates the state of a cluster whose group begins with `initial_replicas`. The cluster has one more node, which
     /// is empty.
-    pub fn new(founders: Vec<ReplicaInfo>, random: Random) -> Meta {
+    pub fn new(initial_replicas: Vec<ReplicaInfo>, random: Random) -> Meta {
         let node = |id| NodeInfo {
             id,
             grpc: String::new(),
@@ -54,11 +54,13 @@ impl Meta {
         let cluster = Cluster {
             id: "simulated".into(),
             ring: Vec::new(),
-            replication_factor: founders.len() as u32,
+            replication_factor: initial_replicas.len() as u32,
             // The shard gets its limits from the plan.
             limits: ClusterLimits::new(|_| 0),
-            nodes: (1..=founders.len() as u64 + 1).map(|id| (id, node(id))).collect(),
-            groups: BTreeMap::from([(GROUP, GroupInfo::founded(founders, 1))]),
+            nodes: (1..=initial_replicas.len() as u64 + 1)
+                .map(|id| (id, node(id)))
+                .collect(),
+            groups: BTreeMap::from([(GROUP, GroupInfo::bootstrapped(initial_replicas, 1))]),
             next_replica: 0,
             joins: BTreeMap::new(),
             tenants: Tenants::default(),

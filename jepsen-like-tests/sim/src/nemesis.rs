@@ -28,7 +28,7 @@ const QUICK: Conditions = Conditions {
     duplicate_permille: 0,
 };
 
-fn place(world: &World, victim: Victim) -> Option<Address> {
+fn address_of(world: &World, victim: Victim) -> Option<Address> {
     match victim {
         Victim::Node(node) => Some(node),
         Victim::Leader => world.leader(),
@@ -46,7 +46,9 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             polls,
             down,
         } => {
-            let Some(node) = place(&world, victim) else { return };
+            let Some(node) = address_of(&world, victim) else {
+                return;
+            };
             world.with_node(node, |state| state.set_down(down));
             if let Some(life) = world.life_of(node) {
                 life.kill_after(polls, crash.death());
@@ -85,7 +87,9 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             world.hub.set_conditions(world.plan.conditions);
         }
         Fault::SlowDisk { victim, sync, lasts } => {
-            let Some(node) = place(&world, victim) else { return };
+            let Some(node) = address_of(&world, victim) else {
+                return;
+            };
             world.counts().others += 1;
             let disk = world.with_node(node, |state| state.disk.clone());
             disk.set_behaviour(|behaviour| behaviour.sync_max = sync);
@@ -93,14 +97,16 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             disk.set_behaviour(|behaviour| behaviour.sync_max = world.plan.behaviour.sync_max);
         }
         Fault::FailSync { victim, down } => {
-            let Some(node) = place(&world, victim) else { return };
+            let Some(node) = address_of(&world, victim) else {
+                return;
+            };
             world.with_node(node, |state| {
                 state.set_down(down);
                 state.fail_sync();
             });
         }
         Fault::Pause { victim, lasts } => {
-            let Some(life) = place(&world, victim).and_then(|node| world.life_of(node)) else {
+            let Some(life) = address_of(&world, victim).and_then(|node| world.life_of(node)) else {
                 return;
             };
             world.counts().others += 1;
@@ -120,7 +126,9 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             crash,
             down,
         } => {
-            let Some(node) = place(&world, victim) else { return };
+            let Some(node) = address_of(&world, victim) else {
+                return;
+            };
             world.with_node(node, |state| {
                 state.set_down(down);
                 state.crash_near(point, polls, crash.death());

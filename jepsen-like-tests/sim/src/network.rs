@@ -117,18 +117,18 @@ impl Hub {
     }
 
     /// Attaches a node's process to its address, so that it responds from now on.
-    pub fn attach(&self, place: Address, attached: Attached) {
-        self.state.lock().attached.insert(place, attached);
+    pub fn attach(&self, address: Address, attached: Attached) {
+        self.state.lock().attached.insert(address, attached);
     }
 
     /// Detaches a node's process from its address.
-    pub fn detach(&self, place: Address) -> Option<Attached> {
-        self.state.lock().attached.remove(&place)
+    pub fn detach(&self, address: Address) -> Option<Attached> {
+        self.state.lock().attached.remove(&address)
     }
 
-    /// Records that `replica` is on the node at `place`.
-    pub fn home(&self, replica: ReplicaId, place: Address) {
-        self.state.lock().homes.insert(replica, place);
+    /// Records that `replica` is on the node at `address`.
+    pub fn home(&self, replica: ReplicaId, address: Address) {
+        self.state.lock().homes.insert(replica, address);
     }
 
     /// Cuts links, each one way. A link has to be healed as many times as it was cut.
@@ -180,12 +180,12 @@ impl Hub {
     }
 
     /// The process at an address, if one is attached.
-    pub fn at(&self, place: Address) -> Option<Attached> {
-        self.state.lock().attached.get(&place).cloned()
+    pub fn at(&self, address: Address) -> Option<Attached> {
+        self.state.lock().attached.get(&address).cloned()
     }
 
     /// Where a replica lives.
-    pub fn place_of(&self, replica: ReplicaId) -> Option<Address> {
+    pub fn address_of(&self, replica: ReplicaId) -> Option<Address> {
         self.state.lock().homes.get(&replica).copied()
     }
 
@@ -276,8 +276,8 @@ impl Hub {
     }
 
     fn find(&self, target: Target) -> Result<(Address, Attached), NetworkError> {
-        let place = self.place_of(target.replica);
-        let found = place.and_then(|place| Some((place, self.at(place)?)));
+        let address = self.address_of(target.replica);
+        let found = address.and_then(|address| Some((address, self.at(address)?)));
         found.ok_or_else(|| NetworkError::Unreachable("connection refused".into()))
     }
 
@@ -395,11 +395,11 @@ type Responses = BoxStream<'static, Result<Bytes, NetworkError>>;
 
 impl Network for Link {
     fn node(&self, target: Target) -> Option<u64> {
-        self.hub.place_of(target.replica)
+        self.hub.address_of(target.replica)
     }
 
     fn round_trip(&self, target: Target) -> Duration {
-        let Some(to) = self.hub.place_of(target.replica) else {
+        let Some(to) = self.hub.address_of(target.replica) else {
             return Duration::ZERO;
         };
         self.hub.impair(|links| {
@@ -481,11 +481,11 @@ impl Network for Link {
         let hub = self.hub.clone();
         let from = self.node;
         let call = async move {
-            let Some(place) = hub.place_of(target.replica) else {
+            let Some(address) = hub.address_of(target.replica) else {
                 return Err(NetworkError::Unreachable("no such replica".into()));
             };
-            hub.state.lock().listeners.remove(&(from, place));
-            let path = hub.connect(from, place, false)?;
+            hub.state.lock().listeners.remove(&(from, address));
+            let path = hub.connect(from, address, false)?;
             let is_admitted = hub.messages(|messages| messages.admit(kind, &payload));
             if !is_admitted || !hub.carry_along(&path, Size::Other(payload.len())).await {
                 std::future::pending::<!>().await;
@@ -536,7 +536,7 @@ impl Network for Link {
         let hub = self.hub.clone();
         let from = self.node;
         async move {
-            let path = hub.connect(from, hub.place_of(target.replica).unwrap_or(CLIENTS), true)?;
+            let path = hub.connect(from, hub.address_of(target.replica).unwrap_or(CLIENTS), true)?;
             if !hub.carry_along(&path, Size::Other(0)).await {
                 return Err(NetworkError::Unreachable("no route".into()));
             }

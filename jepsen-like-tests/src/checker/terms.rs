@@ -10,20 +10,20 @@ use crate::history::{Action, Operation, Outcomes, Stage};
 /// Checks all receipts of a history.
 pub fn check_terms(history: &[Operation], outcomes: &Outcomes) -> Vec<Violation> {
     let mut violations = Vec::new();
-    let mut places: BTreeMap<u32, Vec<(u64, u64)>> = BTreeMap::new();
+    let mut positions: BTreeMap<u32, Vec<(u64, u64)>> = BTreeMap::new();
     for operation in history {
         let Action::Write { receipts, .. } = &operation.action else {
             continue;
         };
         for receipt in receipts {
-            let of_shard = places.entry(receipt.shard).or_default();
+            let of_shard = positions.entry(receipt.shard).or_default();
             of_shard.push((receipt.index, receipt.term));
         }
     }
-    for (shard, mut places) in places {
-        places.sort_unstable();
-        places.dedup();
-        for pair in places.windows(2) {
+    for (shard, mut positions) in positions {
+        positions.sort_unstable();
+        positions.dedup();
+        for pair in positions.windows(2) {
             let [(index, term), (next_index, next_term)] = pair else {
                 continue;
             };
@@ -98,8 +98,8 @@ mod tests {
 
     fn check(writes: &[(u64, &[Position])]) -> Vec<Violation> {
         let mut script = Script::default();
-        for (number, places) in writes {
-            script.committed(batch(*number), places);
+        for (number, positions) in writes {
+            script.committed(batch(*number), positions);
         }
         violations(&script)
     }

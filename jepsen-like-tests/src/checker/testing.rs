@@ -80,11 +80,11 @@ impl Script {
         self.write(Stage::Ok, batch, receipts, Some(counts));
     }
 
-    /// Records that a batch was sent, and acknowledged as newly stored. Each of `places` is a shard, a term and an
+    /// Records that a batch was sent, and acknowledged as newly stored. Each of `positions` is a shard, a term and an
     /// index.
-    pub(super) fn committed(&mut self, batch: Batch, places: &[(u32, u64, u64)]) {
+    pub(super) fn committed(&mut self, batch: Batch, positions: &[(u32, u64, u64)]) {
         self.sent(batch);
-        let receipts = places.iter().map(|place| receipt(*place)).collect();
+        let receipts = positions.iter().map(|position| receipt(*position)).collect();
         let stored = u64::from(batch.series);
         self.answered(batch, receipts, counts(stored, 0));
     }

@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn places_in_logs_are_bounded_by_all_attempts() {
+    fn positions_in_logs_are_bounded_by_all_attempts() {
         let recorder = Recorder::default();
         let counts = |stored, duplicate| {
             Some(Counts {

@@ -92,7 +92,7 @@ pub(super) struct Machines {
 
 impl Machines {
     /// Bootstraps a cluster on the first three machines, and waits until it is ready.
-    pub(super) fn found(
+    pub(super) fn bootstrap(
         programs: &Programs,
         shape: Shape,
         directory: &Path,

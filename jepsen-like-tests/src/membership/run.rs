@@ -71,7 +71,7 @@ impl Run {
     ) -> Result<Run> {
         std::fs::create_dir_all(directory)?;
         let recorder = Recorder::to_file(&directory.join("history.jsonl.zst"))?;
-        let mut machines = Machines::found(programs, shape, directory, &recorder)?;
+        let mut machines = Machines::bootstrap(programs, shape, directory, &recorder)?;
         let nodes = machines.addresses();
         let retention = if demand.deletes {
             Some(RetentionWorkload::start_with_fixed_limit(&nodes, demand.seed, &recorder).await?)

@@ -26,7 +26,7 @@ pub const OPERATED: &[Operated] = &[
     // data, or a node exits because the leader contradicts its log.
     (
         "origin_ignored",
-        "founded-again-away",
+        "bootstrapped-again-away",
         &["wrong_series", "lost", "unreported", "crashed"],
     ),
     // A node with an empty disk is ready before its replicas vote.

@@ -24,7 +24,7 @@ pub const TESTED: &[Tested] = &[
     (
         "agent_sends_uncommitted",
         "cli/agent/src/logs/queue.rs",
-        "a_request_whose_places_were_not_stored_is_never_sent",
+        "a_request_whose_checkpoints_were_not_stored_is_never_sent",
     ),
     (
         "agent_resend_doubled",

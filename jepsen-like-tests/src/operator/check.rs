@@ -17,7 +17,7 @@ const REFUSAL: &str = "exit status: 1";
 /// The message of a node that has the only copy of some samples.
 const ONLY_COPY: &str = "acknowledged writes: node";
 /// The message of a new cluster that serves nothing until the node with an old disk is stopped.
-const SECOND_CLUSTER: &str = "has founded a second cluster";
+const SECOND_CLUSTER: &str = "has bootstrapped a second cluster";
 /// How many characters of a report are kept.
 const REPORT_CHARS: usize = 300;
 

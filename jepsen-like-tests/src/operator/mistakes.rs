@@ -45,7 +45,7 @@ pub(super) fn make(stage: &mut Stage, scenario: Scenario) -> Result<Mistake> {
         Scenario::CleanUp(what, Reach::One(newest)) => clean_up_one(stage, what, newest),
         Scenario::CleanUp(CleanUp::SegmentCut, Reach::All) => cut_all_to_one_moment(stage),
         Scenario::CleanUp(what, Reach::All) => clean_up_all(stage, what),
-        Scenario::BootstrappedAgain(newest) => found_again(stage, newest),
+        Scenario::BootstrappedAgain(newest) => bootstrap_again(stage, newest),
         Scenario::Archive(_) | Scenario::Full(_) => bail!("{scenario} is played without a stage"),
     }
 }
@@ -169,14 +169,14 @@ fn two_images(stage: &mut Stage, images: Images) -> Result<Mistake> {
 }
 
 /// Restores the images of two nodes and starts them. Returns the moment up to which `newest` has everything.
-fn restore_two(stage: &mut Stage, restored: [u64; 2], newest: u64, place: Newest) -> Result<u64> {
+fn restore_two(stage: &mut Stage, restored: [u64; 2], newest: u64, newest_state: Newest) -> Result<u64> {
     let kept_us = stage.caught_up(&[newest])?;
-    match place {
+    match newest_state {
         Newest::Up => stage.take_down(&restored)?,
         Newest::Away => stage.take_down(&NODES)?,
     }
     restored.iter().try_for_each(|id| stage.restore(*id))?;
-    match place {
+    match newest_state {
         Newest::Up => {
             stage.observe()?;
             stage.start(&restored)?;
@@ -295,9 +295,9 @@ fn allowance_of(what: CleanUp, from_us: u64) -> Allowance {
     }
 }
 
-fn clean_up_one(stage: &mut Stage, what: CleanUp, place: Newest) -> Result<Mistake> {
+fn clean_up_one(stage: &mut Stage, what: CleanUp, newest_state: Newest) -> Result<Mistake> {
     let [cleaned, behind, newest] = stage.shuffled();
-    if place == Newest::Up {
+    if newest_state == Newest::Up {
         stage.let_age(Instant::now(), KNOWN_AFTER)?;
         take_out(stage, cleaned)?;
         clean_up(stage, cleaned, what)?;
@@ -371,17 +371,17 @@ fn cut_all_to_one_moment(stage: &mut Stage) -> Result<Mistake> {
 
 /// Bootstraps the cluster again, and gives one node its old disk back. The history restarts with the second cluster, so
 /// a sample of the first counts as one that nobody has sent.
-fn found_again(stage: &mut Stage, place: Newest) -> Result<Mistake> {
+fn bootstrap_again(stage: &mut Stage, newest_state: Newest) -> Result<Mistake> {
     let [old, other, newest] = stage.shuffled();
     stage.write_for_a_while()?;
     stage.stop_workload()?;
     stage.take_down(&NODES)?;
     stage.take_image(old)?;
     NODES.into_iter().try_for_each(|id| stage.wipe(id))?;
-    stage.found()?;
+    stage.bootstrap()?;
     take_out(stage, old)?;
     stage.restore(old)?;
-    match place {
+    match newest_state {
         Newest::Up => {
             stage.observe()?;
             stage.start(&[old])?;

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use parking_lot::Mutex;
 
-pub use scenarios::{CleanUp, Images, Moments, Newest, Place, Reach, Scenario, Script, Taken};
+pub use scenarios::{CleanUp, Images, Moments, Newest, Reach, Scenario, Script, StoreKind, Taken};
 
 use crate::testbed::Medium;
 use stage::{NODES, Stage};
@@ -182,7 +182,9 @@ fn play_into(options: &ScenarioOptions, result: &mut ScenarioResult) -> Result<(
     let shards = if scenario == Scenario::DisksInTurn { 1 } else { 2 };
     let certificates = options.certificates || matches!(scenario, Scenario::BootstrappedAgain(_));
     let mut stage = Stage::new(options, shards, certificates)?;
-    let mistake = stage.found().and_then(|()| mistakes::make(&mut stage, scenario));
+    let mistake = stage
+        .bootstrap()
+        .and_then(|()| mistakes::make(&mut stage, scenario));
     let checked = mistake.and_then(|mistake| check::check_and_repair(&mut stage, &mistake, result));
     stage.testbed.kill_all()?;
     for id in NODES {

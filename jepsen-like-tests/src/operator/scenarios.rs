@@ -33,8 +33,8 @@ pub enum Scenario {
 pub enum Script {
     /// The seed chooses the steps.
     Random,
-    /// Like `Random`, but with the stores in the given place.
-    RandomIn(Place),
+    /// Like `Random`, but with stores of the given kind.
+    RandomIn(StoreKind),
     /// The first backup with a local retention fails at its manifest.
     ManifestRefused,
     /// An older backup is restored and then deleted, and the restored cluster's backups fail for days.
@@ -45,7 +45,7 @@ pub enum Script {
 
 /// Where the stores of a cluster with an archive are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum StoreKind {
     /// In directories.
     Directory,
     /// In the mock bucket, which can also refuse some of the objects.
@@ -237,13 +237,13 @@ impl fmt::Display for Scenario {
                     Reach::All => write!(f, "{what}-3"),
                 }
             }
-            Scenario::BootstrappedAgain(newest) => write!(f, "founded-again{}", away(newest)),
+            Scenario::BootstrappedAgain(newest) => write!(f, "bootstrapped-again{}", away(newest)),
             Scenario::Full(full) => full.fmt(f),
             Scenario::Archive(script) => f.write_str(match script {
                 Script::Random => "archive-steps",
-                Script::RandomIn(Place::Directory) => "archive-steps-in-directories",
-                Script::RandomIn(Place::Mock) => "archive-steps-in-the-mock",
-                Script::RandomIn(Place::Minio) => "archive-steps-in-minio",
+                Script::RandomIn(StoreKind::Directory) => "archive-steps-in-directories",
+                Script::RandomIn(StoreKind::Mock) => "archive-steps-in-the-mock",
+                Script::RandomIn(StoreKind::Minio) => "archive-steps-in-minio",
                 Script::ManifestRefused => "archive-manifest-refused",
                 Script::RestoredBackupDeleted => "archive-backup-deleted",
                 Script::Neighbours => "archive-neighbours",

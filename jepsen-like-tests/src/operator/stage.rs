@@ -90,7 +90,7 @@ impl Stage {
     }
 
     /// Starts all nodes on empty disks, and then a new history and the workload.
-    pub(super) fn found(&mut self) -> Result<()> {
+    pub(super) fn bootstrap(&mut self) -> Result<()> {
         self.start(&NODES)?;
         self.await_complete()?;
         for id in NODES {

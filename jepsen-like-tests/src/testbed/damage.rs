@@ -51,7 +51,9 @@ pub(super) fn tear_log_tail(data: &Path, wal: Wal, tear: Tear) -> Result<String>
 /// part, a middle part or its last.
 pub(crate) fn framed(at: u64, payload_bytes: usize) -> Vec<u8> {
     // The payload has no zeros, because zeros stand for lost bytes.
-    let payload: Vec<u8> = (0..payload_bytes).map(|place| (place % 251) as u8 + 1).collect();
+    let payload: Vec<u8> = (0..payload_bytes)
+        .map(|offset| (offset % 251) as u8 + 1)
+        .collect();
     let mut rest = &payload[..];
     let mut record = Vec::new();
     let mut begun = false;

@@ -86,7 +86,7 @@ impl<'a> Call<'a> {
 
     /// The request without a signature.
     pub fn unsigned(&self) -> HttpRequest {
-        let (scheme, host, path) = self.place();
+        let (scheme, host, path) = self.url_parts();
         let mut form = form_urlencoded::Serializer::new(String::new());
         HttpRequest {
             url: format!("{scheme}://{host}{path}"),
@@ -98,7 +98,7 @@ impl<'a> Call<'a> {
     /// The request, signed at `now_ms` since the Unix epoch.
     pub fn signed(&self, credentials: &Credentials, now_ms: i64) -> HttpRequest {
         let mut request = self.unsigned();
-        let (_, host, path) = self.place();
+        let (_, host, path) = self.url_parts();
         let now = Timestamp::from_millisecond(now_ms).unwrap_or_default();
         let time = now.strftime("%Y%m%dT%H%M%SZ").to_string();
         request.headers.push(("X-Amz-Date", time.clone()));
@@ -144,7 +144,7 @@ impl<'a> Call<'a> {
     }
 
     /// Returns the scheme, the host and the path in the form that is sent and signed. The path always ends with `/`.
-    fn place(&self) -> (&str, String, String) {
+    fn url_parts(&self) -> (&str, String, String) {
         let (scheme, rest) = self.url.split_once("://").unwrap_or_default();
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
         // The `Host` header omits the scheme's default port.

@@ -27,7 +27,7 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
 ) -> io::Result<TlsStream<Records<S>>> {
     let records = Records {
         stream,
-        place: RecordCursor::default(),
+        cursor: RecordCursor::default(),
     };
     let connected = TlsConnector::from(config).connect(name, records).into_fallible();
     connected.await.map_err(|(error, records)| {
@@ -38,7 +38,7 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
         );
         // TLS 1.2 uses the same alert for a missing client certificate and for a missing common cipher or curve. In the
         // second case the alert is the server's first record. It doesn't say whether cipher or curve is missing.
-        let why = match records.place.begun {
+        let why = match records.cursor.begun {
             1 if is_refusal => format!("{host} has no cipher in common with us, or no curve for key exchange; {OFFERED}"),
             _ if is_refusal => format!(
                 "{host} refused the handshake, as servers do that want a client certificate; give one that it trusts in \
@@ -58,7 +58,7 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
 #[derive(Debug)]
 pub struct Records<S> {
     stream: S,
-    place: RecordCursor,
+    cursor: RecordCursor,
 }
 
 /// The position of the next byte within the TLS records.
@@ -98,16 +98,16 @@ impl<S: AsyncRead + Unpin> AsyncRead for Records<S> {
         context: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Records { stream, place } = self.get_mut();
+        let Records { stream, cursor } = self.get_mut();
         let before = into.filled().len();
         let has_room = into.remaining() > 0;
         ready!(Pin::new(stream).poll_read(context, into))?;
         let new = &into.filled()[before..];
-        if new.is_empty() && has_room && place.head_bytes + place.missing_bytes > 0 {
+        if new.is_empty() && has_room && cursor.head_bytes + cursor.missing_bytes > 0 {
             let why = "the connection ended in the middle of a TLS record";
             return Poll::Ready(Err(io::Error::new(io::ErrorKind::ConnectionAborted, why)));
         }
-        place.pass(new);
+        cursor.pass(new);
         Poll::Ready(Ok(()))
     }
 }
@@ -156,15 +156,15 @@ mod tests {
         ]
         .concat();
         for size in 1..=bytes.len() {
-            let mut place = RecordCursor::default();
+            let mut cursor = RecordCursor::default();
             let mut passed = 0;
             for part in bytes.chunks(size) {
-                place.pass(part);
+                cursor.pass(part);
                 passed += part.len();
-                let is_between = place.head_bytes + place.missing_bytes == 0;
+                let is_between = cursor.head_bytes + cursor.missing_bytes == 0;
                 assert_eq!(is_between, [263, 268, 274].contains(&passed), "{size} {passed}");
             }
-            assert_eq!(place.begun, 3);
+            assert_eq!(cursor.begun, 3);
         }
     }
 }

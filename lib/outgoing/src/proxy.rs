@@ -17,7 +17,7 @@ const SCHEMES: [&str; 4] = ["http", "https", "socks5", "socks5h"];
 pub(crate) struct Proxies {
     matcher: Option<Matcher>,
     /// The exceptions that name a host and a port. The proxy is bypassed only for that port.
-    places: Vec<(Matcher, u16)>,
+    hosts_with_port: Vec<(Matcher, u16)>,
     /// Whether loopback addresses bypass the proxy. As in Go's clients, they do if the proxy comes from the environment
     /// or has exceptions.
     spares_loopback: bool,
@@ -54,11 +54,11 @@ impl Proxies {
         for proxy in plain.iter().chain(&encrypted) {
             check(proxy)?;
         }
-        let mut places = Vec::new();
+        let mut hosts_with_port = Vec::new();
         let mut hosts = Vec::new();
         for entry in except.iter().flat_map(|list| list.split(',')).map(str::trim) {
             match host_and_port(entry) {
-                Some((host, port)) => places.push((only(host), port)),
+                Some((host, port)) => hosts_with_port.push((only(host), port)),
                 None => hosts.push(entry),
             }
         }
@@ -68,7 +68,7 @@ impl Proxies {
             .no(hosts.join(","));
         Ok(Proxies {
             matcher: Some(matcher.build_lossy()),
-            places,
+            hosts_with_port,
             spares_loopback,
             connect_header: connect_header(keys.connect_header)?,
         })
@@ -89,7 +89,7 @@ impl Proxies {
         };
         let port = uri.port_u16().unwrap_or(default_port);
         let is_spared = |(host, at): &(Matcher, u16)| *at == port && host.intercept(uri).is_none();
-        if self.places.iter().any(is_spared) {
+        if self.hosts_with_port.iter().any(is_spared) {
             return None;
         }
         self.matcher.as_ref()?.intercept(uri)
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn some_places_are_reached_without_the_proxy() {
+    fn some_hosts_are_reached_without_the_proxy() {
         let keys = ProxyKeys {
             url: Some("http://proxy:3128"),
             except: Some("near.example, 10.0.0.0/8,far.example:8443,[::2]:80"),

@@ -31,8 +31,8 @@ impl Target {
             return Err(wrong("expected http:// or https://"));
         }
         let authority = uri.authority().map_or("", |authority| authority.as_str());
-        let (login, place) = match authority.rsplit_once('@') {
-            Some((login, place)) => (Some(login), place.to_owned()),
+        let (login, address) = match authority.rsplit_once('@') {
+            Some((login, address)) => (Some(login), address.to_owned()),
             None => (None, authority.to_owned()),
         };
         if uri.host().is_none_or(str::is_empty) {
@@ -43,7 +43,7 @@ impl Target {
             (decoded(user), decoded(password))
         });
         let mut parts = uri.into_parts();
-        parts.authority = Some(place.parse().map_err(|error| wrong(&format!("{error}")))?);
+        parts.authority = Some(address.parse().map_err(|error| wrong(&format!("{error}")))?);
         let uri = Uri::from_parts(parts).map_err(|error| wrong(&format!("{error}")))?;
         Ok(Target { uri, login })
     }

@@ -192,13 +192,13 @@ fn likely_orders(values: &[i64]) -> [bool; 3] {
     let mut strayed = [0f64; 3];
     let mut value = first;
     let mut difference = 0f64;
-    for (place, next) in values.iter().enumerate() {
+    for (slot, next) in values.iter().enumerate() {
         let next_difference = next.wrapping_sub(value) as f64;
         strayed[0] += (away(*next) - mean).abs();
-        if place > 0 {
+        if slot > 0 {
             strayed[1] += (next_difference - step).abs();
         }
-        if place > 1 {
+        if slot > 1 {
             strayed[2] += (next_difference - difference).abs();
         }
         value = *next;
@@ -372,21 +372,21 @@ pub fn decode_column<T: Copy + Default>(
         let residuals = distances.map(|distance| offset.wrapping_add((*distance as i64).wrapping_mul(unit)));
         let filled = out.len();
         out.resize(filled + length, T::default());
-        let places = out[filled..].iter_mut().zip(residuals);
+        let slots = out[filled..].iter_mut().zip(residuals);
         // One pass scales, sums up and converts.
         match order {
-            0 => places.for_each(|(place, residual)| *place = convert(residual)),
+            0 => slots.for_each(|(slot, residual)| *slot = convert(residual)),
             1 => {
-                for (place, residual) in places {
+                for (slot, residual) in slots {
                     value = value.wrapping_add(residual);
-                    *place = convert(value);
+                    *slot = convert(value);
                 }
             }
             _ => {
-                for (place, residual) in places {
+                for (slot, residual) in slots {
                     step = step.wrapping_add(residual);
                     value = value.wrapping_add(step);
-                    *place = convert(value);
+                    *slot = convert(value);
                 }
             }
         }

@@ -91,11 +91,11 @@ impl Trend {
     /// Returns the value of the pattern `ahead` points after the end of the history.
     fn seasonal(&self, ahead: f64) -> f64 {
         let width = WIDTH as f64;
-        let place = (ahead - (width - 1.0) / 2.0).rem_euclid(WEEK as f64) / width;
+        let position = (ahead - (width - 1.0) / 2.0).rem_euclid(WEEK as f64) / width;
         let of = |part: usize| self.daily.get(part) + self.weekly.get(part);
-        let before = of(place as usize);
-        let after = of(place as usize + 1);
-        before + (after - before) * place.fract()
+        let before = of(position as usize);
+        let after = of(position as usize + 1);
+        before + (after - before) * position.fract()
     }
 
     fn usual(&self, ahead: f64) -> f64 {

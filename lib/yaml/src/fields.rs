@@ -300,7 +300,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_error_is_reported_with_its_place() {
+    fn every_error_is_reported_with_its_location() {
         let text = "a: 1\nb: [x]\nc: maybe\nd:\n  e: 1\n  f: [2]\ng: 5\na: 2\nh: {}\ni:\n";
         let read = Diagnostics::gather(text, |root, diagnostics| {
             let mut fields = Fields::of(root, diagnostics);

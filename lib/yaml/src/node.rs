@@ -297,7 +297,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn remembers_places() {
+    fn remembers_locations() {
         let root = Node::parse("a: 1\nb:\n  c: [x, 2.5]\n  d: null\n  c: true\n").unwrap();
         let Value::Mapping(entries) = &root.value else {
             panic!("{root:?}")
@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn broken_yaml_has_a_place() {
+    fn broken_yaml_has_a_location() {
         let error = Node::parse("a: 1\nb: [1, 2\nc: 3\n").unwrap_err();
         assert!(error.line >= 2, "{error:?}");
         assert!(!error.message.contains('\n'));

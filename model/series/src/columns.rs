@@ -61,7 +61,7 @@ impl SampleColumns {
             return None;
         }
         let found = self.histograms.binary_search_by_key(&index, |(at, _)| *at);
-        found.ok().map(|place| &self.histograms[place].1)
+        found.ok().map(|position| &self.histograms[position].1)
     }
 
     /// Sets each histogram's counter reset hint for a query, to [`Histogram::stored_hint`] of the sample before it. The
@@ -167,14 +167,14 @@ impl SampleColumns {
         }
         let mut rows: Vec<(i64, f64, usize)> = self.iter().map(|(t, value)| (t, value, usize::MAX)).collect();
         let histograms = std::mem::take(&mut self.histograms);
-        for (place, (index, _)) in histograms.iter().enumerate() {
-            rows[*index].2 = place;
+        for (position, (index, _)) in histograms.iter().enumerate() {
+            rows[*index].2 = position;
         }
         rows.sort_by_key(|row| row.0);
         self.timestamps.clear();
         self.values.clear();
-        for (t, value, place) in rows {
-            match histograms.get(place) {
+        for (t, value, position) in rows {
+            match histograms.get(position) {
                 Some((_, histogram)) => self.push_histogram(t, Arc::clone(histogram)),
                 None => self.push(t, value),
             }

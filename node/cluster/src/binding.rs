@@ -121,7 +121,7 @@ impl Binding {
     /// Serves a peer's `Hello`.
     pub fn hello(&self, request: &HelloRequest, now_ms: i64) -> HelloResponse {
         let identity = self.identity.lock();
-        let progress = identity.as_ref().and_then(|i| i.founding.as_ref());
+        let progress = identity.as_ref().and_then(|i| i.bootstrap_progress.as_ref());
         HelloResponse {
             node_id: self.own,
             cluster_id: identity
@@ -140,7 +140,7 @@ impl Binding {
     }
 
     /// Binds an empty node to the bootstrapping node's cluster. It is idempotent. `Err` says why it is refused.
-    pub fn found(&self, request: &FoundRequest) -> Result<(), String> {
+    pub fn bind_initial_node(&self, request: &FoundRequest) -> Result<(), String> {
         let mut identity = self.identity.lock();
         if let Some(bound) = identity.as_ref() {
             if bound.is_of(&request.cluster_id, &request.origin) {
@@ -181,7 +181,7 @@ impl Binding {
             node_id: self.own,
             meta_replica: Some(own.1),
             meta_replicas,
-            founding: None,
+            bootstrap_progress: None,
             database: false,
         };
         self.dir.bind(&new).map_err(|e| e.to_string())?;
@@ -280,7 +280,7 @@ mod tests {
         }
     }
 
-    fn found(cluster: &str) -> FoundRequest {
+    fn bind_request(cluster: &str) -> FoundRequest {
         let meta_replicas = (1..=3).map(|n| MetaReplica { node: n, replica: n }).collect();
         FoundRequest {
             cluster_id: cluster.into(),
@@ -297,10 +297,10 @@ mod tests {
         {
             let node = binding(tmp.path(), 2);
             assert_eq!(node.hello(&from(1), 5).cluster_id, "");
-            node.found(&found("a")).unwrap();
-            node.found(&found("a")).unwrap();
+            node.bind_initial_node(&bind_request("a")).unwrap();
+            node.bind_initial_node(&bind_request("a")).unwrap();
             assert!(
-                node.found(&found("b"))
+                node.bind_initial_node(&bind_request("b"))
                     .unwrap_err()
                     .contains("belongs to cluster a")
             );
@@ -314,7 +314,9 @@ mod tests {
     fn a_bootstrap_binds_no_directory_with_data() {
         let tmp = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(tmp.path().join("db/journal")).unwrap();
-        let refused = binding(tmp.path(), 2).found(&found("a")).unwrap_err();
+        let refused = binding(tmp.path(), 2)
+            .bind_initial_node(&bind_request("a"))
+            .unwrap_err();
         assert!(refused.contains("has a database but no IDENTITY"), "{refused}");
     }
 
@@ -344,7 +346,7 @@ mod tests {
             node_id: 1,
             meta_replica: Some(1),
             meta_replicas: vec![(1, 1), (2, 2), (3, 3)],
-            founding: Some(BootstrapProgress { bound: vec![1, 2] }),
+            bootstrap_progress: Some(BootstrapProgress { bound: vec![1, 2] }),
             database: true,
         };
         node.bind_if_empty(identity).unwrap();
@@ -357,7 +359,7 @@ mod tests {
         let tmp = tempfile::tempdir().unwrap();
         assert!(
             binding(tmp.path(), 9)
-                .found(&found("a"))
+                .bind_initial_node(&bind_request("a"))
                 .unwrap_err()
                 .contains("lacks node 9")
         );

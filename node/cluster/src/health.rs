@@ -120,7 +120,7 @@ impl Gate {
             let member = claim.by.node_id;
             let at = claim.by.grpc;
             format!(
-                "node {own} has founded a second cluster, probably because it started without its data, and serves no \
+                "node {own} has bootstrapped a second cluster, probably because it started without its data, and serves no \
                  requests: node {member} at {at} looks for it as a member of another one. If the volumes of this cluster's \
                  nodes aren't mounted, stop those nodes and mount them. If their disks are lost, stop them, move their \
                  data directories away, and start them with --join {at}. Without a certificate, a node also needs a token \
@@ -129,7 +129,7 @@ impl Gate {
         });
         let why = why.or_else(|| {
             Some(format!(
-                "node {own} has founded a second cluster, and serves no requests: it has met a member of an earlier one, \
+                "node {own} has bootstrapped a second cluster, and serves no requests: it has met a member of an earlier one, \
                  which doesn't look for it at the moment. If the volumes of this cluster's nodes aren't mounted, stop \
                  those nodes and mount them. To keep the new cluster, delete {} on each of its nodes",
                 yield_file?.display()

@@ -136,7 +136,8 @@ pub struct Identity {
     pub meta_replicas: Vec<(u64, ReplicaId)>,
     /// The progress of the bootstrap, on the bootstrapping node only. The cluster is not complete until every initial
     /// node is bound.
-    pub founding: Option<BootstrapProgress>,
+    #[serde(rename = "founding")]
+    pub bootstrap_progress: Option<BootstrapProgress>,
     /// Whether the database was created. From then on its absence means that data was lost, and a replica that forgot
     /// its votes must not continue under its old ids.
     pub database: bool,
@@ -353,7 +354,7 @@ mod tests {
             node_id: 2,
             meta_replica: Some(2),
             meta_replicas: vec![(1, 1), (2, 2), (3, 3)],
-            founding: Some(BootstrapProgress { bound: vec![1, 2] }),
+            bootstrap_progress: Some(BootstrapProgress { bound: vec![1, 2] }),
             database: true,
         }
     }

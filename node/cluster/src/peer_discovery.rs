@@ -60,7 +60,7 @@ impl PeerDiscovery {
                 join_all(nodes.map(|node| self.search(node))).await;
             }
         };
-        let founder = async {
+        let bootstrapping_node = async {
             loop {
                 let lowest = self.peers.nodes().into_iter().next();
                 let Some(node) = lowest.filter(|node| self.peers.missing().contains(&node.id)) else {
@@ -73,7 +73,7 @@ impl PeerDiscovery {
         };
         tokio::select! {
             () = all => {}
-            () = founder => {}
+            () = bootstrapping_node => {}
         }
     }
 

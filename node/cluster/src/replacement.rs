@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn the_groups_in_which_a_node_votes_are_at_stake_until_it_has_joined() {
         let mut cluster = test_cluster();
-        let on = |node| GroupInfo::founded(vec![ReplicaInfo { replica: 9, node }], node);
+        let on = |node| GroupInfo::bootstrapped(vec![ReplicaInfo { replica: 9, node }], node);
         cluster.groups.retain(|group, _| *group == META_GROUP);
         cluster.groups.extend([(1, on(1)), (2, on(2))]);
         assert_eq!(groups_at_stake(&cluster, 2, 7), [META_GROUP, 2]);

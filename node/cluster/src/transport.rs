@@ -51,7 +51,7 @@ impl Transport {
             .view
             .get()
             .and_then(|view| view.node_of(target.group, target.replica));
-        let founded = || {
+        let initial = || {
             let known = self
                 .meta_replicas
                 .iter()
@@ -65,7 +65,7 @@ impl Transport {
             META_GROUP => self.peers.node_of_meta_replica(target.replica),
             _ => None,
         };
-        placed.or_else(listed).or_else(founded).ok_or_else(|| {
+        placed.or_else(listed).or_else(initial).ok_or_else(|| {
             NetworkError::Unreachable(format!(
                 "no node is known for replica {} of group {}",
                 target.replica, target.group

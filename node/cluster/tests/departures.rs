@@ -44,11 +44,11 @@ fn key(replica: ReplicaId) -> LogKey {
 /// A group whose one replica was bootstrapped on node 1.
 fn group(replica: ReplicaId) -> GroupInfo {
     let replicas = vec![ReplicaInfo { replica, node: 1 }];
-    GroupInfo::founded(replicas, 1)
+    GroupInfo::bootstrapped(replicas, 1)
 }
 
-/// One node with its replica of the meta group, and a shard that `founder` bootstrapped.
-fn cluster(own: &NodeInfo, meta: ReplicaId, founder: ReplicaId) -> Cluster {
+/// One node with its replica of the meta group, and a shard that `initial_replica` bootstrapped.
+fn cluster(own: &NodeInfo, meta: ReplicaId, initial_replica: ReplicaId) -> Cluster {
     let shard = ShardWeight {
         shard: SHARD,
         weight: 1.0,
@@ -71,8 +71,8 @@ fn cluster(own: &NodeInfo, meta: ReplicaId, founder: ReplicaId) -> Cluster {
             max_samples_per_second: 0,
         },
         nodes: BTreeMap::from([(1, own.clone())]),
-        groups: BTreeMap::from([(META_GROUP, group(meta)), (SHARD, group(founder))]),
-        next_replica: founder + 1,
+        groups: BTreeMap::from([(META_GROUP, group(meta)), (SHARD, group(initial_replica))]),
+        next_replica: initial_replica + 1,
         joins: BTreeMap::new(),
         tenants: Tenants::default(),
         level: quorate_cluster::level::FIRST,
@@ -166,7 +166,7 @@ impl Node {
         Node::open_as(dir, 1, 1_000, replica).await
     }
 
-    async fn open_as(dir: &Path, meta: ReplicaId, founder: ReplicaId, replica: ReplicaId) -> Node {
+    async fn open_as(dir: &Path, meta: ReplicaId, initial_replica: ReplicaId, replica: ReplicaId) -> Node {
         let mut options = rocksdb::Options::default();
         options.create_if_missing(true);
         options.create_missing_column_families(true);
@@ -217,7 +217,7 @@ impl Node {
             peers: Peers::new(1, [own.clone()]),
             readiness: Arc::new(Readiness::default()),
         });
-        let cluster = Some(cluster(&own, meta, founder));
+        let cluster = Some(cluster(&own, meta, initial_replica));
         let (states, seen) = watch::channel(Arc::new(MetaState { cluster }));
         give_shard(&states, replica);
         Node {

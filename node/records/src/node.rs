@@ -164,7 +164,7 @@ impl Node {
         let late = |_| {
             ApiError::new(
                 ErrorCode::Starting,
-                format!("the {}s are being founded; retry", self.spec.group_name),
+                format!("the {}s are being bootstrapped; retry", self.spec.group_name),
             )
         };
         bootstrapped.map(drop).map_err(late)

@@ -393,8 +393,8 @@ pub fn read_error(signal: &Signal, error: &StoreError) -> ApiError {
 
 /// Returns the error for a request whose wait for the archive has exceeded the configuration key named by `timeout`.
 pub(crate) fn archive_hangs(node: &Node, timeout: &str) -> ApiError {
-    let places = node.services.config.archive_places();
-    let store = places.first().map_or("none".into(), ToString::to_string);
+    let urls = node.services.config.archive_urls();
+    let store = urls.first().map_or("none".into(), ToString::to_string);
     let what = format!(
         "archived {} were not read within {timeout}; check that the store ({store}) responds, and retry",
         node.records()

@@ -54,7 +54,7 @@ pub(crate) async fn bootstrap(
 fn instance(cluster: Cluster, peers: &Peers) -> Command {
     let cluster = Box::new(cluster);
     match peers.first_level() {
-        Some(level) if level > level::FIRST => Command::Found { cluster, level },
+        Some(level) if level > level::FIRST => Command::BootstrapAtLevel { cluster, level },
         _ => Command::Bootstrap(cluster),
     }
 }
@@ -86,8 +86,8 @@ pub(crate) fn describe(config: &Config, identity: &Identity, ring: &Ring) -> any
         .iter()
         .map(|&(node, replica)| ReplicaInfo { replica, node })
         .collect();
-    let founder = nodes.iter().map(|n| n.id).min().context("peers is empty")?;
-    groups.insert(META_GROUP, GroupInfo::founded(meta, founder));
+    let bootstrapping_node = nodes.iter().map(|n| n.id).min().context("peers is empty")?;
+    groups.insert(META_GROUP, GroupInfo::bootstrapped(meta, bootstrapping_node));
     for (shard, holders) in &placement.assignments {
         let replicas: Vec<ReplicaInfo> = holders
             .iter()
@@ -96,7 +96,7 @@ pub(crate) fn describe(config: &Config, identity: &Identity, ring: &Ring) -> any
             .collect();
         next_replica += replicas.len() as u64;
         let preferred_leader = *holders.first().context("a shard without replicas")?;
-        groups.insert(*shard, GroupInfo::founded(replicas, preferred_leader));
+        groups.insert(*shard, GroupInfo::bootstrapped(replicas, preferred_leader));
     }
     let limits = ClusterLimits::new(|limit| config.limits.get(limit));
     Ok(Cluster {
@@ -142,7 +142,7 @@ mod tests {
             node_id: 1,
             meta_replica: Some(1),
             meta_replicas: vec![(1, 1), (2, 2), (3, 3)],
-            founding: None,
+            bootstrap_progress: None,
             database: false,
         };
         let ring = first_ring(&config).unwrap();

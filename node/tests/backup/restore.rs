@@ -174,7 +174,7 @@ fn no_group_of_a_backup_is_ahead_of_its_samples() {
 
 #[test]
 #[ignore = "long: make test-long"]
-fn a_node_stops_if_the_founder_restores_another_backup_than_its_own_choice() {
+fn a_node_stops_if_the_bootstrapping_node_restores_another_backup_than_its_own_choice() {
     let store = Store::directory();
     let source = store.nodes(&[]).bootstrapped(1, 1);
     source.run("backup create");

@@ -50,11 +50,11 @@ fn leaves(values: &Value, pointer: &str) -> Vec<String> {
 
 /// The values with another setting at a pointer.
 fn with(mut values: Value, pointer: &str, setting: Value) -> Value {
-    let mut place = &mut values;
+    let mut slot = &mut values;
     for key in pointer.split('/').skip(1) {
-        place = &mut place[key.replace("~1", "/")];
+        slot = &mut slot[key.replace("~1", "/")];
     }
-    *place = setting;
+    *slot = setting;
     values
 }
 

@@ -46,7 +46,7 @@ struct Process {
 
 /// The state that the members of one cluster instance agree on.
 struct Agreed {
-    founding: ClusterInstance,
+    instance: ClusterInstance,
     meta: MetaState,
     /// Raft's voters, which follow the placement only while the group has a quorum.
     voters: BTreeMap<GroupId, BTreeSet<ReplicaId>>,
@@ -180,16 +180,22 @@ impl Model {
     /// The cluster of a node that takes requests.
     fn serving(&self, node: u64) -> Option<usize> {
         let cluster = self.cluster_of(node)?;
-        let own = &self.clusters[cluster].founding;
+        let own = &self.clusters[cluster].instance;
         let has_yielded = self.directory(node)?.has_yielded;
         let mut claims = self.claims(node);
         let yields =
-            has_yielded || claims.any(|(_, other)| own.yields_to(&other.founding, false, self.now_ms()));
+            has_yielded || claims.any(|(_, other)| own.yields_to(&other.instance, false, self.now_ms()));
         (!yields).then_some(cluster)
     }
 
     /// Makes a cluster of these running nodes, which begins with `series`.
-    fn found(&mut self, founding: ClusterInstance, nodes: &[u64], series: Series, removal: RemovalClock) {
+    fn create_cluster(
+        &mut self,
+        instance: ClusterInstance,
+        nodes: &[u64],
+        series: Series,
+        removal: RemovalClock,
+    ) {
         let mut next_replica = FIRST_ALLOTTED_REPLICA * (self.clusters.len() as u64 + 1);
         let mut groups = BTreeMap::new();
         let mut voters = BTreeMap::new();
@@ -216,10 +222,10 @@ impl Model {
                 directory.replicas.insert((group, replica), series & of_group);
             }
             voters.insert(group, held.iter().map(|held| held.replica).collect());
-            groups.insert(group, GroupInfo::founded(held, nodes[0]));
+            groups.insert(group, GroupInfo::bootstrapped(held, nodes[0]));
         }
         let cluster = Cluster {
-            id: founding.cluster_id.clone(),
+            id: instance.cluster_id.clone(),
             ring: Vec::new(),
             replication_factor: self.replication_factor as u32,
             limits: ClusterLimits::default(),
@@ -235,7 +241,7 @@ impl Model {
             members: Arc::default(),
         };
         self.clusters.push(Agreed {
-            founding,
+            instance,
             meta: MetaState {
                 cluster: Some(cluster),
             },
@@ -263,11 +269,11 @@ impl Model {
     }
 
     fn hello(&self, node: u64) -> HelloResponse {
-        let founding = self
+        let instance = self
             .cluster_of(node)
-            .map(|cluster| self.clusters[cluster].founding.clone());
-        let bootstrap = founding.is_none().then(|| self.terms(node));
-        let ClusterInstance { cluster_id, origin } = founding.unwrap_or_default();
+            .map(|cluster| self.clusters[cluster].instance.clone());
+        let bootstrap = instance.is_none().then(|| self.terms(node));
+        let ClusterInstance { cluster_id, origin } = instance.unwrap_or_default();
         HelloResponse {
             node_id: node,
             cluster_id,
@@ -292,7 +298,7 @@ impl Model {
         Situation {
             own: node,
             terms: self.terms(node),
-            former: former.map(|former| former.founding.clone()),
+            former: former.map(|former| former.instance.clone()),
             responses: running.into_iter().map(|peer| (peer, self.hello(peer))).collect(),
             silent: silent.iter().map(u64::to_string).collect(),
             claim: claim.map(|(node_id, _)| NodeAddress {
@@ -312,11 +318,11 @@ impl Model {
                 self.bootstrap(&keys);
                 true
             }
-            Decision::Join(founding) => {
+            Decision::Join(instance) => {
                 let cluster = self
                     .clusters
                     .iter()
-                    .position(|cluster| cluster.founding == founding);
+                    .position(|cluster| cluster.instance == instance);
                 self.join(node, cluster.unwrap())
             }
             Decision::AcceptClaim(by) => {
@@ -335,13 +341,13 @@ impl Model {
         let nodes = Vec::from_iter(self.processes.keys().copied().filter(is_member));
         self.true_ms += 1;
         let Some(name) = &keys.restore else {
-            let founding = ClusterInstance::empty(cluster_id, nonce, self.now_ms());
-            return self.found(founding, &nodes, 0, RemovalClock::new(self.now_ms()));
+            let instance = ClusterInstance::empty(cluster_id, nonce, self.now_ms());
+            return self.create_cluster(instance, &nodes, 0, RemovalClock::new(self.now_ms()));
         };
         let backup = self.backups.iter().find(|backup| backup.name == *name).unwrap();
         let series = backup.series;
         let removal = backup.removal.clone();
-        self.found(
+        self.create_cluster(
             ClusterInstance::restored(cluster_id, nonce),
             &nodes,
             series,
@@ -484,7 +490,7 @@ impl Model {
 impl Site for Model {
     fn start(&mut self, node: u64, disk: Disk, keys: &Keys) {
         let stored = self.disks.entry(disk).or_default().identity;
-        let stored = stored.map(|(cluster, _)| &self.clusters[cluster].founding.cluster_id);
+        let stored = stored.map(|(cluster, _)| &self.clusters[cluster].instance.cluster_id);
         if stored.is_none_or(|stored| ClusterIds::named(&self.certified).open(stored).is_ok()) {
             let process = Process {
                 disk,
@@ -526,7 +532,7 @@ impl Site for Model {
 
     fn identity(&self, disk: Disk) -> Option<(ClusterInstance, u64)> {
         let (cluster, replica) = self.disks.get(&disk)?.identity?;
-        Some((self.clusters[cluster].founding.clone(), replica))
+        Some((self.clusters[cluster].instance.clone(), replica))
     }
 
     fn keep_cluster(&mut self, disk: Disk) {
@@ -566,11 +572,11 @@ impl Site for Model {
                 .or(backup.map(|backup| backup.series & of_group))
                 .unwrap_or_default();
         }
-        let mut founding = agreed.founding.clone();
+        let mut instance = agreed.instance.clone();
         let removal = agreed.removal.clone();
         let is_quiet = agreed.is_quiet;
-        founding.origin += &format!(".{}", self.nonce());
-        self.found(founding, &survivors, series, removal);
+        instance.origin += &format!(".{}", self.nonce());
+        self.create_cluster(instance, &survivors, series, removal);
         self.clusters.last_mut().unwrap().is_quiet = is_quiet;
         true
     }
@@ -580,7 +586,7 @@ impl Site for Model {
             return false;
         };
         self.clusters[cluster].is_quiet &= !takes_over;
-        let name = |cluster: usize| self.clusters[cluster].founding.to_string();
+        let name = |cluster: usize| self.clusters[cluster].instance.to_string();
         let is_own = |owner| owner == cluster || is_recovered_from(&name(cluster), &name(owner));
         if self.clusters[cluster].is_quiet || !(takes_over || self.owner.is_none_or(is_own)) {
             return false;

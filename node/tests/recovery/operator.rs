@@ -113,14 +113,14 @@ impl<'a, S: Site> Operator<'a, S> {
         nodes
     }
 
-    fn founding_of(&self, node: u64) -> Option<ClusterInstance> {
+    fn instance_of(&self, node: u64) -> Option<ClusterInstance> {
         Some(self.site.identity(self.machines[&node].mounted)?.0)
     }
 
     /// The running nodes whose directories belong to the current cluster.
     fn serving(&mut self) -> Vec<u64> {
         let mut nodes = self.running();
-        nodes.retain(|node| self.founding_of(*node).as_ref() == Some(&self.current));
+        nodes.retain(|node| self.instance_of(*node).as_ref() == Some(&self.current));
         nodes
     }
 
@@ -167,7 +167,7 @@ impl<'a, S: Site> Operator<'a, S> {
         ));
         if let Some(node) = forgotten {
             self.site.settle();
-            let bound = all.iter().find_map(|node| self.founding_of(*node));
+            let bound = all.iter().find_map(|node| self.instance_of(*node));
             assert_eq!(
                 bound, None,
                 "a cluster began although node {node} lacks restore_from"
@@ -187,7 +187,7 @@ impl<'a, S: Site> Operator<'a, S> {
     }
 
     fn intend(&mut self, node: u64) {
-        self.current = self.founding_of(node).unwrap();
+        self.current = self.instance_of(node).unwrap();
         self.intended.insert(self.current.clone());
         self.has_lost_disk = false;
     }
@@ -326,7 +326,7 @@ impl<'a, S: Site> Operator<'a, S> {
         let series = ((1 << SERIES_PER_WRITE) - 1) << (self.writes * SERIES_PER_WRITE);
         self.writes += 1;
         if self.site.write(node, series) {
-            *self.stored.entry(self.founding_of(node).unwrap()).or_default() |= series;
+            *self.stored.entry(self.instance_of(node).unwrap()).or_default() |= series;
             self.surviving |= series;
             self.count("write");
         }
@@ -334,16 +334,16 @@ impl<'a, S: Site> Operator<'a, S> {
 
     fn note_accidents(&mut self) {
         for disk in 0..self.disks.len() {
-            let founding = self.site.identity(disk).map(|(founding, _)| founding);
-            if let Some(founding) = founding.filter(|founding| !self.intended.contains(founding)) {
+            let instance = self.site.identity(disk).map(|(instance, _)| instance);
+            if let Some(instance) = instance.filter(|instance| !self.intended.contains(instance)) {
                 assert!(
                     self.sequence.allows_bootstrap,
-                    "{founding} was bootstrapped, which is forbidden"
+                    "{instance} was bootstrapped, which is forbidden"
                 );
                 self.has_backdated_accident |=
-                    self.clock_error_years < 0 && !self.accidents.contains_key(&founding);
+                    self.clock_error_years < 0 && !self.accidents.contains_key(&instance);
                 let yields_for = if self.clock_error_years == 0 { 23 } else { 0 };
-                self.accidents.entry(founding).or_insert(self.hour + yields_for);
+                self.accidents.entry(instance).or_insert(self.hour + yields_for);
             }
         }
     }
@@ -358,19 +358,19 @@ impl<'a, S: Site> Operator<'a, S> {
         let serving = self.serving();
         let has_witness = serving.iter().any(|node| self.machines[node].below.is_none());
         for node in self.running() {
-            let Some(founding) = self.founding_of(node) else {
+            let Some(instance) = self.instance_of(node) else {
                 continue;
             };
             let is_second = self
                 .accidents
-                .get(&founding)
+                .get(&instance)
                 .is_some_and(|until| self.hour < *until);
-            if is_second && has_witness && founding.cluster_id == self.current.cluster_id {
+            if is_second && has_witness && instance.cluster_id == self.current.cluster_id {
                 let what = format!("the refusal of node {node}, which belongs to a second cluster");
                 self.site.await_that(&what, |site| site.query(node).is_none());
                 self.count("second cluster refuses");
             } else if let Some(found) = self.site.query(node) {
-                let stored = self.stored.entry(founding).or_default();
+                let stored = self.stored.entry(instance).or_default();
                 assert_eq!(*stored & !found, 0, "node {node} has lost series");
                 *stored = found;
             }
@@ -381,7 +381,7 @@ impl<'a, S: Site> Operator<'a, S> {
     fn newest_disk(&self, node: u64) -> Option<Disk> {
         let own = (0..self.disks.len()).filter(|disk| self.disks[*disk] == Some(node));
         let bound = own.filter_map(|disk| Some((self.site.identity(disk)?, disk)));
-        let current = bound.filter(|((founding, _), _)| *founding == self.current);
+        let current = bound.filter(|((instance, _), _)| *instance == self.current);
         current.max().map(|(_, disk)| disk)
     }
 
@@ -414,7 +414,7 @@ impl<'a, S: Site> Operator<'a, S> {
             let is_of_cluster = self
                 .site
                 .identity(volume)
-                .is_some_and(|(founding, _)| founding == self.current);
+                .is_some_and(|(instance, _)| instance == self.current);
             if volume != mounted && is_of_cluster {
                 self.bring_back(&[node]);
                 self.await_whole();

@@ -74,7 +74,7 @@ fn a_disk_that_was_replaced_rejoins_by_itself() {
 /// Checks IDS-8 and IDS-9.
 #[test]
 #[ignore = "long: make test-long"]
-fn emptied_founders_never_pass_for_the_cluster_with_the_data() {
+fn emptied_initial_nodes_never_pass_for_the_cluster_with_the_data() {
     let mut nodes = Nodes::bootstrap(3);
     write(&nodes, 1, "api", 10);
     nodes.join(4);
@@ -91,7 +91,7 @@ fn emptied_founders_never_pass_for_the_cluster_with_the_data() {
     write(&nodes, 1, "astray", 1);
     nodes.start_again(4);
     for id in 1..=3 {
-        await_reason(&nodes, id, "has founded a second cluster");
+        await_reason(&nodes, id, "has bootstrapped a second cluster");
         let query = |read| {
             get(
                 nodes.http(id),

@@ -101,26 +101,26 @@ impl Answers {
     }
 
     /// Fails if `found` has different answers. `found` may have additional limits.
-    pub(crate) fn compare(&self, found: &Answers, place: &str) {
+    pub(crate) fn compare(&self, found: &Answers, location: &str) {
         for (tenant, stored) in &self.stored {
             let names = |stored: &Stored| stored.keys().cloned().collect::<Vec<_>>();
             let other = &found.stored[tenant];
-            assert_eq!(names(stored), names(other), "series of {tenant:?}, {place}");
+            assert_eq!(names(stored), names(other), "series of {tenant:?}, {location}");
             for (labels, samples) in stored {
-                assert_eq!(samples, &other[labels], "{labels} of {tenant:?}, {place}");
+                assert_eq!(samples, &other[labels], "{labels} of {tenant:?}, {location}");
             }
         }
         for (tenant, limits) in &self.limits {
             for (name, value) in limits {
                 let now = found.limits[tenant].get(name);
-                assert_eq!(now, Some(value), "limit {name} of {tenant:?}, {place}");
+                assert_eq!(now, Some(value), "limit {name} of {tenant:?}, {location}");
             }
         }
-        assert_eq!(self.http.len(), found.http.len(), "{place}");
+        assert_eq!(self.http.len(), found.http.len(), "{location}");
         for (one, other) in self.http.iter().zip(&found.http) {
             assert!(
                 alike(&one.data, &other.data),
-                "{} {:?} of {:?}, {place}: expected {}, found {}",
+                "{} {:?} of {:?}, {location}: expected {}, found {}",
                 one.path,
                 one.parameters,
                 one.tenant,

@@ -139,8 +139,8 @@ async fn what_a_release_stored_is_answered_alike() {
             let cluster = Cluster::start_with(dir.path(), NODES, SETTINGS);
             for node in 0..NODES {
                 let found = Answers::of(&cluster, node, &expected.questions()).await;
-                let place = format!("{}, node {}, {when}", release.display(), node + 1);
-                expected.compare(&found, &place);
+                let location = format!("{}, node {}, {when}", release.display(), node + 1);
+                expected.compare(&found, &location);
             }
             if finalize {
                 if !features::is_recorded(&release) {

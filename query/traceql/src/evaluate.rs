@@ -26,17 +26,17 @@ pub(crate) struct Set {
 /// A span, and optionally one of its events or links. If no event or link is set, a property is read from the first one
 /// that has a value for it.
 #[derive(Clone, Copy)]
-pub(crate) struct Place {
+pub(crate) struct SpanItem {
     span: usize,
     event: Option<usize>,
     link: Option<usize>,
 }
 
-impl From<usize> for Place {
-    fn from(span: usize) -> Place {
+impl From<usize> for SpanItem {
+    fn from(span: usize) -> SpanItem {
         let event = None;
         let link = None;
-        Place { span, event, link }
+        SpanItem { span, event, link }
     }
 }
 
@@ -150,15 +150,17 @@ impl<'a> Trace<'a> {
     /// value form a group too.
     fn groups(&self, set: &Set, label: &Label, expression: &Expression) -> Vec<Set> {
         let mut groups: Vec<Set> = Vec::new();
-        let mut places: HashMap<(Discriminant<Value>, Text), usize> = HashMap::new();
+        let mut group_indexes: HashMap<(Discriminant<Value>, Text), usize> = HashMap::new();
         for &at in &set.spans {
             let value = self.value(expression, at).unwrap_or(Value::Empty);
             let text = match &value {
                 Value::Text(text) => text.clone(),
                 other => other.to_string().into(),
             };
-            let place = *places.entry((discriminant(&value), text)).or_insert(groups.len());
-            if place == groups.len() {
+            let group_index = *group_indexes
+                .entry((discriminant(&value), text))
+                .or_insert(groups.len());
+            if group_index == groups.len() {
                 let value = if value == Value::Empty {
                     "nil".into()
                 } else {
@@ -170,7 +172,7 @@ impl<'a> Trace<'a> {
                     attributes: attributes.collect(),
                 });
             }
-            groups[place].spans.push(at);
+            groups[group_index].spans.push(at);
         }
         groups
     }
@@ -201,8 +203,8 @@ impl<'a> Trace<'a> {
         }
     }
 
-    fn holds(&self, condition: &Condition, at: impl Into<Place>) -> bool {
-        let at: Place = at.into();
+    fn holds(&self, condition: &Condition, at: impl Into<SpanItem>) -> bool {
+        let at: SpanItem = at.into();
         let span = &self.spans[at.span];
         match condition {
             Condition::All(conditions) => conditions.iter().all(|one| self.holds(one, at)),
@@ -233,7 +235,7 @@ impl<'a> Trace<'a> {
 
     /// Returns the first event or link for which the condition holds. If the span has none in this scope, the condition
     /// is tested once without an event or link.
-    fn find_item(&self, scope: Scope, condition: &Condition, at: Place) -> Option<Place> {
+    fn find_item(&self, scope: Scope, condition: &Condition, at: SpanItem) -> Option<SpanItem> {
         let span = &self.spans[at.span];
         let is_event = scope == Scope::Event;
         let count = if is_event {
@@ -242,48 +244,48 @@ impl<'a> Trace<'a> {
             span.links.len()
         };
         let items = (0..count).map(Some).chain((count == 0).then_some(None));
-        let mut places = items.map(|item| {
+        let mut candidates = items.map(|item| {
             if is_event {
-                Place { event: item, ..at }
+                SpanItem { event: item, ..at }
             } else {
-                Place { link: item, ..at }
+                SpanItem { link: item, ..at }
             }
         });
-        places.find(|place| self.holds(condition, *place))
+        candidates.find(|candidate| self.holds(condition, *candidate))
     }
 
     /// Returns the span, together with its first event and first link that meet a condition of the stage. The search
     /// result shows the values of that event and link.
-    pub(crate) fn matched_place(&self, stage: &Stage, at: impl Into<Place>) -> Place {
-        let at: Place = at.into();
+    pub(crate) fn matched_item(&self, stage: &Stage, at: impl Into<SpanItem>) -> SpanItem {
+        let at: SpanItem = at.into();
         match stage {
-            Stage::Spans(condition) => self.place_in(condition, at),
+            Stage::Spans(condition) => self.item_in(condition, at),
             Stage::Pipeline(stages) | Stage::All(stages) | Stage::Any(stages) => {
-                stages.iter().fold(at, |at, stage| self.matched_place(stage, at))
+                stages.iter().fold(at, |at, stage| self.matched_item(stage, at))
             }
-            Stage::Structural(left, _, _, right) => self.matched_place(left, self.matched_place(right, at)),
+            Stage::Structural(left, _, _, right) => self.matched_item(left, self.matched_item(right, at)),
             _ => at,
         }
     }
 
-    fn place_in(&self, condition: &Condition, at: Place) -> Place {
+    fn item_in(&self, condition: &Condition, at: SpanItem) -> SpanItem {
         match condition {
             Condition::All(conditions) | Condition::Any(conditions) => {
-                conditions.iter().fold(at, |at, one| self.place_in(one, at))
+                conditions.iter().fold(at, |at, one| self.item_in(one, at))
             }
             Condition::OneItem(scope, condition) => {
                 let found = self.find_item(*scope, condition, at.span.into()).unwrap_or(at);
                 let event = at.event.or(found.event);
                 let link = at.link.or(found.link);
-                Place { event, link, ..at }
+                SpanItem { event, link, ..at }
             }
             _ => at,
         }
     }
 
     /// The value of the expression.
-    fn value(&self, expression: &Expression, at: impl Into<Place>) -> Option<Value> {
-        let at: Place = at.into();
+    fn value(&self, expression: &Expression, at: impl Into<SpanItem>) -> Option<Value> {
+        let at: SpanItem = at.into();
         match expression {
             Expression::Constant(value) => Some(value.clone()),
             Expression::Property(property) => self.property(property, at).or_else(|| property.placeholder()),
@@ -295,13 +297,13 @@ impl<'a> Trace<'a> {
     }
 
     /// The value of the property. An array is one value.
-    pub(crate) fn property(&self, property: &Property, at: impl Into<Place>) -> Option<Value> {
-        let place: Place = at.into();
-        let at = place.span;
-        let span = &self.spans[place.span];
+    pub(crate) fn property(&self, property: &Property, at: impl Into<SpanItem>) -> Option<Value> {
+        let item: SpanItem = at.into();
+        let at = item.span;
+        let span = &self.spans[item.span];
         let derived = match property {
             Property::Stored(fields) => {
-                return fields.iter().find_map(|field| first_value(field, span, place));
+                return fields.iter().find_map(|field| first_value(field, span, item));
             }
             Property::Derived(derived) => derived,
         };
@@ -316,7 +318,7 @@ impl<'a> Trace<'a> {
             Derived::NestedSetParent if span.parent_id.is_none() => Value::Int(-1),
             Derived::NestedSetParent => Value::Int(node(at).parent.map_or(0, |parent| node(parent).left)),
             Derived::EventTimeSinceStart => {
-                let event = looked_at(&span.events, place.event).next()?;
+                let event = looked_at(&span.events, item.event).next()?;
                 let time_ns = i128::from(event.time_ns) - i128::from(span.start_ns);
                 Value::Int(time_ns.clamp(i64::MIN.into(), i64::MAX.into()) as i64)
             }
@@ -328,7 +330,7 @@ fn looked_at<T>(items: &[T], only: Option<usize>) -> impl Iterator<Item = &T> {
     only.map_or(items, |at| &items[at..=at]).iter()
 }
 
-fn first_value(field: &Field, span: &Span, at: Place) -> Option<Value> {
+fn first_value(field: &Field, span: &Span, at: SpanItem) -> Option<Value> {
     let mut events = looked_at(&span.events, at.event);
     let mut links = looked_at(&span.links, at.link);
     let mut first = None;

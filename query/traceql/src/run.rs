@@ -292,22 +292,22 @@ impl<S: Source> Run<'_, S> {
         self.screen(&mut chunk, self.search.window.contains(newest_ns))
             .map_err(End::Failed)?;
         let mut failure = None;
-        for place in 0..chunk.candidates.len() {
-            self.reached_ns = self.time_ns(chunk.candidates[place].0);
+        for index in 0..chunk.candidates.len() {
+            self.reached_ns = self.time_ns(chunk.candidates[index].0);
             if self.result_bytes >= MAX_RESULT_BYTES {
                 return Err(End::Limited);
             }
-            if chunk.states[place] == State::Unread && failure.is_none() {
-                failure = self.read(&mut chunk, place).err();
+            if chunk.states[index] == State::Unread && failure.is_none() {
+                failure = self.read(&mut chunk, index).err();
             }
             if let Some(error) = failure
-                .take_if(|error| chunk.states[place] == State::Unread || !self.source.is_timeout(error))
+                .take_if(|error| chunk.states[index] == State::Unread || !self.source.is_timeout(error))
             {
                 return Err(End::Failed(error));
             }
-            self.result.inspected_traces += u64::from(chunk.states[place] != State::Skipped);
-            self.result.truncated_traces += u64::from(chunk.states[place] == State::Truncated);
-            if let Some(found) = chunk.found.remove(&place) {
+            self.result.inspected_traces += u64::from(chunk.states[index] != State::Skipped);
+            self.result.truncated_traces += u64::from(chunk.states[index] == State::Truncated);
+            if let Some(found) = chunk.found.remove(&index) {
                 self.result_bytes += found_bytes(&found);
                 self.found.insert(found.summary.trace_id);
                 self.result.traces.push(found);
@@ -341,9 +341,9 @@ impl<S: Source> Run<'_, S> {
                 chunk.around,
                 &screen.filters,
                 screen.counts_children,
-                &mut |place, outline| {
+                &mut |index, outline| {
                     if outline.times.start_ns <= window.end_ns && outline.times.end_ns >= window.start_ns {
-                        chunk.states[place] = if screen.passes(outline) {
+                        chunk.states[index] = if screen.passes(outline) {
                             State::Unread
                         } else {
                             State::Inspected
@@ -362,10 +362,10 @@ impl<S: Source> Run<'_, S> {
 
     /// Evaluates the query on the next unread candidates, from the one at `first` on.
     fn read(&mut self, chunk: &mut Chunk, first: usize) -> Result<(), S::Error> {
-        let unread = (first..chunk.states.len()).filter(|place| chunk.states[*place] == State::Unread);
-        let places: Vec<usize> = unread.take(self.read_at_once).collect();
-        let ids = Vec::from_iter(places.iter().map(|place| chunk.candidates[*place].1));
-        if places.len() == self.read_at_once {
+        let unread = (first..chunk.states.len()).filter(|index| chunk.states[*index] == State::Unread);
+        let indexes: Vec<usize> = unread.take(self.read_at_once).collect();
+        let ids = Vec::from_iter(indexes.iter().map(|index| chunk.candidates[*index].1));
+        if indexes.len() == self.read_at_once {
             self.read_at_once = (self.read_at_once * GROWTH).min(MAX_TRACES_AT_ONCE);
         }
         let wanted = self.search.limit - self.result.traces.len();
@@ -377,21 +377,21 @@ impl<S: Source> Run<'_, S> {
             chunk.around,
             self.only.as_deref(),
             &mut |at, spans, omitted| {
-                let place = places[at];
-                chunk.states[place] = if omitted > 0 {
+                let index = indexes[at];
+                chunk.states[index] = if omitted > 0 {
                     State::Truncated
                 } else {
                     State::Inspected
                 };
-                let time_ns = self.time_ns(chunk.candidates[place].0);
+                let time_ns = self.time_ns(chunk.candidates[index].0);
                 // A trace that an exact filter has found matches, even if the matching span is among those that the
                 // source omitted.
                 let is_certain = self.plan.is_exact && omitted > 0 && chunk.is_by_filter;
-                if place < end
+                if index < end
                     && let Some(found) = inspect(self.search, self.plan, time_ns, spans, is_certain)
                 {
                     bytes += found_bytes(&found);
-                    chunk.found.insert(place, found);
+                    chunk.found.insert(index, found);
                     while let Some((&last, found)) = chunk.found.last_key_value()
                         && let others = bytes - found_bytes(found)
                         && (chunk.found.len() > wanted || others >= MAX_RESULT_BYTES)
@@ -404,9 +404,9 @@ impl<S: Source> Run<'_, S> {
                 Ok(())
             },
         )?;
-        for place in places {
-            if chunk.states[place] == State::Unread {
-                chunk.states[place] = State::Skipped;
+        for index in indexes {
+            if chunk.states[index] == State::Unread {
+                chunk.states[index] = State::Skipped;
             }
         }
         Ok(())
@@ -507,11 +507,11 @@ fn show(trace: &Trace<'_>, plan: &Plan, sets: Vec<Set>, spans_per_set: usize) ->
 
 fn matched_span(trace: &Trace<'_>, plan: &Plan, at: usize) -> MatchedSpan {
     let mut attributes = Vec::new();
-    let place = trace.matched_place(&plan.program.stage, at);
+    let item = trace.matched_item(&plan.program.stage, at);
     for (key, property) in &plan.program.shown {
         if find(&attributes, key).is_none() {
             let value = trace
-                .property(property, place)
+                .property(property, item)
                 .or_else(|| trace.property(property, at));
             attributes.extend(value.map(|value| Attribute::new(key.clone(), value)));
         }

@@ -111,10 +111,10 @@ pub trait Source {
         _only: Option<&[&str]>,
         visit: &mut VisitTrace<'_, Self::Error>,
     ) -> Result<(), Self::Error> {
-        for (place, id) in ids.iter().enumerate() {
+        for (index, id) in ids.iter().enumerate() {
             let (spans, omitted) = self.trace(*id)?;
             if !spans.is_empty() {
-                visit(place, &spans, omitted)?;
+                visit(index, &spans, omitted)?;
             }
         }
         Ok(())
@@ -129,7 +129,7 @@ pub trait Source {
         _counts_children: bool,
         visit: &mut dyn FnMut(usize, Outline<'_>),
     ) -> Result<(), Self::Error> {
-        self.traces(ids, around, None, &mut |place, spans, _| {
+        self.traces(ids, around, None, &mut |index, spans, _| {
             let mut children: HashMap<SpanId, u32> = HashMap::new();
             for parent in spans.iter().filter_map(|span| span.parent_id) {
                 *children.entry(parent).or_default() += 1;
@@ -143,7 +143,7 @@ pub trait Source {
                 max_children: children.into_values().fold(0, u32::max),
                 counts: &Vec::from_iter(filters.iter().map(count)),
             };
-            visit(place, outline);
+            visit(index, outline);
             Ok(())
         })
     }

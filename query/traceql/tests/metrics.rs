@@ -524,7 +524,7 @@ fn a_query_beyond_a_limit_is_refused() {
 }
 
 #[test]
-fn a_mistake_is_refused_with_its_place() {
+fn a_mistake_is_refused_with_its_position() {
     let many_filters = format!("{{}} | rate(){}", " > 1".repeat(17));
     for (text, expected) in [
         ("{}", "1:1: expected span sets and then a metrics function"),

@@ -47,8 +47,8 @@ fn retired_words_are_not_used() {
                 .lines()
                 .position(|line| retired(line).contains(&(word, replacement)));
             // If no single line has the phrase, it spans a line break.
-            let place = line.map_or(file.clone(), |line| format!("{file}:{}", line + 1));
-            found.push(format!("{place}: instead of \"{word}\", write {replacement}"));
+            let location = line.map_or(file.clone(), |line| format!("{file}:{}", line + 1));
+            found.push(format!("{location}: instead of \"{word}\", write {replacement}"));
         }
     }
     assert!(found.is_empty(), "{}", found.join("\n"));

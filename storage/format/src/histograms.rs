@@ -67,12 +67,12 @@ pub struct HistogramsEncoder {
 impl HistogramsEncoder {
     /// Appends the encoded column. The number of histograms, at least one, is not part of it.
     pub fn encode(&mut self, histograms: &[Arc<Histogram>], out: &mut Vec<u8>) {
-        let (layouts, places) = layouts_of(histograms);
+        let (layouts, layout_indexes) = layouts_of(histograms);
         out.push(CODEC);
         put_u64(out, layouts.len() as u64);
         layouts.iter().for_each(|layout| put_layout(out, layout));
         if layouts.len() > 1 {
-            self.ints.encode(&places, out);
+            self.ints.encode(&layout_indexes, out);
         }
         let hints: Vec<i64> = histograms
             .iter()
@@ -80,10 +80,12 @@ impl HistogramsEncoder {
             .collect();
         self.ints.encode(&hints, out);
         self.put_values(out, histograms.iter().map(|h| h.sum));
-        for (place, layout) in (0i64..).zip(&layouts) {
-            let both = histograms.iter().zip(&places);
-            let of_layout: Vec<&Histogram> =
-                both.filter(|(_, at)| **at == place).map(|(h, _)| &**h).collect();
+        for (layout_index, layout) in (0i64..).zip(&layouts) {
+            let both = histograms.iter().zip(&layout_indexes);
+            let of_layout: Vec<&Histogram> = both
+                .filter(|(_, at)| **at == layout_index)
+                .map(|(h, _)| &**h)
+                .collect();
             self.put_values(out, of_layout.iter().map(|h| h.count));
             self.put_values(out, of_layout.iter().map(|h| h.zero_count));
             for bucket in 0..layout.positive_buckets.len() {
@@ -107,7 +109,7 @@ impl HistogramsEncoder {
 /// Returns the distinct layouts in the order of their first use, and for each histogram the index of its layout.
 fn layouts_of(histograms: &[Arc<Histogram>]) -> (Vec<&Histogram>, Vec<i64>) {
     let mut layouts: Vec<&Histogram> = Vec::new();
-    let mut places = Vec::with_capacity(histograms.len());
+    let mut layout_indexes = Vec::with_capacity(histograms.len());
     let mut last = 0;
     for histogram in histograms {
         if !layouts
@@ -120,9 +122,9 @@ fn layouts_of(histograms: &[Arc<Histogram>]) -> (Vec<&Histogram>, Vec<i64>) {
                 layouts.push(histogram);
             }
         }
-        places.push(last as i64);
+        layout_indexes.push(last as i64);
     }
-    (layouts, places)
+    (layouts, layout_indexes)
 }
 
 fn put_layout(out: &mut Vec<u8>, layout: &Histogram) {
@@ -176,21 +178,26 @@ impl HistogramsDecoder {
         let layouts = (0..layouts)
             .map(|_| read_layout(reader))
             .collect::<Option<Vec<Histogram>>>()?;
-        let mut places = vec![0; count];
+        let mut layout_indexes = vec![0; count];
         if layouts.len() > 1 {
             self.read_ints(reader, count)?;
-            for (place, read) in places.iter_mut().zip(&self.ints) {
-                *place = usize::try_from(*read)
+            for (layout_index, read) in layout_indexes.iter_mut().zip(&self.ints) {
+                *layout_index = usize::try_from(*read)
                     .ok()
-                    .filter(|place| *place < layouts.len())?;
+                    .filter(|layout_index| *layout_index < layouts.len())?;
             }
         }
         // Check the size before the counts are allocated, because corrupt bytes may ask for any number of them.
-        let total = places.iter().map(|place| cells(&layouts[*place]));
+        let total = layout_indexes
+            .iter()
+            .map(|layout_index| cells(&layouts[*layout_index]));
         if total.fold(0usize, usize::saturating_add) > COLUMN_CELLS {
             return None;
         }
-        let mut histograms: Vec<Histogram> = places.iter().map(|place| layouts[*place].clone()).collect();
+        let mut histograms: Vec<Histogram> = layout_indexes
+            .iter()
+            .map(|layout_index| layouts[*layout_index].clone())
+            .collect();
         self.read_ints(reader, count)?;
         for (histogram, code) in histograms.iter_mut().zip(&self.ints) {
             histogram.counter_reset_hint = CounterResetHint::of_code(u8::try_from(*code).ok()?)?;
@@ -199,8 +206,10 @@ impl HistogramsDecoder {
         for (histogram, sum) in histograms.iter_mut().zip(&self.floats) {
             histogram.sum = *sum;
         }
-        for (place, layout) in layouts.iter().enumerate() {
-            let of_layout: Vec<usize> = (0..count).filter(|at| places[*at] == place).collect();
+        for (layout_index, layout) in layouts.iter().enumerate() {
+            let of_layout: Vec<usize> = (0..count)
+                .filter(|at| layout_indexes[*at] == layout_index)
+                .collect();
             self.read_counts(reader, layout, &of_layout, &mut histograms)?;
         }
         histograms

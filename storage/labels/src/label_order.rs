@@ -25,12 +25,12 @@ pub fn in_order<'p>(pairs: &Pairs, ids: &RoaringBitmap, pairs_of: impl Fn(u32) -
     if ids.len() < 2 {
         return ids.iter().collect();
     }
-    let mut places: Vec<u32> = Vec::new();
+    let mut ranks: Vec<u32> = Vec::new();
     let mut rows: Vec<Row> = Vec::with_capacity(ids.len() as usize);
     for id in ids {
-        let first = places.len();
-        places.extend(pairs_of(id));
-        let end = places.len();
+        let first = ranks.len();
+        ranks.extend(pairs_of(id));
+        let end = ranks.len();
         rows.push(Row {
             head: 0,
             first,
@@ -38,13 +38,13 @@ pub fn in_order<'p>(pairs: &Pairs, ids: &RoaringBitmap, pairs_of: impl Fn(u32) -
             id,
         });
     }
-    number_by_order(pairs, &mut places);
-    let place = |at: usize, end: usize| if at < end { u64::from(places[at]) } else { 0 };
+    number_by_order(pairs, &mut ranks);
+    let rank = |at: usize, end: usize| if at < end { u64::from(ranks[at]) } else { 0 };
     for row in &mut rows {
-        row.head = place(row.first, row.end) << 32 | place(row.first + 1, row.end);
+        row.head = rank(row.first, row.end) << 32 | rank(row.first + 1, row.end);
     }
     rows.sort_unstable_by(|a, b| {
-        let all = || places[a.first..a.end].cmp(&places[b.first..b.end]);
+        let all = || ranks[a.first..a.end].cmp(&ranks[b.first..b.end]);
         a.head.cmp(&b.head).then_with(all)
     });
     rows.into_iter().map(|row| row.id).collect()
@@ -52,17 +52,17 @@ pub fn in_order<'p>(pairs: &Pairs, ids: &RoaringBitmap, pairs_of: impl Fn(u32) -
 
 /// Replaces each pair by its rank among the distinct pairs in sorted order. Ranks begin at 1.
 fn number_by_order(pairs: &Pairs, numbers: &mut [PairId]) {
-    let mut places: HashMap<PairId, u32> = HashMap::new();
+    let mut ranks: HashMap<PairId, u32> = HashMap::new();
     for pair in numbers.iter() {
-        places.entry(*pair).or_default();
+        ranks.entry(*pair).or_default();
     }
-    let mut distinct: Vec<PairId> = places.keys().copied().collect();
+    let mut distinct: Vec<PairId> = ranks.keys().copied().collect();
     distinct.sort_unstable_by(|a, b| pairs.compare(*a, *b));
-    for (place, pair) in (1..).zip(distinct) {
-        places.insert(pair, place);
+    for (rank, pair) in (1..).zip(distinct) {
+        ranks.insert(pair, rank);
     }
     for pair in numbers {
-        *pair = places[pair];
+        *pair = ranks[pair];
     }
 }
 

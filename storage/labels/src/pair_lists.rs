@@ -119,11 +119,11 @@ mod tests {
             let end = SEGMENT_SERIES - 10 + lists.len();
             prop_assert_eq!(all.get(end).next(), None);
             for skip in [gap, SEGMENT_SERIES + gap, 3 * SEGMENT_SERIES] {
-                let place = all.len + skip;
-                all.skip_to(place);
+                let index = all.len + skip;
+                all.skip_to(index);
                 prop_assert!(all.push(&[skip as u32]));
-                prop_assert_eq!(all.get(place).collect::<Vec<_>>(), vec![skip as u32]);
-                prop_assert_eq!(all.get(place.wrapping_sub(1)).count() > 0, skip == 0 && gap == 0);
+                prop_assert_eq!(all.get(index).collect::<Vec<_>>(), vec![skip as u32]);
+                prop_assert_eq!(all.get(index.wrapping_sub(1)).count() > 0, skip == 0 && gap == 0);
             }
             prop_assert_eq!(all.get(end + gap).collect::<Vec<_>>(), vec![gap as u32]);
         }

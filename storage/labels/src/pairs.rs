@@ -224,20 +224,20 @@ impl Sorted {
             self.blocks.push(vec![pair]);
             return;
         };
-        let place = block.partition_point(|other| before(*other));
+        let position = block.partition_point(|other| before(*other));
         if block.len() < BLOCK_MAX {
-            block.insert(place, pair);
+            block.insert(position, pair);
             return;
         }
-        if place == block.len() {
+        if position == block.len() {
             // Values often arrive in ascending order, so start a new block and leave the full one full.
             self.blocks.insert(at + 1, vec![pair]);
             return;
         }
         let mut upper = block.split_off(BLOCK_MAX / 2);
-        match place.checked_sub(block.len()) {
-            Some(place) => upper.insert(place, pair),
-            None => block.insert(place, pair),
+        match position.checked_sub(block.len()) {
+            Some(position) => upper.insert(position, pair),
+            None => block.insert(position, pair),
         }
         self.blocks.insert(at + 1, upper);
     }

@@ -60,7 +60,7 @@ impl TenantIndex {
                 break;
             };
             match numbers.get_mut(count) {
-                Some(place) => *place = number,
+                Some(slot) => *slot = number,
                 None => numbers.push(number),
             }
             count += 1;

@@ -163,8 +163,8 @@ impl<D: Decode> Columns<D> {
             if outside || mask.hides(block.number, timestamp_ms) {
                 continue;
             }
-            let place = (block.number, series.series);
-            let hit = self.kept.get(&place);
+            let key = (block.number, series.series);
+            let hit = self.kept.get(&key);
             let found = match hit.filter(|column| column.known_ms.contains(&timestamp_ms)) {
                 Some(column) => column.get(timestamp_ms),
                 None => {
@@ -172,7 +172,7 @@ impl<D: Decode> Columns<D> {
                         reader.get_or_insert_with(|| RowGroupReader::new(source.key, ROWS_BYTES_MAX, true));
                     let column = self.load(reader, source, block, series, timestamp_ms)?;
                     let found = column.get(timestamp_ms);
-                    self.keep(place, column);
+                    self.keep(key, column);
                     found
                 }
             };
@@ -230,13 +230,13 @@ impl<D: Decode> Columns<D> {
         }))
     }
 
-    fn keep(&mut self, place: (u64, u64), column: Column<D::Value>) {
+    fn keep(&mut self, key: (u64, u64), column: Column<D::Value>) {
         if self.weight + column.weight > D::WEIGHT_MAX {
             self.kept.clear();
             self.weight = 0;
         }
         self.weight += column.weight;
-        if let Some(old) = self.kept.insert(place, column) {
+        if let Some(old) = self.kept.insert(key, column) {
             self.weight -= old.weight;
         }
     }

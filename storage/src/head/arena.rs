@@ -78,12 +78,13 @@ impl Arena {
     fn grown(&mut self, chain: Chain) -> Chain {
         let class = class_of(chain.blocks);
         let room = BLOCK_WORDS[class];
-        let place = self.free[class]
+        let address = self.free[class]
             .pop()
             .unwrap_or_else(|| self.allocate(cells_of(room)));
-        self.cells_mut(place, 1).copy_from_slice(&chain.end.to_ne_bytes());
+        self.cells_mut(address, 1)
+            .copy_from_slice(&chain.end.to_ne_bytes());
         Chain {
-            end: place + 1,
+            end: address + 1,
             room,
             blocks: chain.blocks + 1,
         }
@@ -100,8 +101,8 @@ impl Arena {
     }
 
     #[inline]
-    fn cells_mut(&mut self, place: u32, count: usize) -> &mut [u8] {
-        let (page, at) = page_of(place);
+    fn cells_mut(&mut self, address: u32, count: usize) -> &mut [u8] {
+        let (page, at) = page_of(address);
         self.pages[page][at..at + count].as_flattened_mut()
     }
 
@@ -110,15 +111,15 @@ impl Arena {
     fn step_back(&self, chain: &mut Chain) -> Option<(u32, &[u8])> {
         let blocks = chain.blocks.checked_sub(1)?;
         let cells = cells_of(BLOCK_WORDS[class_of(blocks)] - chain.room);
-        let place = chain.end - cells;
-        let (page, at) = page_of(place);
+        let address = chain.end - cells;
+        let (page, at) = page_of(address);
         let (link, words) = self.pages[page][at..at + cells as usize].split_first()?;
         *chain = Chain {
             end: u32::from_ne_bytes(*link),
             room: 0,
             blocks,
         };
-        Some((place, words.as_flattened()))
+        Some((address, words.as_flattened()))
     }
 
     /// Returns the words of a chain, followed by `last`, as big-endian bytes.
@@ -136,8 +137,8 @@ impl Arena {
 
     /// Gives the blocks of a chain back.
     pub(crate) fn free(&mut self, mut chain: Chain) {
-        while let Some((place, _)) = self.step_back(&mut chain) {
-            self.free[class_of(chain.blocks)].push(place);
+        while let Some((address, _)) = self.step_back(&mut chain) {
+            self.free[class_of(chain.blocks)].push(address);
         }
     }
 
@@ -175,18 +176,18 @@ impl Arena {
 }
 
 #[inline]
-fn page_of(place: u32) -> (usize, usize) {
-    ((place / PAGE_CELLS) as usize, (place % PAGE_CELLS) as usize)
+fn page_of(address: u32) -> (usize, usize) {
+    ((address / PAGE_CELLS) as usize, (address % PAGE_CELLS) as usize)
 }
 
 /// Prefetches a cache line without waiting for it. Nearly every sample touches lines that are in no CPU cache.
 #[cfg(target_arch = "x86_64")]
 #[allow(unsafe_code)]
 #[inline]
-pub(crate) fn prefetch<T>(place: &T) {
+pub(crate) fn prefetch<T>(target: &T) {
     use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
     // SAFETY: a prefetch is a hint: it changes nothing and can't fault, whatever the address. All x86-64 has it.
-    unsafe { _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(place).cast()) }
+    unsafe { _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(target).cast()) }
 }
 
 #[cfg(not(target_arch = "x86_64"))]

@@ -513,8 +513,10 @@ impl BitReader<'_> {
 /// Converts fewer than eight bytes to a word, padded with zeros.
 #[cold]
 fn last_word(rest: &[u8]) -> u64 {
-    let places = rest.iter().zip((0..8).rev());
-    places.fold(0, |word, (byte, place)| word | u64::from(*byte) << (8 * place))
+    let positions = rest.iter().zip((0..8).rev());
+    positions.fold(0, |word, (byte, position)| {
+        word | u64::from(*byte) << (8 * position)
+    })
 }
 
 #[cfg(test)]

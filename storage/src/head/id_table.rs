@@ -47,9 +47,9 @@ impl IdTable {
         loop {
             let bucket = self.buckets.get(at)?;
             let len = usize::from(bucket.len);
-            for place in 0..BUCKET_IDS {
-                if bucket.tags[place] == hash as u8 && place < len && same(bucket.ids[place]) {
-                    return Some(bucket.ids[place]);
+            for slot in 0..BUCKET_IDS {
+                if bucket.tags[slot] == hash as u8 && slot < len && same(bucket.ids[slot]) {
+                    return Some(bucket.ids[slot]);
                 }
             }
             if len < BUCKET_IDS {

@@ -18,7 +18,7 @@ pub(crate) struct Metrics {
     pages: Vec<Option<Arc<Page>>>,
 }
 
-fn place(series: u64) -> Option<(usize, usize)> {
+fn position_of(series: u64) -> Option<(usize, usize)> {
     let series = usize::try_from(series).ok()?;
     Some((series / PAGE_IDS, series % PAGE_IDS))
 }
@@ -26,14 +26,16 @@ fn place(series: u64) -> Option<(usize, usize)> {
 impl Metrics {
     /// The number of a series; `None` if it is not there.
     pub(crate) fn get(&self, series: u64) -> Option<u32> {
-        let (page, at) = place(series)?;
+        let (page, at) = position_of(series)?;
         let page = self.pages.get(page)?.as_ref()?;
         (page.present[at / 64] >> (at % 64) & 1 == 1).then(|| page.numbers[at])
     }
 
     /// Adds a series, or changes its number.
     pub(crate) fn set(&mut self, series: u64, number: u32) {
-        let Some((page, at)) = place(series) else { return };
+        let Some((page, at)) = position_of(series) else {
+            return;
+        };
         if self.pages.len() <= page {
             self.pages.resize(page + 1, None);
         }
@@ -50,7 +52,9 @@ impl Metrics {
 
     /// Takes a series away.
     pub(crate) fn remove(&mut self, series: u64) {
-        let Some((number, at)) = place(series) else { return };
+        let Some((number, at)) = position_of(series) else {
+            return;
+        };
         let Some(Some(shared)) = self.pages.get_mut(number) else {
             return;
         };

@@ -17,7 +17,7 @@ use crate::shard::{Shard, State};
 
 /// Series by their labels, in the order in which they were found.
 struct Joined<'l> {
-    places: HashMap<Labels, usize>,
+    indexes: HashMap<Labels, usize>,
     series: Vec<SelectedSeries>,
     bytes: u64,
     limits: &'l SelectLimits,
@@ -33,7 +33,7 @@ impl<'l> Joined<'l> {
         limits: &'l SelectLimits,
     ) -> Result<Self, StorageError> {
         let mut joined = Self {
-            places: HashMap::new(),
+            indexes: HashMap::new(),
             series: Vec::new(),
             bytes: 0,
             limits,
@@ -49,8 +49,8 @@ impl<'l> Joined<'l> {
     fn add(&mut self, labels: Labels, held: Held) -> Result<(), StorageError> {
         self.bytes += held.copied_bytes();
         let next = self.series.len();
-        let place = *self.places.entry(labels.clone()).or_insert(next);
-        match self.series.get_mut(place) {
+        let index = *self.indexes.entry(labels.clone()).or_insert(next);
+        match self.series.get_mut(index) {
             Some(known) => {
                 self.bytes += Held::PART_BYTES;
                 known.held.join(held);
@@ -64,8 +64,8 @@ impl<'l> Joined<'l> {
     /// Pairs each series with its hidden series of start timestamps, if `starts` has one for it.
     fn add_starts(&mut self, starts: &Self) {
         for series in self.series.iter_mut().filter(|_| !starts.series.is_empty()) {
-            if let Some(place) = starts.places.get(&hidden_start_labels(&series.labels)) {
-                let both = [series.held.clone(), starts.series[*place].held.clone()];
+            if let Some(index) = starts.indexes.get(&hidden_start_labels(&series.labels)) {
+                let both = [series.held.clone(), starts.series[*index].held.clone()];
                 series.held = Held::WithStarts(Box::new(both));
             }
         }

@@ -102,8 +102,8 @@ impl ChunkStats {
         scan(&shard.db, shard.key.shard, &range, |_, value| {
             let row = TimesRow::parse(value.to_vec()).map_err(corrupt)?;
             lengths.resize(lengths.len().next_multiple_of(ROW_COLUMNS as usize), 0);
-            for place in 0..row.len() {
-                let samples = row.column_len(place).map_err(corrupt)?;
+            for index in 0..row.len() {
+                let samples = row.column_len(index).map_err(corrupt)?;
                 self.timestamps.samples += samples as u64;
                 lengths.push(samples);
             }

@@ -19,8 +19,8 @@ macro_rules! define {
                     let spans: Vec<Span> = raw
                         .into_iter()
                         .enumerate()
-                        .map(|(place, (offset, length))| Span {
-                            offset: if place == 0 { offset - 4 } else { offset },
+                        .map(|(index, (offset, length))| Span {
+                            offset: if index == 0 { offset - 4 } else { offset },
                             length,
                         })
                         .collect();

@@ -26,8 +26,8 @@ pub fn line(stream: &str, metadata: &str, time_ms: u64, text: &str) -> Line {
 }
 
 fn code_of<T: PartialEq + Clone>(known: &mut Vec<T>, item: &T) -> u32 {
-    let place = known.iter().position(|known| known == item);
-    place.unwrap_or_else(|| {
+    let position = known.iter().position(|known| known == item);
+    position.unwrap_or_else(|| {
         known.push(item.clone());
         known.len() - 1
     }) as u32

@@ -49,7 +49,7 @@ impl NotifyConfig {
             let report = Report::default();
             let mut receivers = Vec::new();
             let read = Diagnostics::gather(&fragment.text, |root, _| {
-                receivers = receiver_places(root);
+                receivers = receiver_locations(root);
                 self.parsed_bytes += root.memory_bytes();
                 routes.extend(self.add_fragment(root, globals, &mut tree_bytes, &report));
             });
@@ -58,7 +58,7 @@ impl NotifyConfig {
             let located = |one: Diagnostic| {
                 let within = receivers
                     .iter()
-                    .find(|(_, place)| place.contains(&(one.line, one.column)));
+                    .find(|(_, location)| location.contains(&(one.line, one.column)));
                 within.map_or(one.what.clone(), |(name, _)| {
                     format!("receiver {name:?}: {}", one.what)
                 })
@@ -112,7 +112,7 @@ impl NotifyConfig {
 }
 
 /// Returns the name of each receiver, and the range of lines and columns from its start to its last value.
-fn receiver_places(root: &Node) -> Vec<(String, RangeInclusive<(u64, u64)>)> {
+fn receiver_locations(root: &Node) -> Vec<(String, RangeInclusive<(u64, u64)>)> {
     fn end(node: &Node) -> (u64, u64) {
         let last = match &node.value {
             Value::Sequence(items) => items.last(),
@@ -124,13 +124,13 @@ fn receiver_places(root: &Node) -> Vec<(String, RangeInclusive<(u64, u64)>)> {
     let Some(Value::Sequence(receivers)) = root.get("receivers").map(|all| &all.value) else {
         return Vec::new();
     };
-    let place = |node: &Node| {
+    let location = |node: &Node| {
         Some((
             node.get("name")?.text()?.to_owned(),
             (node.line, node.column)..=end(node),
         ))
     };
-    receivers.iter().filter_map(place).collect()
+    receivers.iter().filter_map(location).collect()
 }
 
 /// Adds the entries of `new` whose names are free. Returns the names that `all` already has, whose entries stay

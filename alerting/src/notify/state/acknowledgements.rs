@@ -224,10 +224,10 @@ impl Notifications {
     /// Returns the alerts that the receiver of a notification needn't attend to.
     pub(super) fn handled_for(&self, intent: &Intent, context: Context<'_>) -> BTreeSet<u64> {
         let id = &intent.group;
-        let place = intent.integration;
-        let is_plain_repeat = intent.reason == Reason::Repeat && !self.is_off_call(id, place, context);
+        let position = intent.integration;
+        let is_plain_repeat = intent.reason == Reason::Repeat && !self.is_off_call(id, position, context);
         if context.has_schedule(&id.receiver) && !is_plain_repeat {
-            return self.kept_from(id, place, context);
+            return self.kept_from(id, position, context);
         }
         self.handled(id)
     }

@@ -91,10 +91,10 @@ impl Notifications {
                 Some(earlier) => earlier != acting,
                 // A new leader doesn't know who was on call before. It assumes a hand-over unless the notification log
                 // shows that the person on call has been notified.
-                None => !self.duties.positions(&id.receiver, context).any(|place| {
+                None => !self.duties.positions(&id.receiver, context).any(|position| {
                     group
                         .notified
-                        .get(place)
+                        .get(position)
                         .is_some_and(|entry| entry.at_ms != OFF_CALL_MS)
                 }),
             };
@@ -105,14 +105,15 @@ impl Notifications {
         }
     }
 
-    pub(in crate::notify) fn is_off_call(&self, id: &GroupId, place: u32, context: Context<'_>) -> bool {
-        context.has_schedule(&id.receiver) && !self.duties.positions(&id.receiver, context).contains(&place)
+    pub(in crate::notify) fn is_off_call(&self, id: &GroupId, position: u32, context: Context<'_>) -> bool {
+        context.has_schedule(&id.receiver)
+            && !self.duties.positions(&id.receiver, context).contains(&position)
     }
 
     /// Returns the positions of a group's integrations that are on call, or that may have been notified of the group's
     /// alerts earlier.
-    pub(super) fn places(&self, id: &GroupId, context: Context<'_>) -> Vec<u32> {
-        let mut places: Vec<u32> = self.duties.positions(&id.receiver, context).collect();
+    pub(super) fn positions(&self, id: &GroupId, context: Context<'_>) -> Vec<u32> {
+        let mut positions: Vec<u32> = self.duties.positions(&id.receiver, context).collect();
         if context.has_schedule(&id.receiver) {
             let logged = self
                 .groups
@@ -125,22 +126,22 @@ impl Notifications {
                 .get(id)
                 .into_iter()
                 .flat_map(|members| &members.intents);
-            places.extend(
+            positions.extend(
                 logged
                     .filter(|(_, entry)| !entry.firing.is_empty())
-                    .map(|(place, _)| place),
+                    .map(|(position, _)| position),
             );
-            places.extend(names.filter_map(|name| Some(self.intents.get(name)?.integration)));
-            places.sort_unstable();
-            places.dedup();
-            places.retain(|place| (*place as usize) < context.integrations(&id.receiver).len());
+            positions.extend(names.filter_map(|name| Some(self.intents.get(name)?.integration)));
+            positions.sort_unstable();
+            positions.dedup();
+            positions.retain(|position| (*position as usize) < context.integrations(&id.receiver).len());
         }
-        places
+        positions
     }
 
     /// Returns the alerts that one integration of a schedule must not be notified of, unless it knows of them already.
-    pub(super) fn kept_from(&self, id: &GroupId, place: u32, context: Context<'_>) -> BTreeSet<u64> {
-        if self.is_off_call(id, place, context) {
+    pub(super) fn kept_from(&self, id: &GroupId, position: u32, context: Context<'_>) -> BTreeSet<u64> {
+        if self.is_off_call(id, position, context) {
             let alerts = self
                 .index
                 .members
@@ -159,18 +160,20 @@ impl Notifications {
                 .get(id)
                 .into_iter()
                 .flat_map(|group| group.notified.iter());
-            let earlier: Vec<_> = logged.filter(|(place, _)| !on_call.contains(place)).collect();
+            let earlier: Vec<_> = logged
+                .filter(|(position, _)| !on_call.contains(position))
+                .collect();
             handled.retain(|print| earlier.iter().any(|(_, entry)| entry.firing.contains(print)));
         }
         handled
     }
 
-    pub(super) fn note_off_call(&mut self, id: &GroupId, place: u32) {
-        let entry = self.groups.get(id).and_then(|group| group.notified.get(place));
+    pub(super) fn note_off_call(&mut self, id: &GroupId, position: u32) {
+        let entry = self.groups.get(id).and_then(|group| group.notified.get(position));
         if let Some(mut entry) = entry.filter(|entry| entry.at_ms != OFF_CALL_MS).cloned() {
             entry.at_ms = OFF_CALL_MS;
             self.groups
-                .change(id, |group| group.notified.insert(place, entry));
+                .change(id, |group| group.notified.insert(position, entry));
         }
     }
 }

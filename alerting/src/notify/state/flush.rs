@@ -157,21 +157,21 @@ impl Notifications {
         let repeat_until_ms = self.repeat_until_ms(id, route, &unmuted, now_ms);
         let handled = self.is_escalation(id).then(|| self.handled(id));
         let mut is_overdue = false;
-        for place in self.places(id, context) {
+        for position in self.positions(id, context) {
             let of_schedule = context
                 .has_schedule(&id.receiver)
-                .then(|| self.kept_from(id, place, context));
+                .then(|| self.kept_from(id, position, context));
             let reduced = of_schedule
                 .as_ref()
                 .or(handled.as_ref())
-                .map(|handled| self.without_handled(id, place, &unmuted, handled, context));
+                .map(|handled| self.without_handled(id, position, &unmuted, handled, context));
             let mut repeat_until_ms = repeat_until_ms;
-            if self.is_off_call(id, place, context) {
-                self.note_off_call(id, place);
+            if self.is_off_call(id, position, context) {
+                self.note_off_call(id, position);
                 repeat_until_ms = i64::MIN;
             }
             let unmuted = reduced.as_ref().unwrap_or(&unmuted);
-            is_overdue |= !self.decide(id, place, repeat_until_ms, unmuted, context, new_id);
+            is_overdue |= !self.decide(id, position, repeat_until_ms, unmuted, context, new_id);
         }
         if is_overdue {
             // A busy integration was skipped, so the resolved alerts stay in the group until a later flush has notified
@@ -216,16 +216,18 @@ impl Notifications {
     fn without_handled(
         &mut self,
         id: &GroupId,
-        place: u32,
+        position: u32,
         unmuted: &Unmuted,
         handled: &BTreeSet<u64>,
         context: Context<'_>,
     ) -> Unmuted {
-        if let Some((name, _)) = self.last_intent(id, place) {
+        if let Some((name, _)) = self.last_intent(id, position) {
             self.withdraw(&name, handled, context);
         }
-        let notified = self.groups.get(id).and_then(|group| group.notified.get(place));
-        let doubted = self.last_intent(id, place).filter(|(_, last)| last.is_in_doubt);
+        let notified = self.groups.get(id).and_then(|group| group.notified.get(position));
+        let doubted = self
+            .last_intent(id, position)
+            .filter(|(_, last)| last.is_in_doubt);
         let was_named = |print: &&u64| {
             let notified = notified.iter().flat_map(|entry| [&entry.firing, &entry.resolved]);
             let doubted = doubted
@@ -262,12 +264,12 @@ impl Notifications {
     }
 
     /// Returns the undelivered notification of a group to one integration, with its id.
-    fn last_intent(&self, id: &GroupId, place: u32) -> Option<(String, &Intent)> {
+    fn last_intent(&self, id: &GroupId, position: u32) -> Option<(String, &Intent)> {
         self.index.members.get(id)?.intents.iter().find_map(|name| {
             let intent = self
                 .intents
                 .get(name)
-                .filter(|intent| intent.integration == place)?;
+                .filter(|intent| intent.integration == position)?;
             Some((name.clone(), intent))
         })
     }
@@ -361,15 +363,15 @@ impl Notifications {
     fn decide(
         &mut self,
         id: &GroupId,
-        place: u32,
+        position: u32,
         repeat_until_ms: i64,
         unmuted: &Unmuted,
         context: Context<'_>,
         new_id: &mut dyn FnMut() -> String,
     ) -> bool {
         let now_ms = context.now_ms;
-        let send_resolved = context.integrations(&id.receiver)[place as usize].send_resolved;
-        let last = self.last_intent(id, place);
+        let send_resolved = context.integrations(&id.receiver)[position as usize].send_resolved;
+        let last = self.last_intent(id, position);
         let is_same = |last: &Intent| last.firing == unmuted.firing && last.resolved == unmuted.resolved;
         if let Some((_, last)) = last.as_ref().filter(|(_, last)| last.state == IntentState::Open) {
             let is_queued = !last.was_tried && now_ms - last.created_at_ms < MAX_PENDING_MS;
@@ -382,7 +384,7 @@ impl Notifications {
             .map(|(_, last)| *last)
             .filter(|last| last.is_in_doubt);
         let in_doubt = doubted.and_then(|last| reason_in_doubt(last, unmuted, send_resolved));
-        let notified = self.groups.get(id).and_then(|group| group.notified.get(place));
+        let notified = self.groups.get(id).and_then(|group| group.notified.get(position));
         let reason = LogEntry::reason(
             notified,
             (&unmuted.firing, &unmuted.resolved),
@@ -413,17 +415,17 @@ impl Notifications {
                 resolved: unmuted.resolved.clone(),
             };
             self.groups
-                .change(id, |group| group.notified.insert(place, notified));
+                .change(id, |group| group.notified.insert(position, notified));
             return true;
         }
         if in_doubt == Some(Reason::NewAlerts) {
             // The receiver may have got a resolution for an alert that now fires again. The log entry may still list
             // that alert as firing, so it is removed to keep the notification due if this attempt fails too.
-            self.groups.change(id, |group| group.notified.remove(place));
+            self.groups.change(id, |group| group.notified.remove(position));
         }
         let intent = Intent {
             group: id.clone(),
-            integration: place,
+            integration: position,
             firing: unmuted.firing.clone(),
             resolved: unmuted.resolved.clone(),
             created_at_ms: now_ms,

@@ -247,7 +247,7 @@ impl Notifications {
     /// second webhook keeps its state even if its position among all the integrations changes.
     pub fn reconfigure(&mut self, old: &NotifyConfig, context: Context<'_>) {
         let moves = Moves::between(old, context.config);
-        let place = |id: &GroupId, before: u32| *moves.of(&id.receiver)?.get(before as usize)?;
+        let new_position = |id: &GroupId, before: u32| *moves.of(&id.receiver)?.get(before as usize)?;
         let groups = self.groups.iter().map(|(id, _)| id);
         for id in groups
             .filter(|id| moves.of(&id.receiver).is_some())
@@ -255,15 +255,16 @@ impl Notifications {
             .collect::<Vec<_>>()
         {
             self.groups.change(&id, |group| {
-                group.notified.renumber(|before| place(&id, before));
-                group.details.renumber(|before| place(&id, before));
+                group.notified.renumber(|before| new_position(&id, before));
+                group.details.renumber(|before| new_position(&id, before));
             });
         }
         let intents = self
             .intents
             .iter()
             .filter(|(_, intent)| moves.of(&intent.group.receiver).is_some());
-        let intents = intents.map(|(name, intent)| (name.clone(), place(&intent.group, intent.integration)));
+        let intents =
+            intents.map(|(name, intent)| (name.clone(), new_position(&intent.group, intent.integration)));
         for (name, now) in intents.collect::<Vec<_>>() {
             match now {
                 Some(now) => drop(self.intents.change(&name, |intent| intent.integration = now)),
@@ -428,8 +429,8 @@ impl Notifications {
         let knows_end = |notified: &LogEntry| {
             notified.at_ms >= alert.ends_at_ms && !notified.firing.contains(&alert.fingerprint())
         };
-        let mut places = self.places(id, context).into_iter();
-        places.all(|place| group.notified.get(place).is_some_and(knows_end))
+        let mut positions = self.positions(id, context).into_iter();
+        positions.all(|position| group.notified.get(position).is_some_and(knows_end))
     }
 
     /// Routes up to `max` of the alerts that waited for room.
@@ -503,8 +504,8 @@ impl Notifications {
         members.is_escalation = is_escalation;
         members.alerts.insert(alert.labels.clone());
         for route in routes {
-            if let Err(place) = members.routes.binary_search(&route) {
-                members.routes.insert(place, route);
+            if let Err(position) = members.routes.binary_search(&route) {
+                members.routes.insert(position, route);
             }
         }
         let is_timer_unsaved = std::mem::take(&mut members.is_timer_unsaved);

@@ -15,28 +15,29 @@ impl<'a> Moves<'a> {
         for (owner, before) in &old.on_call.positions {
             if let Some(now) = new.on_call.positions.get(owner) {
                 let own = new_positions(old.integrations(owner), new.integrations(owner));
-                for (before, place) in before.clone().zip(own) {
-                    of_schedules[before as usize] = place.map(|place| now.start + place);
+                for (before, position) in before.clone().zip(own) {
+                    of_schedules[before as usize] = position.map(|position| now.start + position);
                 }
             }
         }
         let of_schedules: Rc<[Option<u32>]> = of_schedules.into();
         let moves = old.receivers.keys().map(|name| {
-            let places = match [old, new].map(|config| config.on_call.schedules.contains_key(name)) {
+            let positions = match [old, new].map(|config| config.on_call.schedules.contains_key(name)) {
                 [true, true] => of_schedules.clone(),
                 [false, false] => new_positions(old.integrations(name), new.integrations(name)).into(),
                 // The receiver has gained or lost a schedule, so it now reaches other people, who haven't been notified
                 // of anything.
                 _ => return (name.as_str(), Rc::from([None])),
             };
-            (name.as_str(), places)
+            (name.as_str(), positions)
         });
-        let is_moved = |places: &[Option<u32>]| (0..).zip(places).any(|(before, now)| *now != Some(before));
-        Moves(moves.filter(|(_, places)| is_moved(places)).collect())
+        let is_moved =
+            |positions: &[Option<u32>]| (0..).zip(positions).any(|(before, now)| *now != Some(before));
+        Moves(moves.filter(|(_, positions)| is_moved(positions)).collect())
     }
 
     pub(super) fn of(&self, receiver: &str) -> Option<&[Option<u32>]> {
-        self.0.get(receiver).map(|places| &**places)
+        self.0.get(receiver).map(|positions| &**positions)
     }
 }
 
@@ -44,8 +45,8 @@ impl<'a> Moves<'a> {
 /// kind are paired in their order.
 fn new_positions(before: &[Integration], now: &[Integration]) -> Vec<Option<u32>> {
     let mut by_kind: HashMap<&str, Vec<u32>> = HashMap::new();
-    for (place, integration) in (0..u32::try_from(now.len()).unwrap_or(u32::MAX)).zip(now).rev() {
-        by_kind.entry(integration.kind()).or_default().push(place);
+    for (position, integration) in (0..u32::try_from(now.len()).unwrap_or(u32::MAX)).zip(now).rev() {
+        by_kind.entry(integration.kind()).or_default().push(position);
     }
     before
         .iter()

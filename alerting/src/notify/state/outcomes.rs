@@ -270,14 +270,14 @@ impl Notifications {
         };
         let integration = describe_integration(&intent, context);
         let id = intent.group;
-        let place = intent.integration;
+        let position = intent.integration;
         let notified = LogEntry {
             at_ms: intent.created_at_ms,
             firing: intent.firing,
             resolved: intent.resolved,
         };
         self.groups.change(&id, |group| {
-            let before = group.details.remove(place).unwrap_or_default();
+            let before = group.details.remove(position).unwrap_or_default();
             let details = DeliveryDetails {
                 // The receipt is dropped once nothing fires, because a group that fires again is a new incident with a
                 // new message.
@@ -288,9 +288,9 @@ impl Notifications {
                 warning: details.warning.map(|warning| cut(&warning, MAX_TEXT)),
             };
             if details != DeliveryDetails::default() {
-                group.details.insert(place, details);
+                group.details.insert(position, details);
             }
-            group.notified.insert(place, notified);
+            group.notified.insert(position, notified);
         });
         self.note(
             kind,

@@ -158,8 +158,8 @@ impl Notifications {
             let why = muted.unwrap_or("the receiver has no integration");
             return vec![delivery("", DeliveryState::Muted, why, 0)];
         }
-        let places = duties.positions(&target.id.receiver, context);
-        let of_integration = |(place, integration): (u32, &crate::notify::Integration)| {
+        let positions = duties.positions(&target.id.receiver, context);
+        let of_integration = |(position, integration): (u32, &crate::notify::Integration)| {
             let kind = integration.kind();
             if let Some(why) = muted {
                 return delivery(kind, DeliveryState::Muted, why, 0);
@@ -168,7 +168,7 @@ impl Notifications {
                 is_routed
                     || group
                         .notified
-                        .get(place)
+                        .get(position)
                         .is_some_and(|notified| notified.firing.contains(&print))
             };
             let Some(group) = self.groups.get(&target.id).filter(has_room) else {
@@ -181,12 +181,12 @@ impl Notifications {
             };
             if let Some(notified) = group
                 .notified
-                .get(place)
+                .get(position)
                 .filter(|notified| notified.firing.contains(&print))
             {
                 let warning = group
                     .details
-                    .get(place)
+                    .get(position)
                     .and_then(|details| details.warning.as_deref());
                 return delivery(
                     kind,
@@ -196,19 +196,22 @@ impl Notifications {
                 );
             }
             let is_known_to_others = || {
-                let mut others = group.notified.iter().filter(|(other, _)| !places.contains(other));
+                let mut others = group
+                    .notified
+                    .iter()
+                    .filter(|(other, _)| !positions.contains(other));
                 others.any(|(_, entry)| entry.firing.contains(&print))
             };
             let is_kept_back = |_: &&Acknowledgement| target.is_escalation || is_known_to_others();
             if let Some(Acknowledgement { by, .. }) = acknowledgement.filter(is_kept_back) {
                 return delivery(kind, DeliveryState::Muted, &format!("acknowledged by {by}"), 0);
             }
-            match errors.get(&(&target.id, place)) {
+            match errors.get(&(&target.id, position)) {
                 Some(error) => delivery(kind, DeliveryState::Retrying, error, 0),
                 None if group.was_flushed => delivery(kind, DeliveryState::Pending, "", 0),
                 None => delivery(kind, DeliveryState::Pending, "", group.next_flush_ms),
             }
         };
-        places.clone().zip(integrations).map(of_integration).collect()
+        positions.clone().zip(integrations).map(of_integration).collect()
     }
 }

@@ -27,7 +27,7 @@ impl Bench {
             let mut now = self.with(|state, context| {
                 let open = state.open_intents();
                 let deliver = |id: String| {
-                    let place = state.intents.get(&id)?.integration;
+                    let position = state.intents.get(&id)?.integration;
                     let notification = state.claim(&id, context)?;
                     state.delivered(&id, 1, DeliveryDetails::default(), context);
                     let hosts = notification.alerts.iter().map(|alert| {
@@ -41,7 +41,7 @@ impl Bench {
                     let owner = context
                         .config
                         .on_call
-                        .owner(place)
+                        .owner(position)
                         .filter(|_| notification.receiver == "db");
                     let who = owner.unwrap_or(&notification.receiver);
                     Some(format!("{second}s {who}{}", hosts.collect::<String>()))

@@ -56,18 +56,18 @@ fn read(node: &Node, reader: &SloReader<'_>) -> Option<Definition> {
     require(&fields, "total");
     let [good, errors, total] = ["good", "errors", "total"].map(|key| {
         let (node, text) = fields.scalar(key)?;
-        let place = Place { key, node, reader };
-        let events = place.or_report(Events::parse(text, reader.reading.features))?;
-        Some((place, events))
+        let location = QueryLocation { key, node, reader };
+        let events = location.or_report(Events::parse(text, reader.reading.features))?;
+        Some((location, events))
     });
     if !reader.reading.ignores_unknown_keys {
         fields.finish();
     }
 
-    let ((part_place, part), (total_place, total)) = good.or(errors).zip(total)?;
+    let ((part_location, part), (total_location, total)) = good.or(errors).zip(total)?;
     let wrong = |what: String| reader.diagnostics.at(node, what);
     if part.is_increase() != total.is_increase() {
-        let key = part_place.key;
+        let key = part_location.key;
         wrong(format!(
             "only one of `{key}` and `total` uses `increase`, so their units differ; use `rate` in both"
         ));
@@ -92,14 +92,14 @@ fn read(node: &Node, reader: &SloReader<'_>) -> Option<Definition> {
         ));
     }
     let conditions = Conditions::of(window_ms);
-    let summands = |place: &Place<'_>, events: &Events| {
+    let summands = |location: &QueryLocation<'_>, events: &Events| {
         let ranges = conditions.ranges().into_iter();
         let all = ranges.map(|range_ms| Ok((range_ms, events.summands(range_ms, &by)?)));
-        place.or_report(all.collect::<Result<BTreeMap<_, _>, QueryError>>())
+        location.or_report(all.collect::<Result<BTreeMap<_, _>, QueryError>>())
     };
-    let (part, total) = summands(&part_place, &part).zip(summands(&total_place, &total))?;
+    let (part, total) = summands(&part_location, &part).zip(summands(&total_location, &total))?;
     if part == total {
-        wrong(format!("`{}` and `total` are the same", part_place.key));
+        wrong(format!("`{}` and `total` are the same", part_location.key));
     }
     Some(Definition {
         name: name?,
@@ -119,13 +119,13 @@ fn read(node: &Node, reader: &SloReader<'_>) -> Option<Definition> {
 }
 
 /// Where a query is written.
-struct Place<'a> {
+struct QueryLocation<'a> {
     key: &'a str,
     node: &'a Node,
     reader: &'a SloReader<'a>,
 }
 
-impl Place<'_> {
+impl QueryLocation<'_> {
     fn or_report<T>(&self, result: Result<T, QueryError>) -> Option<T> {
         let report = |error| {
             self.reader

@@ -4,10 +4,10 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use super::batch::Batch;
+use super::checkpoints::CheckpointFile;
 use super::files::{Files, POLL};
 use super::journal::Journal;
 use super::options::LogsOptions;
-use super::places::Places;
 use super::queue::{Queue, Stall};
 
 /// How often a batch that isn't full is stored.
@@ -25,16 +25,16 @@ struct Follower<'a> {
     journal: Option<Journal<'a>>,
     batch: Batch,
     queue: &'a Queue,
-    places: Places,
+    checkpoints: CheckpointFile,
 }
 
 /// Reads until the sender of `stop` is dropped.
-pub(super) fn follow(options: &LogsOptions, queue: &Queue, places: Places, stop: &Receiver<()>) {
+pub(super) fn follow(options: &LogsOptions, queue: &Queue, checkpoints: CheckpointFile, stop: &Receiver<()>) {
     let config = &options.config;
     let labels = &options.labels;
     let max_open_files = options.max_open_files;
     let stats = &*queue.stats;
-    let state = &places.state;
+    let state = &checkpoints.state;
     let mut next_commit = Instant::now();
     let mut follower = Follower {
         files: Files::new(&config.files, labels, stats, max_open_files, state, next_commit),
@@ -44,7 +44,7 @@ pub(super) fn follow(options: &LogsOptions, queue: &Queue, places: Places, stop:
             .map(|source| Journal::new(source, labels, stats, state.journal.clone())),
         batch: Batch::default(),
         queue,
-        places,
+        checkpoints,
     };
     follower.files.label_by(options.pods.as_deref());
     let mut is_stalled = false;
@@ -104,7 +104,8 @@ impl Follower<'_> {
         let mut changes = self.files.changes();
         changes.extend(self.journal.as_ref().and_then(Journal::change));
         if !changes.is_empty() || self.batch.lines > 0 {
-            self.queue.commit(&mut self.batch, &mut self.places, &changes)?;
+            self.queue
+                .commit(&mut self.batch, &mut self.checkpoints, &changes)?;
             self.files.saved();
             self.journal.iter_mut().for_each(Journal::saved);
         }

@@ -11,10 +11,10 @@ use rustix::event::{PollFd, PollFlags, Timespec};
 use rustix::fs::{OFlags, fcntl_setfl};
 
 use super::batch::{self, Batch};
+use super::checkpoints::{Change, JournalCheckpoint};
 use super::clock::{Clock, unix_ns};
 use super::config::{JournalSource, Start};
 use super::export_format::{Decoder, Entry, FIELDS};
-use super::places::{Change, JournalPlace};
 use super::stats::Stats;
 
 const RESTARTS: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
@@ -68,12 +68,12 @@ impl<'a> Journal<'a> {
         source: &'a JournalSource,
         common_labels: &'a BTreeMap<String, String>,
         stats: &'a Stats,
-        place: Option<JournalPlace>,
+        checkpoint: Option<JournalCheckpoint>,
     ) -> Journal<'a> {
-        let is_saved = place.is_some();
-        let (since_s, cursor, clock) = match (place, source.start) {
-            (Some(JournalPlace::After(cursor, clock)), _) => (0, cursor.into_bytes(), clock),
-            (Some(JournalPlace::Since(since_s)), _) => (since_s, Vec::new(), Clock::default()),
+        let is_saved = checkpoint.is_some();
+        let (since_s, cursor, clock) = match (checkpoint, source.start) {
+            (Some(JournalCheckpoint::After(cursor, clock)), _) => (0, cursor.into_bytes(), clock),
+            (Some(JournalCheckpoint::Since(since_s)), _) => (since_s, Vec::new(), Clock::default()),
             (None, Start::Beginning) => (1, Vec::new(), Clock::default()),
             (None, Start::End) => (
                 unix_ns(SystemTime::now()) / 1_000_000_000,
@@ -263,8 +263,8 @@ impl<'a> Journal<'a> {
     pub(super) fn change(&self) -> Option<Change> {
         (!self.is_saved).then(|| {
             Change::Journal(match &self.cursor[..] {
-                [] => JournalPlace::Since(self.since_s),
-                cursor => JournalPlace::After(String::from_utf8_lossy(cursor).into(), self.clock),
+                [] => JournalCheckpoint::Since(self.since_s),
+                cursor => JournalCheckpoint::After(String::from_utf8_lossy(cursor).into(), self.clock),
             })
         })
     }

@@ -3,6 +3,7 @@
 //! One thread reads them into a buffer on disk, and one task sends that. They share no lock with the samples.
 
 mod batch;
+mod checkpoints;
 mod clock;
 mod config;
 mod export_format;
@@ -10,7 +11,6 @@ mod files;
 mod follow;
 mod journal;
 mod options;
-mod places;
 mod preview;
 mod queue;
 mod ship;

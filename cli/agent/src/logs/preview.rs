@@ -7,9 +7,9 @@ use quorate_ingest::lines::{LineContext, LineFormat, LineLimits};
 use quorate_line::Line;
 
 use super::batch::Batch;
+use super::checkpoints::State;
 use super::config::LogsConfig;
 use super::files::Files;
-use super::places::State;
 use super::stats::Stats;
 
 /// Reads the files of `config` once, from beginning to end, and passes their lines to `show` until that fails. `labels`

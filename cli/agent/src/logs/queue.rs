@@ -1,4 +1,4 @@
-//! The buffer of log requests. A request and the read positions (`Places`) at which its lines end become durable
+//! The buffer of log requests. A request and the checkpoints at which its lines end become durable
 //! atomically.
 //!
 //! The request is synced first. Then the record of the read positions is written. It refers to the request, and so
@@ -16,7 +16,7 @@ use quorate_fault::mutant;
 use tokio::sync::Notify;
 
 use super::batch::Batch;
-use super::places::{Change, Places};
+use super::checkpoints::{Change, CheckpointFile};
 use super::stats::Stats;
 use crate::buffer::Buffer;
 
@@ -50,16 +50,20 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub(super) fn open(folder: &Path, max_bytes: u64, stats: Arc<Stats>) -> io::Result<(Queue, Places)> {
+    pub(super) fn open(
+        folder: &Path,
+        max_bytes: u64,
+        stats: Arc<Stats>,
+    ) -> io::Result<(Queue, CheckpointFile)> {
         // The lines may be from files that others can't read.
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let mut buffer = Buffer::open(folder, max_bytes, "lines")?;
-        let places = Places::open(folder)?;
-        let uncommitted = places.state.next_request;
+        let checkpoints = CheckpointFile::open(folder)?;
+        let uncommitted = checkpoints.state.next_request;
         if buffer.next > uncommitted + 1 {
             tracing::warn!(
                 ?folder,
-                "the stored places are damaged or missing, so lines may be sent twice"
+                "the stored read positions are damaged or missing, so lines may be sent twice"
             );
         } else if !mutant!("agent_sends_uncommitted") {
             // The lines of an uncommitted request are read again. If its file can't be removed, the next request
@@ -75,26 +79,26 @@ impl Queue {
             committed: Notify::new(),
             stats,
         };
-        Ok((queue, places))
+        Ok((queue, checkpoints))
     }
 
     /// Stores the lines of `batch` together with the read positions after them, and empties the batch.
     pub(super) fn commit(
         &self,
         batch: &mut Batch,
-        places: &mut Places,
+        checkpoints: &mut CheckpointFile,
         changes: &[Change],
     ) -> Result<(), Stall> {
         if batch.lines == 0 {
             let next = self.buffer.lock().next;
-            return Ok(places.commit(next, changes)?);
+            return Ok(checkpoints.commit(next, changes)?);
         }
         if !self.buffer.lock().has_room(batch.size_bytes()) {
             return Err(Stall::Full);
         }
         let body = batch.compressed();
         let mut buffer = self.buffer.lock();
-        buffer.push_if(&body, |next| places.commit(next, changes))?;
+        buffer.push_if(&body, |next| checkpoints.commit(next, changes))?;
         self.stats.buffer_bytes.set(buffer.bytes);
         self.stats.lines.add(batch.lines);
         self.stats.split_lines.add(batch.split);
@@ -138,20 +142,20 @@ mod tests {
     use super::*;
     use crate::logs::clock::Clock;
 
-    fn commit(queue: &Queue, places: &mut Places, text: &str) -> Result<(), Stall> {
+    fn commit(queue: &Queue, checkpoints: &mut CheckpointFile, text: &str) -> Result<(), Stall> {
         let mut batch = Batch::default();
         batch.push("{}", &mut Clock::default(), 1, text.as_bytes(), &[]);
-        queue.commit(&mut batch, places, &[])
+        queue.commit(&mut batch, checkpoints, &[])
     }
 
     #[test]
-    fn a_request_whose_places_were_not_stored_is_never_sent() {
+    fn a_request_whose_checkpoints_were_not_stored_is_never_sent() {
         let folder = tempfile::tempdir().unwrap();
         let open = || Queue::open(folder.path(), u64::MAX, Arc::default()).unwrap();
-        let (queue, mut places) = open();
-        commit(&queue, &mut places, "a").unwrap();
+        let (queue, mut checkpoints) = open();
+        commit(&queue, &mut checkpoints, "a").unwrap();
         let stored = fs::read(folder.path().join("places")).unwrap();
-        commit(&queue, &mut places, "b").unwrap();
+        commit(&queue, &mut checkpoints, "b").unwrap();
         // The agent was killed between the request and its record. A forked child of another test may hold the lock.
         fs::write(folder.path().join("places"), stored).unwrap();
         fs::remove_file(folder.path().join("LOCK")).unwrap();
@@ -164,8 +168,8 @@ mod tests {
     fn only_the_oldest_requests_of_a_backlog_may_have_been_sent() {
         let folder = tempfile::tempdir().unwrap();
         let open = || Queue::open(folder.path(), u64::MAX, Arc::default()).unwrap();
-        let (queue, mut places) = open();
-        (0..=UNSYNCED_REMOVALS).for_each(|_| commit(&queue, &mut places, "a").unwrap());
+        let (queue, mut checkpoints) = open();
+        (0..=UNSYNCED_REMOVALS).for_each(|_| commit(&queue, &mut checkpoints, "a").unwrap());
         fs::remove_file(folder.path().join("LOCK")).unwrap();
         let (queue, _) = open();
         let requests = std::iter::from_fn(|| queue.oldest().inspect(|request| queue.remove(request.number)));
@@ -176,11 +180,11 @@ mod tests {
     #[test]
     fn a_full_buffer_drops_nothing_and_takes_nothing() {
         let folder = tempfile::tempdir().unwrap();
-        let (queue, mut places) = Queue::open(folder.path(), 8_192, Arc::default()).unwrap();
-        let outcomes = ["a", "b", "c"].map(|text| commit(&queue, &mut places, text));
+        let (queue, mut checkpoints) = Queue::open(folder.path(), 8_192, Arc::default()).unwrap();
+        let outcomes = ["a", "b", "c"].map(|text| commit(&queue, &mut checkpoints, text));
         assert!(matches!(outcomes, [Ok(()), Ok(()), Err(Stall::Full)]));
-        assert_eq!((queue.requests(), places.state.next_request), (2, 2));
+        assert_eq!((queue.requests(), checkpoints.state.next_request), (2, 2));
         queue.remove(0);
-        commit(&queue, &mut places, "c").unwrap();
+        commit(&queue, &mut checkpoints, "c").unwrap();
     }
 }

@@ -40,14 +40,14 @@ impl Shipping {
         }
         let sender = Sender::of_lines(remote)?;
         let stats = Arc::<Stats>::default();
-        let (queue, places) = Queue::open(folder, options.max_buffer_bytes, stats.clone())?;
+        let (queue, checkpoints) = Queue::open(folder, options.max_buffer_bytes, stats.clone())?;
         let queue = Arc::new(queue);
         tasks.spawn(Shipper::new(sender, stats.clone()).keep_sending(queue.clone()));
         let (stop, stopping) = mpsc::channel();
         let (has_stopped, stopped) = oneshot::channel();
         if !options.config.is_empty() {
             std::thread::Builder::new().name("logs".into()).spawn(move || {
-                let run = || follow(&options, &queue, places, &stopping);
+                let run = || follow(&options, &queue, checkpoints, &stopping);
                 // Abort on a panic. A restart loses no lines, which is better than an agent that seems healthy but
                 // reads nothing.
                 if catch_unwind(AssertUnwindSafe(run)).is_err() {

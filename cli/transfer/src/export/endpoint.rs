@@ -33,11 +33,11 @@ impl Endpoint {
         let (config, folder) = match config {
             None => (HttpConfig::default(), Path::new("")),
             Some(path) => {
-                let place = || path.display().to_string();
+                let shown_path = || path.display().to_string();
                 let text = quorate_config::read_file(path)?;
                 let config = HttpConfig::from_yaml(&text)
                     .map_err(anyhow::Error::msg)
-                    .with_context(place)?;
+                    .with_context(shown_path)?;
                 (config, path.parent().unwrap_or(Path::new("")))
             }
         };

@@ -75,10 +75,10 @@ impl<P: Serialize> Job<P> {
         self.state_file.forget();
     }
 
-    pub(super) fn note_resumed(&self, place: &str) {
+    pub(super) fn note_resumed(&self, position: &str) {
         if let Some(path) = self.state_file.path() {
             print::note(format_args!(
-                "resuming an interrupted export at {place}; to start over, remove {}",
+                "resuming an interrupted export at {position}; to start over, remove {}",
                 path.display()
             ));
         }
@@ -90,10 +90,10 @@ impl<P: Serialize> Job<P> {
         }
     }
 
-    /// Shows the progress. `share` is between 0 and 1, and `place` describes the current position.
-    pub(super) fn show(&mut self, share: f64, place: &str) {
+    /// Shows the progress. `share` is between 0 and 1, and `position` says in words how far the export is.
+    pub(super) fn show(&mut self, share: f64, position: &str) {
         if let Some(progress) = &mut self.progress {
-            progress.show_at(self.state.samples - self.samples_before, Some(share), place);
+            progress.show_at(self.state.samples - self.samples_before, Some(share), position);
         }
     }
 

@@ -53,8 +53,8 @@ impl Export<'_> {
     /// Sends the samples by remote write. `http_config` is a file with the credentials for `url`.
     pub async fn send(self, url: &str, http_config: Option<&Path>, timeout: Duration) -> anyhow::Result<()> {
         let receiver = Receiver::new(url, http_config, timeout)?;
-        let place = in_state_dir(Path::new(&format!("remote-write-{:016x}", self.id)), STATE_SUFFIX);
-        let state_file = StateFile::choose(self.state_path, [place])?;
+        let candidate = in_state_dir(Path::new(&format!("remote-write-{:016x}", self.id)), STATE_SUFFIX);
+        let state_file = StateFile::choose(self.state_path, [candidate])?;
         let state = self.saved(&state_file)?;
         let mut job = self.job(state_file, state, Some(Progress::default())).await?;
         let done = to_receiver::export(&mut job, receiver).await;
@@ -77,11 +77,11 @@ impl Export<'_> {
             let file = options.read(true).write(true).create(true).truncate(false);
             let file = file.open(path).with_context(failure)?;
             let path = std::path::absolute(path)?;
-            let places = [
+            let candidates = [
                 Some(beside(&path, STATE_SUFFIX)),
                 in_state_dir(&path, STATE_SUFFIX),
             ];
-            let state_file = StateFile::choose(self.state_path, places)?;
+            let state_file = StateFile::choose(self.state_path, candidates)?;
             let state = self.saved::<to_text::Position>(&state_file)?;
             let state = state.filter(|state| state.position.is_in(&file));
             let mut job = self.job(state_file, state, Some(Progress::default())).await?;

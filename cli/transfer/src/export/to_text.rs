@@ -65,10 +65,10 @@ pub(super) async fn export(
     let ordered = families
         .iter()
         .flat_map(|family| family.metrics.iter().map(move |metric| (metric, family)));
-    let places: HashMap<&str, (usize, &Family)> = ordered
+    let ranks: HashMap<&str, (usize, &Family)> = ordered
         .clone()
         .enumerate()
-        .map(|(place, (metric, family))| (metric.as_str(), (place, family)))
+        .map(|(rank, (metric, family))| (metric.as_str(), (rank, family)))
         .collect();
     let mut exemplars = job.source.exemplars(&times_ms).await?;
     let all_exemplars: u64 = exemplars.values().map(|waiting| waiting.len() as u64).sum();
@@ -92,13 +92,13 @@ pub(super) async fn export(
     let out = BufWriter::with_capacity(1 << 20, out);
     let mut writer = Writer::new(out, exemplars, position.written.clone());
     while let Some((piece, found)) = job.source.next(&mut plan).await? {
-        let placed = found
+        let ranked = found
             .iter()
-            .filter_map(|series| Some((places.get(series.labels.metric_name()?)?, series)));
-        let mut placed: Vec<_> = placed.collect();
-        placed.order_by_key(|((place, _), _)| *place);
+            .filter_map(|series| Some((ranks.get(series.labels.metric_name()?)?, series)));
+        let mut ranked: Vec<_> = ranked.collect();
+        ranked.order_by_key(|((rank, _), _)| *rank);
         let mut samples = job.state.samples;
-        for ((_, family), series) in placed {
+        for ((_, family), series) in ranked {
             samples += writer.series(family, series)?;
             job.note_series(&series.labels);
         }

@@ -302,7 +302,7 @@ fn open_index(file: File) -> anyhow::Result<(File, Symbols, u64, u64)> {
 struct Symbols {
     bytes: Vec<u8>,
     /// The start and end offset of each symbol in `bytes`.
-    places: Vec<(u32, u32)>,
+    ranges: Vec<(u32, u32)>,
 }
 
 impl Symbols {
@@ -317,18 +317,18 @@ impl Symbols {
         check(body, u32::from_be_bytes(*crc))?;
         let mut cursor = Cursor(body);
         let count = cursor.u32()?;
-        let mut places = Vec::new();
+        let mut ranges = Vec::new();
         for _ in 0..count {
             let length = usize::try_from(cursor.uvarint()?)?;
             let start = body.len() - cursor.0.len();
             std::str::from_utf8(cursor.take(length)?).context("a string is not UTF-8")?;
-            places.push((u32::try_from(start)?, u32::try_from(start + length)?));
+            ranges.push((u32::try_from(start)?, u32::try_from(start + length)?));
         }
-        Ok(Symbols { bytes, places })
+        Ok(Symbols { bytes, ranges })
     }
 
     fn get(&self, number: u64) -> anyhow::Result<&str> {
-        let position = usize::try_from(number).ok().and_then(|at| self.places.get(at));
+        let position = usize::try_from(number).ok().and_then(|at| self.ranges.get(at));
         let (from, to) = position.with_context(|| format!("there is no symbol {number}"))?;
         let bytes = self.bytes.get(*from as usize..*to as usize).unwrap_or_default();
         Ok(std::str::from_utf8(bytes)?)

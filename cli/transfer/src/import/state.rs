@@ -68,8 +68,8 @@ impl State {
     /// Chooses the state file: the given path, or else next to the source, or else in the user's state directory.
     /// Returns the state saved there, or `self` if there is none.
     pub(super) fn open(self, given: Option<&Path>, source: &Path) -> anyhow::Result<(StateFile, State)> {
-        let places = [Some(beside(source, SUFFIX)), in_state_dir(source, SUFFIX)];
-        let state_file = StateFile::choose(given, places)?;
+        let candidates = [Some(beside(source, SUFFIX)), in_state_dir(source, SUFFIX)];
+        let state_file = StateFile::choose(given, candidates)?;
         let (Some(known), Some(path)) = (state_file.load::<State>("an import")?, state_file.path()) else {
             return Ok((state_file, self));
         };
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_that_cannot_be_written_is_seen_at_once() {
+    fn a_path_that_cannot_be_written_is_seen_at_once() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("file");
         std::fs::write(&file, "").unwrap();

@@ -86,7 +86,7 @@
 {{- end }}
 {{- end }}
 {{- if and $kept (gt (first $kept | int) $replicas) }}
-{{- fail (printf "the claim data-%s-%d is left of a cluster, and %d empty pods would found a second one; delete the old claims" $name (first $kept) $replicas) }}
+{{- fail (printf "the claim data-%s-%d is left of a cluster, and %d empty pods would bootstrap a second one; delete the old claims" $name (first $kept) $replicas) }}
 {{- end }}
 {{- else if not (or .Values.authority.existingSecret (lookup "v1" "Secret" $namespace (include "quorate.authority" .))) }}
 {{- $secret := include "quorate.authority" . }}

@@ -18,7 +18,7 @@ pub(super) struct Found {
 }
 
 /// A word, and the text on both sides of it.
-struct Place<'a> {
+struct WordInContext<'a> {
     before: &'a [u8],
     word: &'a [u8],
     after: &'a [u8],
@@ -52,13 +52,13 @@ pub(super) fn first(text: &[u8]) -> Option<Found> {
         let length = rest.iter().take_while(|byte| is_in_word(**byte)).count();
         if !byte.is_ascii_digit() {
             let (word, after) = rest.split_at(length);
-            let place = Place {
+            let in_context = WordInContext {
                 before: &text[..at],
                 word,
                 after,
                 is_first,
             };
-            if let Some(found) = place.as_word().or_else(|| place.as_letter()) {
+            if let Some(found) = in_context.as_word().or_else(|| in_context.as_letter()) {
                 return Some(found);
             }
             is_first = false;
@@ -111,7 +111,7 @@ pub fn without_colours(mut text: &[u8]) -> &[u8] {
     &text[..end.unwrap_or(text.len())]
 }
 
-impl Place<'_> {
+impl WordInContext<'_> {
     #[inline]
     fn as_word(&self) -> Option<Found> {
         let word = names::word(self.word)?;

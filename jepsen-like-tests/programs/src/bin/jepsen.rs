@@ -65,8 +65,8 @@ enum Where {
 }
 
 impl From<Where> for Medium {
-    fn from(place: Where) -> Medium {
-        match place {
+    fn from(location: Where) -> Medium {
+        match location {
             Where::Disk => Medium::Disk,
             Where::Memory => Medium::Memory,
         }

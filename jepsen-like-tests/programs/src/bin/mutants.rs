@@ -283,18 +283,18 @@ fn check_clean(name: &str, trial: &Result<Trial>) -> u64 {
 
 /// Prints the result of a trial. `words` has the word for success and the word for failure. `why` is the reason if the
 /// trial failed.
-fn print(name: &str, place: &str, trial: &Result<Trial>, words: (&str, &str), why: Option<&str>) {
+fn print(name: &str, suite: &str, trial: &Result<Trial>, words: (&str, &str), why: Option<&str>) {
     let word = why.map_or(words.0, |_| words.1);
     match trial {
         Ok(trial) => println!(
-            "{name:28} {place:23} {word:7} {:5.1} s  {}{}",
+            "{name:28} {suite:23} {word:7} {:5.1} s  {}{}",
             trial.took.as_secs_f64(),
             trial.findings,
             why.map(|why| format!(" ({why}: {})", trial.detail))
                 .unwrap_or_default()
         ),
         Err(_) => println!(
-            "{name:28} {place:23} {word:7}          {}",
+            "{name:28} {suite:23} {word:7}          {}",
             why.unwrap_or_default()
         ),
     }

@@ -213,7 +213,7 @@ async fn serves(world: &Arc<World>, node: Address, agent: &Arc<Agent>) -> bool {
         let leader = match response {
             Ok(Some(WriteResponse::Done(..))) => return true,
             Ok(Some(WriteResponse::NotLeader(leader))) => {
-                leader.and_then(|leader| world.hub.place_of(leader))
+                leader.and_then(|leader| world.hub.address_of(leader))
             }
             Ok(None) => {
                 agent.suspect(target);

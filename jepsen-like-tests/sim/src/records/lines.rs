@@ -102,8 +102,8 @@ impl SimulatedSignal for SimulatedLines {
             )?;
             let arrived = lines
                 .into_iter()
-                .filter(|(place, _)| place.index > after && place.index <= through);
-            all.extend(arrived.map(|(place, found)| {
+                .filter(|(position, _)| position.index > after && position.index <= through);
+            all.extend(arrived.map(|(position, found)| {
                 let number = number_of(&found);
                 let sent = line(number_of(&found));
                 let sent = Entry {
@@ -116,7 +116,7 @@ impl SimulatedSignal for SimulatedLines {
                 Shown {
                     tenant: tenant.to_owned(),
                     number,
-                    index: place.index,
+                    index: position.index,
                     altered: (found != sent).then(|| format!("{found:?}")),
                 }
             }));

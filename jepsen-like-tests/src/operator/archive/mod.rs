@@ -17,7 +17,7 @@ use steps::Sequence;
 /// Plays a sequence up to its first violation.
 pub(super) fn play(script: Script, options: &ScenarioOptions, result: &mut ScenarioResult) -> Result<()> {
     let sequence = Sequence::of(script, options.seed);
-    let site = Site::new(options, sequence.place)?;
+    let site = Site::new(options, sequence.store_kind)?;
     site.note(format_args!("{sequence:?}"));
     let mut player = Player::start(site, sequence.nodes, result)?;
     for step in sequence.steps {

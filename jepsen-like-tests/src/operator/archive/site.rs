@@ -12,7 +12,7 @@ use quorate_test_support::Server;
 use tokio::runtime::Runtime;
 
 use crate::http::Http;
-use crate::operator::{Place, ScenarioOptions};
+use crate::operator::{ScenarioOptions, StoreKind};
 use crate::process::{self, Process};
 use crate::store::{self, Condition, Store};
 use crate::testbed::flag;
@@ -33,7 +33,7 @@ pub(super) struct Site {
     /// The settings in which a node differs from the others.
     pub(super) differences: BTreeMap<u64, (&'static str, String)>,
     pub(super) store: Store,
-    place: Place,
+    store_kind: StoreKind,
     pub(super) runtime: Runtime,
     options: ScenarioOptions,
     steps: File,
@@ -42,10 +42,10 @@ pub(super) struct Site {
 
 impl Site {
     /// Creates a site on which no node runs yet.
-    pub(super) fn new(options: &ScenarioOptions, place: Place) -> Result<Site> {
+    pub(super) fn new(options: &ScenarioOptions, store_kind: StoreKind) -> Result<Site> {
         let runtime = Runtime::new()?;
         let mut store = runtime.block_on(Store::start("127.0.0.1", options.seed))?;
-        if place == Place::Minio {
+        if store_kind == StoreKind::Minio {
             store.start_minio()?;
         }
         Ok(Site {
@@ -55,7 +55,7 @@ impl Site {
             own: 0,
             differences: BTreeMap::new(),
             store,
-            place,
+            store_kind,
             runtime,
             options: options.clone(),
             steps: File::create(options.out_dir.join("steps.log"))?,
@@ -74,17 +74,17 @@ impl Site {
     }
 
     pub(super) fn url(&self, store: usize) -> String {
-        match self.place {
-            Place::Directory => self.directory(store).display().to_string(),
-            Place::Mock => format!("{}/store-{store}", store::URL),
-            Place::Minio => format!("{}/store-{store}", Store::minio_url()),
+        match self.store_kind {
+            StoreKind::Directory => self.directory(store).display().to_string(),
+            StoreKind::Mock => format!("{}/store-{store}", store::URL),
+            StoreKind::Minio => format!("{}/store-{store}", Store::minio_url()),
         }
     }
 
     /// The files of the objects in the cluster's store, in a fixed order. There are none if it is in a bucket.
     pub(super) fn object_files(&self) -> Result<Vec<PathBuf>> {
         let mut files = Vec::new();
-        if self.place == Place::Directory {
+        if self.store_kind == StoreKind::Directory {
             for group in fs::read_dir(self.directory(self.own).join("objects"))? {
                 for object in fs::read_dir(group?.path())? {
                     files.push(object?.path());

@@ -3,7 +3,7 @@
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use crate::operator::scenarios::{Place, Script};
+use crate::operator::scenarios::{Script, StoreKind};
 
 /// Why a backup fails. Only the mock bucket has such faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,7 +94,7 @@ pub(super) enum Step {
 #[derive(Debug)]
 pub(super) struct Sequence {
     pub(super) nodes: u64,
-    pub(super) place: Place,
+    pub(super) store_kind: StoreKind,
     pub(super) steps: Vec<Step>,
 }
 
@@ -120,9 +120,9 @@ impl Sequence {
         };
         let steps = match script {
             Script::Random => return Sequence::random(seed),
-            Script::RandomIn(place) => {
+            Script::RandomIn(store_kind) => {
                 return Sequence {
-                    place,
+                    store_kind,
                     ..Sequence::random(seed)
                 };
             }
@@ -153,7 +153,7 @@ impl Sequence {
         };
         Sequence {
             nodes: 1,
-            place: Place::Mock,
+            store_kind: StoreKind::Mock,
             steps,
         }
     }
@@ -161,7 +161,7 @@ impl Sequence {
     fn with_neighbours() -> Sequence {
         Sequence {
             nodes: 3,
-            place: Place::Directory,
+            store_kind: StoreKind::Directory,
             steps: vec![
                 Step::Write,
                 SET_ALL,
@@ -188,10 +188,10 @@ impl Sequence {
         steps.extend([Step::DeleteBackups, Step::PassDays(TAKE_OVER), restore(0)]);
         Sequence {
             nodes,
-            place: if rng.random_ratio(2, 3) {
-                Place::Mock
+            store_kind: if rng.random_ratio(2, 3) {
+                StoreKind::Mock
             } else {
-                Place::Directory
+                StoreKind::Directory
             },
             steps,
         }

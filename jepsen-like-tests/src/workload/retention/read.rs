@@ -41,15 +41,15 @@ pub async fn read_kept(
     let mut samples = Vec::new();
     let mut listed = Vec::new();
     for tenant in tenants {
-        let place = || format!("tenant {tenant} at node {}", node.id);
+        let location = || format!("tenant {tenant} at node {}", node.id);
         let client = client_of(node)?.with_timeout(limit).with_tenant(tenant)?;
         let response = client.read(&selector, start_ms, END_MS, read_level(level)).await;
-        for series in response.with_context(place)?.series {
+        for series in response.with_context(location)?.series {
             let own = retention::read(&series);
             samples.extend(own.with_context(|| format!("nobody writes {}", series.labels))?);
         }
         // The client joins pieces with the same labels, so only this list shows a series that is there twice.
-        let (series, _) = client.series(&listing).await.with_context(place)?;
+        let (series, _) = client.series(&listing).await.with_context(location)?;
         listed.extend(series.iter().filter_map(retention::number_of));
     }
     Ok(Kept {

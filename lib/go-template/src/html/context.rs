@@ -61,7 +61,7 @@ const RAW_ELEMENTS: [(&str, Content); 4] = [
 
 #[derive(Default)]
 pub(super) struct Context {
-    pub(super) place: HtmlState,
+    pub(super) state: HtmlState,
     /// The entry of `RAW_ELEMENTS` for the current element, if the position is in the start tag or the content of one.
     raw: Option<(&'static str, Content)>,
 }
@@ -74,10 +74,10 @@ impl Context {
         let mut at = 0;
         let mut copied = 0;
         while at < text.len() {
-            let before = self.place;
+            let before = self.state;
             let rest = &text.as_bytes()[at..];
             let length = self.next(rest);
-            if let Some(instead) = replacement(before, self.place, &rest[..length], rest) {
+            if let Some(instead) = replacement(before, self.state, &rest[..length], rest) {
                 // A replaced range begins and ends at an ASCII character, or at the start or end of the text.
                 changed.push_str(text.get(copied..at).unwrap_or_default());
                 changed.push_str(instead);
@@ -94,11 +94,11 @@ impl Context {
     /// Advances, and returns the number of bytes consumed. That may be 0, but then the state has changed.
     fn next(&mut self, rest: &[u8]) -> usize {
         let first = rest[0];
-        let (place, length) = match self.place {
+        let (state, length) = match self.state {
             HtmlState::Text => self.in_text(rest),
             HtmlState::Comment if rest.starts_with(b"-->") => (HtmlState::Text, 3),
             HtmlState::Comment => (HtmlState::Comment, 1),
-            HtmlState::Tag | HtmlState::Name(_) if first.is_ascii_whitespace() => (self.place, 1),
+            HtmlState::Tag | HtmlState::Name(_) if first.is_ascii_whitespace() => (self.state, 1),
             HtmlState::Tag if first == b'>' => (
                 self.raw
                     .map_or(HtmlState::Text, |(_, content)| HtmlState::Raw(content)),
@@ -111,7 +111,7 @@ impl Context {
             }
             HtmlState::Name(content) if first == b'=' => (HtmlState::BeforeValue(content), 1),
             HtmlState::Name(_) => (HtmlState::Tag, 0),
-            HtmlState::BeforeValue(_) if first.is_ascii_whitespace() => (self.place, 1),
+            HtmlState::BeforeValue(_) if first.is_ascii_whitespace() => (self.state, 1),
             HtmlState::BeforeValue(content) if is_quote(first) => {
                 (HtmlState::Attribute(Some(first), content), 1)
             }
@@ -132,7 +132,7 @@ impl Context {
                 (HtmlState::Raw(content), length)
             }
         };
-        self.place = place;
+        self.state = state;
         length
     }
 
@@ -169,7 +169,7 @@ impl Context {
 
 /// Returns the text to write instead of the bytes `taken` from `rest`, or `None` if they are written unchanged.
 fn replacement(before: HtmlState, after: HtmlState, taken: &[u8], rest: &[u8]) -> Option<&'static str> {
-    let comment_end = |place| match place {
+    let comment_end = |state| match state {
         HtmlState::Comment => Some(""),
         HtmlState::Raw(Content::CssComment(end) | Content::ScriptComment(end)) => Some(end),
         _ => None,

@@ -38,22 +38,22 @@ impl Html {
         escaper: Option<Escaper>,
         budget: &mut Budget,
     ) -> Result<String, ExecError> {
-        self.0.place = match self.0.place {
+        self.0.state = match self.0.state {
             HtmlState::BeforeValue(content) => HtmlState::Attribute(None, content),
             HtmlState::Tag => HtmlState::Name(Content::Plain),
-            place => place,
+            state => state,
         };
         let text = match value {
             Value::Nil => String::new(),
             _ => shown(value, budget)?,
         };
         let is_html = matches!(value, Value::Html(_));
-        if is_html && self.0.place == HtmlState::Text {
+        if is_html && self.0.state == HtmlState::Text {
             return Ok(text);
         }
         budget.room_for(GROWTH * text.len())?;
         let own = escaper == Some(Escaper::Html);
-        let (content, quote) = match self.0.place {
+        let (content, quote) = match self.0.state {
             HtmlState::Comment => return Ok(String::new()),
             HtmlState::Tag | HtmlState::Name(_) | HtmlState::BeforeValue(_) => {
                 return Ok(escape::attribute_name(&text));
@@ -66,7 +66,7 @@ impl Html {
             HtmlState::Attribute(quote, content) => (content, quote),
         };
         let is_html = is_html && content == Content::Plain;
-        let text = match self.0.place {
+        let text = match self.0.state {
             HtmlState::Attribute(..) if is_html => escape::without_tags(&text),
             _ => within(content, value, text, escaper, budget)?,
         };

@@ -311,7 +311,7 @@ impl Histogram {
         let same = |a: f64, b: f64| a.to_bits() == b.to_bits();
         let all_same =
             |a: &[f64], b: &[f64]| a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same(*a, *b));
-        let same_places = |a: &[Span], b: &[Span], buckets: &[f64]| {
+        let same_indexes = |a: &[Span], b: &[Span], buckets: &[f64]| {
             a == b
                 || forward(a, buckets)
                     .map(|at| at.0)
@@ -325,12 +325,12 @@ impl Histogram {
             && same(self.zero_count, other.zero_count)
             && all_same(&self.positive_buckets, &other.positive_buckets)
             && all_same(&self.negative_buckets, &other.negative_buckets)
-            && same_places(
+            && same_indexes(
                 &self.positive_spans,
                 &other.positive_spans,
                 &self.positive_buckets,
             )
-            && same_places(
+            && same_indexes(
                 &self.negative_spans,
                 &other.negative_spans,
                 &self.negative_buckets,

@@ -103,11 +103,11 @@ impl<T: Number> Side<T> {
         self.buckets.push(content);
     }
 
-    /// Returns a copy in which each bucket's index is mapped through `place`. The new indexes must not decrease.
-    fn moved(&self, place: impl Fn(i64) -> i64) -> Side<T> {
+    /// Returns a copy in which each bucket's index is mapped through `new_index`. The new indexes must not decrease.
+    fn moved(&self, new_index: impl Fn(i64) -> i64) -> Side<T> {
         let mut moved = Side::with_capacity(self.buckets.len());
         self.iter()
-            .for_each(|(index, content)| moved.push(place(index), content));
+            .for_each(|(index, content)| moved.push(new_index(index), content));
         moved
     }
 
@@ -121,11 +121,11 @@ impl<T: Number> Side<T> {
     pub(super) fn with_bounds(&self, bounds: &[f64], fewer: &[f64]) -> Side<T> {
         self.moved(|index| {
             let bound = usize::try_from(index).ok().and_then(|index| bounds.get(index));
-            let place = match bound {
+            let new_index = match bound {
                 Some(bound) => fewer.partition_point(|other| other < bound),
                 None => fewer.len(),
             };
-            place as i64
+            new_index as i64
         })
     }
 

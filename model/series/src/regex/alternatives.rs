@@ -79,8 +79,8 @@ impl Alternatives {
         if !self.list.anywhere {
             return self.is_match_from(text);
         }
-        let places = text.char_indices().map(|(at, _)| at).chain([text.len()]);
-        places.into_iter().any(|at| self.is_match_from(&text[at..]))
+        let offsets = text.char_indices().map(|(at, _)| at).chain([text.len()]);
+        offsets.into_iter().any(|at| self.is_match_from(&text[at..]))
     }
 
     fn is_match_from(&self, text: &str) -> bool {
@@ -90,8 +90,8 @@ impl Alternatives {
             depth: 0,
             at: 0,
         }]);
-        while let Some(place) = open.pop() {
-            if self.follow(text, place, &mut open) {
+        while let Some(candidates) = open.pop() {
+            if self.follow(text, candidates, &mut open) {
                 return true;
             }
         }
@@ -100,54 +100,60 @@ impl Alternatives {
 
     /// Follows the branch that has the text's literal characters, and returns whether it matches. Branches through
     /// classes are added to `open`.
-    fn follow(&self, text: &str, mut place: Candidates, open: &mut SmallVec<Candidates, 8>) -> bool {
+    fn follow(&self, text: &str, mut candidates: Candidates, open: &mut SmallVec<Candidates, 8>) -> bool {
         loop {
-            if place.end - place.first == 1 {
-                return self.is_rest(text, place);
+            if candidates.end - candidates.first == 1 {
+                return self.is_rest(text, candidates);
             }
             // Sequences that end at this depth sort first.
-            while place.first < place.end && self.sequence(place.first).len() == place.depth {
-                if self.may_follow(self.list.items[place.first], &text[place.at..]) {
+            while candidates.first < candidates.end
+                && self.sequence(candidates.first).len() == candidates.depth
+            {
+                if self.may_follow(self.list.items[candidates.first], &text[candidates.at..]) {
                     return true;
                 }
-                place.first += 1;
+                candidates.first += 1;
             }
-            let Some(&byte) = text.as_bytes().get(place.at).filter(|_| place.first < place.end) else {
+            let Some(&byte) = text
+                .as_bytes()
+                .get(candidates.at)
+                .filter(|_| candidates.first < candidates.end)
+            else {
                 return false;
             };
-            let next = |at: usize| self.sequence(at)[place.depth];
+            let next = |at: usize| self.sequence(at)[candidates.depth];
             // Sequences that continue with a class sort last.
-            if next(place.end - 1) == CLASS {
-                let literals = partition(place.first, place.end, |at| next(at) < CLASS);
+            if next(candidates.end - 1) == CLASS {
+                let literals = partition(candidates.first, candidates.end, |at| next(at) < CLASS);
                 self.open_classes(
                     text,
                     Candidates {
                         first: literals,
-                        ..place
+                        ..candidates
                     },
                     open,
                 );
-                place.end = literals;
+                candidates.end = literals;
             }
-            if place.first == place.end {
+            if candidates.first == candidates.end {
                 return false;
             }
-            if next(place.first) != byte || next(place.end - 1) != byte {
-                place = Candidates {
-                    first: partition(place.first, place.end, |at| next(at) < byte),
-                    end: partition(place.first, place.end, |at| next(at) <= byte),
-                    ..place
+            if next(candidates.first) != byte || next(candidates.end - 1) != byte {
+                candidates = Candidates {
+                    first: partition(candidates.first, candidates.end, |at| next(at) < byte),
+                    end: partition(candidates.first, candidates.end, |at| next(at) <= byte),
+                    ..candidates
                 };
             }
-            place.depth += 1;
-            place.at += 1;
+            candidates.depth += 1;
+            candidates.at += 1;
         }
     }
 
     /// Whether the only sequence that is left matches to the end.
-    fn is_rest(&self, text: &str, place: Candidates) -> bool {
-        let mut sequence = &self.sequence(place.first)[place.depth..];
-        let mut at = place.at;
+    fn is_rest(&self, text: &str, candidates: Candidates) -> bool {
+        let mut sequence = &self.sequence(candidates.first)[candidates.depth..];
+        let mut at = candidates.at;
         loop {
             let literal = sequence
                 .iter()
@@ -164,27 +170,27 @@ impl Alternatives {
                     at += character.len_utf8();
                     after
                 }
-                _ => return self.may_follow(self.list.items[place.first], &text[at..]),
+                _ => return self.may_follow(self.list.items[candidates.first], &text[at..]),
             };
         }
     }
 
-    fn open_classes(&self, text: &str, place: Candidates, open: &mut SmallVec<Candidates, 8>) {
-        // A class always follows whole characters, so `place.at` is on a character boundary.
-        let Some(character) = text[place.at..].chars().next() else {
+    fn open_classes(&self, text: &str, candidates: Candidates, open: &mut SmallVec<Candidates, 8>) {
+        // A class always follows whole characters, so `candidates.at` is on a character boundary.
+        let Some(character) = text[candidates.at..].chars().next() else {
             return;
         };
-        let class = |at: usize| self.sequence(at)[place.depth + 1];
-        let mut first = place.first;
-        while first < place.end {
+        let class = |at: usize| self.sequence(at)[candidates.depth + 1];
+        let mut first = candidates.first;
+        while first < candidates.end {
             let number = class(first);
-            let end = partition(first, place.end, |at| class(at) <= number);
+            let end = partition(first, candidates.end, |at| class(at) <= number);
             if self.has(number, character) {
                 open.push(Candidates {
                     first,
                     end,
-                    depth: place.depth + 2,
-                    at: place.at + character.len_utf8(),
+                    depth: candidates.depth + 2,
+                    at: candidates.at + character.len_utf8(),
                 });
             }
             first = end;

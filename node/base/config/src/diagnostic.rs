@@ -1,4 +1,4 @@
-//! Errors and warnings about the configuration, with their places.
+//! Errors and warnings about the configuration, with their locations.
 
 use std::fmt;
 

@@ -2,7 +2,7 @@
 //! the flags, the environment variables and the commented example follow.
 //!
 //! A value comes from its flag, else its environment variable, else the file, else the default. Every
-//! error is reported, with its place, and all at once: see [`load`].
+//! error is reported, with its location, and all at once: see [`load`].
 
 mod args;
 mod check;

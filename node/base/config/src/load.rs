@@ -1,4 +1,4 @@
-//! Brings the sources together and collects every error with its place.
+//! Brings the sources together and collects every error with its location.
 
 use std::collections::BTreeMap;
 

@@ -116,7 +116,7 @@ fn repeated(peers: &[Peer], position: usize, item: &Node, problems: &mut Vec<Pro
     let Some((last, before)) = peers.split_last() else {
         return;
     };
-    let place = |name: &str| {
+    let location = |name: &str| {
         let Value::Mapping(entries) = &item.value else {
             return (item.line, item.column);
         };
@@ -124,7 +124,7 @@ fn repeated(peers: &[Peer], position: usize, item: &Node, problems: &mut Vec<Pro
         entry.map_or((item.line, item.column), |(_, value)| (value.line, value.column))
     };
     let mut report = |name: &str, message: String| {
-        let (line, column) = place(name);
+        let (line, column) = location(name);
         problems.push(Problem {
             path: format!("[{position}].{name}"),
             line,

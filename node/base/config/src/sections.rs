@@ -609,9 +609,9 @@ impl Config {
 
     /// Returns the stores that archived data is read from, in order of preference. A restored cluster finds the data
     /// where its backup was, until `store.url` has a copy.
-    pub fn archive_places(&self) -> Vec<&StoreUrl> {
-        let places = [&self.store.url, &self.store.read_only_url, &self.restore_from];
-        let mut urls = Vec::from_iter(places.into_iter().flatten());
+    pub fn archive_urls(&self) -> Vec<&StoreUrl> {
+        let configured = [&self.store.url, &self.store.read_only_url, &self.restore_from];
+        let mut urls = Vec::from_iter(configured.into_iter().flatten());
         urls.dedup();
         urls
     }

@@ -24,7 +24,7 @@ fn replicas(nodes: &[u64]) -> Vec<ReplicaInfo> {
 }
 
 fn moving(voters: &[u64], step: MoveStep) -> GroupInfo {
-    let mut group = GroupInfo::founded(replicas(voters), voters[0]);
+    let mut group = GroupInfo::bootstrapped(replicas(voters), voters[0]);
     group.moving = Some(Move {
         id: 1,
         reason: MoveReason::Balance,
@@ -41,7 +41,7 @@ fn holders(group: &GroupInfo, members: &Members) -> Holders {
 
 fn on(voters: &[u64]) -> Holders {
     holders(
-        &GroupInfo::founded(replicas(voters), voters[0]),
+        &GroupInfo::bootstrapped(replicas(voters), voters[0]),
         &Members::default(),
     )
 }

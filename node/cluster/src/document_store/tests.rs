@@ -20,7 +20,7 @@ struct Node {
 
 impl Node {
     /// Bootstraps a cluster at `level`, and returns a node that has no view of it yet.
-    async fn found(level: u32) -> Node {
+    async fn bootstrap(level: u32) -> Node {
         let dir = tempfile::tempdir().unwrap();
         let mut options = rocksdb::Options::default();
         options.create_if_missing(true);
@@ -40,7 +40,7 @@ impl Node {
             group,
             machine,
         };
-        meta.command(&peers, &Command::Found { cluster, level })
+        meta.command(&peers, &Command::BootstrapAtLevel { cluster, level })
             .await
             .unwrap();
         Node {
@@ -51,7 +51,7 @@ impl Node {
     }
 
     async fn start(level: u32) -> Node {
-        let node = Node::found(level).await;
+        let node = Node::bootstrap(level).await;
         node.update_view();
         node
     }
@@ -117,7 +117,7 @@ async fn local_reads_may_lag_but_the_latest_read_and_compare_and_set_do_not() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_subscription_reports_each_change_of_its_kind_once_even_if_nobody_waited() {
-    let node = Node::found(level::HIGHEST).await;
+    let node = Node::bootstrap(level::HIGHEST).await;
     let mut subscription = node.store.subscribe(PushGroup);
     let mut reported = || subscription.changed().now_or_never().map(|all| all.revision());
     assert_eq!(reported(), None, "the cluster is still forming");

@@ -27,8 +27,8 @@ pub async fn bind_peers(binding: Arc<Binding>, peers: Arc<Peers>, readiness: Arc
         let Some(identity) = binding.identity() else {
             return;
         };
-        let Some(progress) = identity.founding.clone() else {
-            readiness.done("founding");
+        let Some(progress) = identity.bootstrap_progress.clone() else {
+            readiness.done("peer binding");
             return;
         };
         let unbound: Vec<u64> = peers
@@ -37,7 +37,7 @@ pub async fn bind_peers(binding: Arc<Binding>, peers: Arc<Peers>, readiness: Arc
             .filter(|id| !progress.bound.contains(id))
             .collect();
         if unbound.is_empty() {
-            if let Err(e) = binding.update(|identity| identity.founding = None) {
+            if let Err(e) = binding.update(|identity| identity.bootstrap_progress = None) {
                 tracing::error!(error = %e, "can't record that the cluster is bootstrapped");
             }
             continue;
@@ -46,7 +46,7 @@ pub async fn bind_peers(binding: Arc<Binding>, peers: Arc<Peers>, readiness: Arc
             match bind_peer(&peers, &identity, node).await {
                 Ok(()) => {
                     let noted = binding.update(|identity| {
-                        if let Some(progress) = &mut identity.founding {
+                        if let Some(progress) = &mut identity.bootstrap_progress {
                             progress.bound.push(node);
                         }
                     });
@@ -54,7 +54,7 @@ pub async fn bind_peers(binding: Arc<Binding>, peers: Arc<Peers>, readiness: Arc
                         tracing::error!(error = %e, node, "can't record that a node is bound");
                     }
                 }
-                Err(e) => readiness.wait_for("founding", format!("node {node} to be bound: {e}")),
+                Err(e) => readiness.wait_for("peer binding", format!("node {node} to be bound: {e}")),
             }
         }
         tokio::time::sleep(POLL).await;
@@ -126,7 +126,7 @@ pub(super) fn new_identity(binding: &Binding, peers: &Peers) -> Identity {
             .find(|(node, _)| *node == own)
             .map(|(_, r)| *r),
         meta_replicas,
-        founding: Some(BootstrapProgress { bound: vec![own] }),
+        bootstrap_progress: Some(BootstrapProgress { bound: vec![own] }),
         database: false,
     }
 }

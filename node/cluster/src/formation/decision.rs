@@ -49,7 +49,7 @@ pub enum Decision {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Wait {
     /// The peers belong to several clusters.
-    #[error("the peers to agree: they belong to different foundings of a cluster, so one has an old disk")]
+    #[error("the peers to agree: they belong to different cluster instances, so one has an old disk")]
     Agreement,
     /// Another node bootstraps, or is going to.
     #[error("the peer with the lowest id to bootstrap the cluster")]

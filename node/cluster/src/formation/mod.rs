@@ -149,7 +149,7 @@ fn old_identity(
     Identity {
         cluster_id,
         origin,
-        founding: None,
+        bootstrap_progress: None,
         ..new_identity(binding, peers)
     }
 }
@@ -180,7 +180,7 @@ async fn join(
                 node_id: own.id,
                 meta_replica: Some(meta_replica),
                 meta_replicas,
-                founding: None,
+                bootstrap_progress: None,
                 database: false,
             })?;
         }

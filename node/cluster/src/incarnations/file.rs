@@ -188,7 +188,7 @@ pub enum StartError {
     },
     /// Most nodes belong to another cluster instance.
     #[error(
-        "data directory {dir} belongs to another founding of a cluster than nodes {nodes:?} do: it is an old disk, or \
+        "data directory {dir} belongs to another cluster instance than nodes {nodes:?} do: it is an old disk, or \
          peers names the wrong nodes, or those nodes have started without their volumes. If it is an old disk, move the directory away, without deleting it, and start \
          the node: it joins empty"
     )]

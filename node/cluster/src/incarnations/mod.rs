@@ -86,7 +86,7 @@ struct State {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 enum Refusal {
     #[error(
-        "a peer belongs to another founding of a cluster; check the peers list, and whether it has an old disk"
+        "a peer belongs to another cluster instance; check the peers list, and whether it has an old disk"
     )]
     OtherInstance,
     #[error(

@@ -56,7 +56,7 @@ pub fn encode_command(command: &Command) -> Result<Bytes, String> {
 /// Decodes a command from the log or from a peer.
 pub fn decode_command(bytes: &[u8]) -> Result<Command, String> {
     match framed::decode(COMMAND_MAGIC, VERSION, bytes)? {
-        command @ (Command::RaiseLevel(level) | Command::Found { level, .. }) => {
+        command @ (Command::RaiseLevel(level) | Command::BootstrapAtLevel { level, .. }) => {
             level::check(level).map(|()| command)
         }
         command => Ok(command),

@@ -124,7 +124,8 @@ pub struct GroupInfo {
     /// The node that should lead while it can.
     pub preferred_leader: u64,
     /// The replicas that the group was bootstrapped with: only they may start it.
-    pub founders: Vec<ReplicaInfo>,
+    #[serde(rename = "founders")]
+    pub initial_replicas: Vec<ReplicaInfo>,
     /// The replicas that don't vote. They are stored after the rest of the meta state, because earlier releases lack
     /// them.
     #[serde(skip)]
@@ -135,10 +136,10 @@ pub struct GroupInfo {
 }
 
 impl GroupInfo {
-    /// Returns a new group whose founders are `replicas`, its first voters.
-    pub fn founded(replicas: Vec<ReplicaInfo>, preferred_leader: u64) -> GroupInfo {
+    /// Returns a new group that is bootstrapped with `replicas` as its voters.
+    pub fn bootstrapped(replicas: Vec<ReplicaInfo>, preferred_leader: u64) -> GroupInfo {
         GroupInfo {
-            founders: replicas.clone(),
+            initial_replicas: replicas.clone(),
             replicas,
             preferred_leader,
             learners: Vec::new(),
@@ -200,7 +201,7 @@ impl GroupInfo {
     /// The node of `replica`, if the group has it or was bootstrapped with it.
     pub fn node_of(&self, replica: ReplicaId) -> Option<u64> {
         let members = self.members().map(|(member, _)| member);
-        let mut all = members.chain(self.founders.iter().copied());
+        let mut all = members.chain(self.initial_replicas.iter().copied());
         all.find(|r| r.replica == replica).map(|r| r.node)
     }
 

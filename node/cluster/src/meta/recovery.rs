@@ -20,7 +20,7 @@ pub struct Recovery {
     /// An id above every replica id that the lost nodes may know. If a state's `next_replica` has reached this id, the
     /// state has already applied this command.
     pub next_replica: ReplicaId,
-    /// The change of the document that says where the groups in `Revival::Founded` get their data from.
+    /// The change of the document that says where the groups in `Revival::Bootstrapped` get their data from.
     pub seeds: DocumentChange,
 }
 
@@ -35,7 +35,8 @@ pub enum Revival {
         learners: Vec<ReplicaInfo>,
     },
     /// No replica has survived, so these new ones bootstrap the group again.
-    Founded(Vec<ReplicaInfo>),
+    #[serde(rename = "Founded")]
+    Bootstrapped(Vec<ReplicaInfo>),
 }
 
 impl Cluster {
@@ -76,13 +77,13 @@ impl Cluster {
         for (group, revival) in recovery.groups {
             let info = match revival {
                 Revival::Forced { voter, learners } => GroupInfo {
-                    founders: Vec::new(),
+                    initial_replicas: Vec::new(),
                     learners,
-                    ..GroupInfo::founded(vec![voter], voter.node)
+                    ..GroupInfo::bootstrapped(vec![voter], voter.node)
                 },
-                Revival::Founded(founders) => {
-                    let first = founders.first().map_or(0, |founder| founder.node);
-                    GroupInfo::founded(founders, first)
+                Revival::Bootstrapped(initial_replicas) => {
+                    let first = initial_replicas.first().map_or(0, |initial| initial.node);
+                    GroupInfo::bootstrapped(initial_replicas, first)
                 }
             };
             self.groups.insert(group, info);

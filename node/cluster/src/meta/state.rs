@@ -51,7 +51,8 @@ pub enum Command {
     /// Lets all nodes write the formats of a level. There is no way back.
     RaiseLevel(u32),
     /// Like `Bootstrap`, but at a format level that all initial nodes support.
-    Found {
+    #[serde(rename = "Found")]
+    BootstrapAtLevel {
         /// The cluster.
         cluster: Box<Cluster>,
         /// The format level at which the cluster begins.
@@ -141,9 +142,9 @@ impl MetaState {
     /// Applies a command. Depends on the state and the command alone.
     pub fn apply(&mut self, command: Command) -> Reply {
         match (command, &mut self.cluster) {
-            (Command::Bootstrap(cluster), None) => self.found(*cluster, level::FIRST),
-            (Command::Found { cluster, level }, None) => self.found(*cluster, level),
-            (Command::Bootstrap(_) | Command::Found { .. }, Some(_)) => Reply::Done,
+            (Command::Bootstrap(cluster), None) => self.bootstrap(*cluster, level::FIRST),
+            (Command::BootstrapAtLevel { cluster, level }, None) => self.bootstrap(*cluster, level),
+            (Command::Bootstrap(_) | Command::BootstrapAtLevel { .. }, Some(_)) => Reply::Done,
             (_, None) => Reply::Refused("the cluster is not bootstrapped yet; retry".into()),
             (Command::UpsertNode(node), Some(cluster)) => cluster.upsert(node),
             (Command::Join { node, nonce }, Some(cluster)) => cluster.join(node, nonce),
@@ -216,7 +217,7 @@ impl MetaState {
         }
     }
 
-    fn found(&mut self, cluster: Cluster, level: u32) -> Reply {
+    fn bootstrap(&mut self, cluster: Cluster, level: u32) -> Reply {
         if let Err(e) = Ring::decode(&cluster.ring) {
             return Reply::Refused(format!("bootstrap carries an unreadable ring: {e}"));
         }
@@ -306,7 +307,7 @@ impl Cluster {
             .collect();
         self.next_replica += replicas.len() as u64;
         self.groups
-            .insert(group, GroupInfo::founded(replicas, preferred_leader));
+            .insert(group, GroupInfo::bootstrapped(replicas, preferred_leader));
         Reply::Done
     }
 
@@ -366,7 +367,7 @@ pub(crate) mod tests {
         )
         .unwrap();
         let replicas: Vec<_> = (1..=3).map(|n| ReplicaInfo { replica: n, node: n }).collect();
-        let group = GroupInfo::founded(replicas, 1);
+        let group = GroupInfo::bootstrapped(replicas, 1);
         Cluster {
             id: "c".into(),
             ring: ring.encode(),
@@ -438,11 +439,11 @@ pub(crate) mod tests {
     #[test]
     fn the_level_only_rises() {
         let mut state = MetaState::default();
-        let found = Command::Found {
+        let bootstrap = Command::BootstrapAtLevel {
             cluster: Box::new(cluster()),
             level: 2,
         };
-        assert_eq!(state.apply(found), Reply::Done);
+        assert_eq!(state.apply(bootstrap), Reply::Done);
         let level = |state: &MetaState| state.cluster.as_ref().map(|c| c.level);
         assert_eq!(level(&state), Some(2));
         state.apply(Command::RaiseLevel(1));

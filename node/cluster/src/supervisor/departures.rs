@@ -263,7 +263,7 @@ mod tests {
 
     fn on_node_1(replica: ReplicaId) -> GroupInfo {
         let replicas = vec![ReplicaInfo { replica, node: 1 }];
-        GroupInfo::founded(replicas, 1)
+        GroupInfo::bootstrapped(replicas, 1)
     }
 
     #[test]

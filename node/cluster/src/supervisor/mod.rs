@@ -176,7 +176,11 @@ impl SupervisorContext {
     /// Returns how a replica bootstraps its group, if it is one of the initial voters.
     fn bootstrap_of(&self, view: &View, key: LogKey) -> Option<Bootstrap> {
         let info = view.groups.get(&key.group)?;
-        let voters = info.founders.iter().map(|founder| founder.replica).collect();
+        let voters = info
+            .initial_replicas
+            .iter()
+            .map(|initial| initial.replica)
+            .collect();
         bootstrap(key.replica, voters, info.preferred_leader == self.peers.own())
     }
 }
@@ -202,18 +206,18 @@ fn bootstrap(replica: ReplicaId, voters: Vec<ReplicaId>, is_preferred: bool) -> 
 }
 
 /// Opens this node's replica of the meta group. An initial voter also bootstraps the group, unless the group was
-/// restored. `founders` lists the initial voters as pairs of node id and replica id.
+/// restored. `initial_replicas` lists the voters as pairs of node id and replica id.
 pub fn open_meta<'a>(
     host: &'a GroupHost,
     replica: ReplicaId,
-    founders: &'a [(u64, ReplicaId)],
+    initial_replicas: &'a [(u64, ReplicaId)],
     own: u64,
 ) -> BoxFuture<'a, Result<MetaReplica, OpenReplicaError>> {
     Box::pin(async move {
         let group = META_GROUP;
-        let voters: Vec<ReplicaId> = founders.iter().map(|(_, replica)| *replica).collect();
+        let voters: Vec<ReplicaId> = initial_replicas.iter().map(|(_, replica)| *replica).collect();
         let is_restored = voters.iter().any(|voter| *voter >= FIRST_RESTORED_REPLICA);
-        let is_preferred = founders.iter().all(|(node, _)| own <= *node);
+        let is_preferred = initial_replicas.iter().all(|(node, _)| own <= *node);
         let bootstrap = bootstrap(replica, voters, is_preferred).filter(|_| !is_restored);
         let open = host.open(LogKey { group, replica }, bootstrap).await?;
         let machine = open.state::<MetaMachine>().cloned();

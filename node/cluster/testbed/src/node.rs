@@ -69,9 +69,13 @@ impl Node {
         kind: NewKind,
         layout: Layout,
     ) -> Node {
-        let founders: Vec<_> = peers.nodes().iter().map(|node| (node.id, node.id)).collect();
+        let initial_replicas: Vec<_> = peers.nodes().iter().map(|node| (node.id, node.id)).collect();
         let view = Arc::<CurrentView>::default();
-        let network = Arc::new(Transport::new(peers.clone(), view.clone(), founders.clone()));
+        let network = Arc::new(Transport::new(
+            peers.clone(),
+            view.clone(),
+            initial_replicas.clone(),
+        ));
         let device = Arc::new(RocksDevice::new(db.clone()).unwrap());
         let log = Arc::new(RaftLog::open(device, network, LogOptions::default(), Hooks::default()).unwrap());
         let (states, applied) = watch::channel(Arc::default());
@@ -98,7 +102,7 @@ impl Node {
             room: gate.room().clone(),
             config: patient(),
         };
-        let meta = open_meta(&host, peers.own(), &founders, peers.own())
+        let meta = open_meta(&host, peers.own(), &initial_replicas, peers.own())
             .await
             .unwrap();
         let raft = RaftService {

@@ -54,11 +54,11 @@ impl Testbed {
             let node = testbed.start_node(id).await;
             testbed.nodes.push(node);
         }
-        let found = Command::Found {
+        let bootstrap = Command::BootstrapAtLevel {
             cluster: Box::new(cluster(testbed.infos(), layout)),
             level: level::HIGHEST,
         };
-        assert_eq!(testbed.command(&found).await, Reply::Done);
+        assert_eq!(testbed.command(&bootstrap).await, Reply::Done);
         testbed
     }
 
@@ -259,7 +259,7 @@ impl Testbed {
 /// A cluster whose placement has only the meta group.
 fn cluster(nodes: Vec<NodeInfo>, layout: Layout) -> Cluster {
     let replicas = Vec::from_iter((1..=layout.nodes).map(|node| ReplicaInfo { replica: node, node }));
-    let meta = GroupInfo::founded(replicas, 1);
+    let meta = GroupInfo::bootstrapped(replicas, 1);
     let shard = ShardWeight {
         shard: 1,
         weight: 1.0,

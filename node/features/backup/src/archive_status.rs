@@ -54,7 +54,7 @@ pub(crate) fn status(node: &Node, usage: Vec<SignalUsage>, lost: &[Lost]) -> Arc
         bytes: one.item.bytes,
         problem: one.problem.clone(),
     };
-    let store = config.archive_places().into_iter().next();
+    let store = config.archive_urls().into_iter().next();
     ArchiveStatus {
         is_used: true,
         store: store.map(ToString::to_string).unwrap_or_default(),

@@ -215,14 +215,14 @@ impl Source for Searched<'_> {
         visit: &mut dyn FnMut(usize, Outline<'_>),
     ) -> Result<(), StoreError> {
         let outlines = self.reader.outlines(ids, around, filters, counts_children)?;
-        for (place, times) in outlines.times.iter().enumerate() {
+        for (index, times) in outlines.times.iter().enumerate() {
             if let Some(times) = *times {
                 let outline = Outline {
                     times,
-                    max_children: outlines.max_children[place],
-                    counts: &outlines.counts[place * filters.len()..][..filters.len()],
+                    max_children: outlines.max_children[index],
+                    counts: &outlines.counts[index * filters.len()..][..filters.len()],
                 };
-                visit(place, outline);
+                visit(index, outline);
             }
         }
         Ok(())

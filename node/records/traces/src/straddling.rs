@@ -144,22 +144,22 @@ fn judge(search: &Search, plan: &Plan, extent: Extent, parts: Vec<Trace>) -> Ver
 
 /// Applies a verdict, so that the trace is in the results at most once, at the position of its newest part.
 fn apply(results: &mut [SearchResult], limit: usize, id: TraceId, verdict: Verdict) {
-    let places = results.iter().enumerate().filter_map(|(number, result)| {
+    let positions = results.iter().enumerate().filter_map(|(number, result)| {
         let at = result
             .traces
             .iter()
             .position(|found| found.summary.trace_id == id)?;
         Some((result.traces[at].time_ns, number, at))
     });
-    let mut places: Vec<(u64, usize, usize)> = places.collect();
-    places.sort_unstable();
+    let mut positions: Vec<(u64, usize, usize)> = positions.collect();
+    positions.sort_unstable();
     if !matches!(verdict, Verdict::Absent)
-        && let Some((time_ns, number, at)) = places.pop()
+        && let Some((time_ns, number, at)) = positions.pop()
         && let Verdict::Matches(whole) = verdict
     {
         results[number].traces[at] = Found { time_ns, ..*whole };
     }
-    for (_, number, at) in places {
+    for (_, number, at) in positions {
         let result = &mut results[number];
         // The group stopped at the limit. Record how far it searched, or the shorter result would look complete.
         if result.traces.len() >= limit {

@@ -91,7 +91,7 @@ impl Peer for PeerService {
 
     async fn found(&self, request: Request<FoundRequest>) -> Result<Response<FoundResponse>, Status> {
         let request = request.into_inner();
-        let bound = self.cells.binding.found(&request);
+        let bound = self.cells.binding.bind_initial_node(&request);
         if bound.is_ok()
             && let Some(level) = request.first_level
         {

@@ -24,7 +24,7 @@ fn from(node_id: u64) -> HelloRequest {
     }
 }
 
-fn found(cluster: &str) -> FoundRequest {
+fn bind_request(cluster: &str) -> FoundRequest {
     let meta_replicas = (1..=3).map(|n| MetaReplica { node: n, replica: n }).collect();
     FoundRequest {
         cluster_id: cluster.into(),
@@ -140,7 +140,7 @@ impl Former {
             ..
         } = self;
         let identity = form(binding, own, peers, readiness).await.unwrap();
-        if identity.founding.is_some() {
+        if identity.bootstrap_progress.is_some() {
             bind_peers(binding.clone(), peers.clone(), readiness.clone()).await;
         }
         identity
@@ -158,8 +158,8 @@ async fn three_empty_nodes_become_one_cluster_and_remember_it() {
         .map(|(listener, id)| Former::start(&dir(id), id, listener, &nodes))
         .collect();
     let formed = futures_util::future::join_all(formers.iter().map(Former::form)).await;
-    let founders = formed.iter().filter(|i| i.founding.is_some());
-    assert_eq!(founders.map(|i| i.node_id).collect::<Vec<_>>(), [1]);
+    let bootstrapping = formed.iter().filter(|i| i.bootstrap_progress.is_some());
+    assert_eq!(bootstrapping.map(|i| i.node_id).collect::<Vec<_>>(), [1]);
     let replicas: Vec<_> = formed.iter().map(|i| i.meta_replica).collect();
     assert_eq!(replicas, [Some(1), Some(2), Some(3)]);
     assert!(
@@ -171,7 +171,7 @@ async fn three_empty_nodes_become_one_cluster_and_remember_it() {
     );
     assert!(formers.iter().all(|f| f.readiness.pending().is_empty()));
     // The bootstrapping node has finished and has recorded that on disk, so it no longer waits for any peer.
-    assert_eq!(formers[0].binding.identity().unwrap().founding, None);
+    assert_eq!(formers[0].binding.identity().unwrap().bootstrap_progress, None);
     assert!(!formers[0].binding.hello(&from(3), 0).awaiting_caller);
     for former in &formers {
         former.stop.cancel();
@@ -235,7 +235,7 @@ async fn an_empty_node_that_meets_a_cluster_never_bootstraps_another() {
     let (mut listeners, nodes) = listeners(2).await;
     // Node 2 has a cluster, but no log with which it could admit a node. Node 1 would be the bootstrapping node.
     let bound = Former::start(&tmp.path().join("2"), 2, listeners.remove(1), &nodes);
-    bound.binding.found(&found("a")).unwrap();
+    bound.binding.bind_initial_node(&bind_request("a")).unwrap();
     bound.peers.set_cluster("a", "");
     let empty = Former::start(&tmp.path().join("1"), 1, listeners.remove(0), &nodes);
     let asked_to_join = async {

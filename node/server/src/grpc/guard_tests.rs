@@ -196,6 +196,6 @@ async fn with_certificates_a_stranger_cannot_claim_a_single_node() {
             ErrorCode::UnknownCaller
         );
     }
-    assert!(one.form().await.founding.is_some());
+    assert!(one.form().await.bootstrap_progress.is_some());
     one.stop.cancel();
 }

@@ -66,7 +66,7 @@ impl Maintenance {
         let bootstrapping = bootstrap(group, machine, peers.clone(), config.clone(), identity);
         tasks.spawn("bootstrap", Kind::Passing, move |stop| until(stop, bootstrapping));
         let new_groups = cluster::groups::bootstrap_groups(host.clone(), meta.clone(), peers.clone());
-        tasks.essential("group founding", new_groups);
+        tasks.essential("group bootstrap", new_groups);
         let caught_up = cluster::await_replicas(host.clone(), meta.clone(), peers.own(), readiness.clone());
         tasks.spawn("catching up", Kind::Passing, move |stop| until(stop, caught_up));
 

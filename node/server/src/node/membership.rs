@@ -98,11 +98,11 @@ pub(super) async fn join(
     };
     tasks.spawn("own address", Kind::Passing, move |stop| until(stop, called));
     start_tasks(config, &cells, &tls, metrics, tasks)?;
-    if identity.founding.is_some() {
+    if identity.bootstrap_progress.is_some() {
         let binding = binding.clone();
         let peers = peers.clone();
         let readiness = readiness.clone();
-        tasks.spawn("founding", Kind::Passing, move |stop| {
+        tasks.spawn("peer binding", Kind::Passing, move |stop| {
             until(stop, cluster::bind_peers(binding, peers, readiness))
         });
     }
@@ -180,15 +180,15 @@ fn check_authority(config: &Config, tls: &Tls) -> anyhow::Result<bool> {
     let Some(folder) = &config.authority_dir else {
         return Ok(false);
     };
-    let place = || format!("authority_dir {}", folder.display());
-    let authority = Authority::open(folder).with_context(place)?;
+    let location = || format!("authority_dir {}", folder.display());
+    let authority = Authority::open(folder).with_context(location)?;
     anyhow::ensure!(
         Some(authority.cluster()) == tls.cluster(),
         "{} is for cluster {}, and certificates_dir for another; use the directory that `cert init` created with them",
-        place(),
+        location(),
         authority.cluster()
     );
-    authority.save_signed(folder).with_context(place)?;
+    authority.save_signed(folder).with_context(location)?;
     Ok(true)
 }
 

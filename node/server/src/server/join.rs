@@ -75,7 +75,7 @@ pub(super) async fn node_id(config: &Config) -> anyhow::Result<u64> {
         node_id,
         meta_replica: Some(meta_replica.context("the node was removed while it joined")?),
         meta_replicas: member_list.meta_replicas.clone().into_iter().collect(),
-        founding: None,
+        bootstrap_progress: None,
         database: false,
     };
     if let Some(folder) = &config.certificates_dir {
@@ -120,13 +120,13 @@ fn prepare(config: &Config, pending: &PendingJoin) -> anyhow::Result<(Credential
     let folder = config.certificates_dir.as_deref();
     // A node that was killed after it had stored its certificate takes this branch too, and gets new replica ids.
     if let Some(folder) = folder.filter(|folder| NodeKey::is_certified(folder)) {
-        let place = || format!("certificates_dir {}", folder.display());
-        let certificate = NodeCertificate::open(folder).with_context(place)?;
+        let location = || format!("certificates_dir {}", folder.display());
+        let certificate = NodeCertificate::open(folder).with_context(location)?;
         let node = certificate.node;
         ensure!(
             [0, node].contains(&config.node_id),
             "{}: the certificate is for node {node}, and node_id is {}",
-            place(),
+            location(),
             config.node_id
         );
         tracing::info!(

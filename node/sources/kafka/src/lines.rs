@@ -47,13 +47,13 @@ impl Signal for Lines<'_> {
         let is_valid = (1..9_000_000_000_000).contains(&time_ms);
         let now_ms = if is_valid { time_ms } else { self.now_ms };
         let offset = offset.to_string();
-        let place = [("kafka_partition", &*self.partition), ("kafka_offset", &*offset)];
+        let position = [("kafka_partition", &*self.partition), ("kafka_offset", &*offset)];
         let additions = Additions {
             labels: &self.labels,
             fields: if mutant!("equal_kafka_messages_merged") {
                 &[]
             } else {
-                &place
+                &position
             },
         };
         let decoded = records::decode(value, self.max_decompressed_bytes, |value, max_memory_bytes| {

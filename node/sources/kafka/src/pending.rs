@@ -31,7 +31,7 @@ pub(crate) trait Signal: Sync {
     }
 }
 
-struct Place {
+struct MessageStart {
     offset: i64,
     /// Counts the messages before this one.
     before: Tally,
@@ -43,7 +43,7 @@ pub(crate) struct Pending<'a, S: Signal> {
     max_decompressed_bytes: usize,
     budget: &'a BytesInFlight,
     messages: Vec<S::Decoded>,
-    places: Vec<Place>,
+    starts: Vec<MessageStart>,
     memory_bytes: usize,
     tally: Tally,
     first_rejection: Option<(i64, String)>,
@@ -65,7 +65,7 @@ impl<'a, S: Signal> Pending<'a, S> {
             max_decompressed_bytes,
             budget,
             messages: Vec::new(),
-            places: Vec::new(),
+            starts: Vec::new(),
             memory_bytes: 0,
             tally: Tally::default(),
             first_rejection: None,
@@ -91,7 +91,7 @@ impl<'a, S: Signal> Pending<'a, S> {
         if !self.messages.is_empty()
             && let Err((position, error)) = self.signal.store(self.messages, caller).await
         {
-            let Place { offset, before } = self.places.swap_remove(position);
+            let MessageStart { offset, before } = self.starts.swap_remove(position);
             tally = before;
             failure = Some((offset, error));
             end = offset;
@@ -122,7 +122,7 @@ impl<S: Signal> RecordReader for Pending<'_, S> {
                 }
                 self.messages.push(decoded);
                 let before = self.tally.clone();
-                self.places.push(Place { offset, before });
+                self.starts.push(MessageStart { offset, before });
                 self.tally.messages += 1;
             }
             Err(error) if error.code.retryable() => return Err(error),

@@ -54,7 +54,7 @@ fn parse(text: &str, config: &Config) -> Result<BTreeMap<Key, Object>, String> {
                 "line {line}: expected metadata.name and metadata.namespace"
             ));
         }
-        let place = format!("line {line}: {kind} {name}");
+        let location = format!("line {line}: {kind} {name}");
         let key = (kind, name);
         let findings =
             monitor::read(&key, Owner::OF_FILE, object.value()["spec"].take(), config, None).findings;
@@ -64,10 +64,10 @@ fn parse(text: &str, config: &Config) -> Result<BTreeMap<Key, Object>, String> {
             .into_iter()
             .filter(|what| what.ends_with(UNKNOWN));
         if let Some(what) = findings.errors.into_iter().chain(unknown).next() {
-            return Err(format!("{place}: {what}"));
+            return Err(format!("{location}: {what}"));
         }
         if objects.insert(key, object).is_some() {
-            return Err(format!("{place} is in the file twice"));
+            return Err(format!("{location} is in the file twice"));
         }
     }
     Ok(objects)

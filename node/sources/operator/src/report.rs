@@ -134,13 +134,13 @@ impl<'a> Report<'a> {
         if config.selector.is_empty() {
             return;
         }
-        let place = if config.watched_namespaces.0.is_empty() {
+        let scope = if config.watched_namespaces.0.is_empty() {
             ""
         } else {
             " in operator.watched_namespaces"
         };
         let problem = format!(
-            "no ServiceMonitor, PodMonitor or PrometheusRule{place} matches operator.selector={}; compare it with their labels",
+            "no ServiceMonitor, PodMonitor or PrometheusRule{scope} matches operator.selector={}; compare it with their labels",
             config.selector
         );
         self.add_problem("", problem);

@@ -15,10 +15,10 @@ pub(crate) const LINGER: Duration = Duration::from_millis(100);
 pub(crate) struct Messages {
     /// All messages, each followed by a newline.
     pub(crate) bytes: Vec<u8>,
-    places: Vec<Place>,
+    headers: Vec<Header>,
 }
 
-struct Place {
+struct Header {
     length: usize,
     cut_bytes: usize,
     sender: IpAddr,
@@ -28,7 +28,7 @@ impl Messages {
     pub(crate) fn push(&mut self, message: &[u8], cut_bytes: usize, sender: IpAddr) {
         self.bytes.extend_from_slice(message);
         self.bytes.push(b'\n');
-        self.places.push(Place {
+        self.headers.push(Header {
             length: message.len(),
             cut_bytes,
             sender,
@@ -36,16 +36,16 @@ impl Messages {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.places.len()
+        self.headers.len()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.places.is_empty()
+        self.headers.is_empty()
     }
 
-    /// Returns the memory of the messages. Each also counts with its entry in `places`, so tiny ones fill a batch too.
+    /// Returns the memory of the messages. Each also counts with its entry in `headers`, so tiny ones fill a batch too.
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.bytes.len() + size_of_val(&self.places[..])
+        self.bytes.len() + size_of_val(&self.headers[..])
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -54,18 +54,18 @@ impl Messages {
 
     pub(crate) fn shrink_to_fit(&mut self) {
         self.bytes.shrink_to_fit();
-        self.places.shrink_to_fit();
+        self.headers.shrink_to_fit();
     }
 
     pub(crate) fn frames(&self) -> Vec<Frame<'_>> {
         let mut start = 0;
-        let frames = self.places.iter().map(|place| {
-            let message = &self.bytes[start..start + place.length];
-            start += place.length + 1;
+        let frames = self.headers.iter().map(|header| {
+            let message = &self.bytes[start..start + header.length];
+            start += header.length + 1;
             Frame {
                 message,
-                cut_bytes: place.cut_bytes,
-                sender: Some(place.sender),
+                cut_bytes: header.cut_bytes,
+                sender: Some(header.sender),
             }
         });
         frames.collect()

@@ -1,5 +1,5 @@
 //! `quorate stateful-set`: the commands of the Helm chart. All pods get the same arguments, so each finds out by itself
-//! which node it is, and whether it founds a cluster or joins one. Then it runs an ordinary server.
+//! which node it is, and whether it bootstraps a cluster or joins one. Then it runs an ordinary server.
 
 mod certificates;
 mod grow;
@@ -35,7 +35,7 @@ const REPLAN_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Subcommand)]
 pub(super) enum StatefulSetCommand {
-    /// Run the node of a pod. It founds a cluster only if all pods are empty, and joins otherwise.
+    /// Run the node of a pod. It bootstraps a cluster only if all pods are empty, and joins otherwise.
     Node(Box<NodeArgs>),
     /// Before a change: check that a pod would accept the new configuration file.
     Check(CheckArgs),
@@ -158,10 +158,10 @@ fn load(
     let config = Some(config.to_owned());
     let mut loaded = ServerArgs { config, flags }.load()?;
     if matches!(plan, Plan::Join(_)) {
-        // Drop the warnings about keys that only founders use. The founders share this file, and each of them joins
+        // Drop the warnings about keys that only a bootstrap uses. The initial nodes share this file, and each of them joins
         // after a restart.
-        let is_for_founders = |key: &str| ["shards", "spread", "replication_factor"].contains(&key);
-        loaded.warnings.retain(|warning| !is_for_founders(&warning.key));
+        let is_for_bootstrap = |key: &str| ["shards", "spread", "replication_factor"].contains(&key);
+        loaded.warnings.retain(|warning| !is_for_bootstrap(&warning.key));
     }
     Ok(loaded)
 }

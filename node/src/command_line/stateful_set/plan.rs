@@ -49,11 +49,13 @@ impl Plan {
             .all(|(_, replica)| *replica >= FIRST_RESTORED_REPLICA);
         // An error in reading the member list is ignored here, because the server reports it when it starts.
         let lacks_roster = matches!(MemberList::read(&DataDir::open(data_dir)?, identity), Ok(None));
-        Ok(if lacks_roster || may_restore || identity.founding.is_some() {
-            Plan::Form(first.iter().map(|(node, _)| *node).collect())
-        } else {
-            Plan::Join(replicas)
-        })
+        Ok(
+            if lacks_roster || may_restore || identity.bootstrap_progress.is_some() {
+                Plan::Form(first.iter().map(|(node, _)| *node).collect())
+            } else {
+                Plan::Join(replicas)
+            },
+        )
     }
 
     /// Returns the plan for an empty node, which has its certificate in `certificates`. Returns `None` if a node with

@@ -44,7 +44,7 @@ pub struct Aggregator {
     label_bytes: usize,
     /// For each series, the slice and the index of the cell that it has used last.
     recent: Vec<Option<(u64, u32)>>,
-    places: HashMap<(u32, u64), u32>,
+    cell_indexes: HashMap<(u32, u64), u32>,
     cells: Vec<Cell>,
     samples: Vec<Sample>,
     /// A cache of outcomes, indexed by a hash of stream and metadata. It is empty if outcomes depend on more than
@@ -76,7 +76,7 @@ impl Aggregator {
             series: HashMap::new(),
             label_bytes: 0,
             recent: Vec::new(),
-            places: HashMap::new(),
+            cell_indexes: HashMap::new(),
             cells: Vec::new(),
             samples: Vec::new(),
             known: Vec::new(),
@@ -148,7 +148,7 @@ impl Aggregator {
                 continue;
             };
             match self.recent[series as usize] {
-                Some((recent, place)) if recent == slice => {
+                Some((recent, cell_index)) if recent == slice => {
                     let mut summary = Summary::of(position, value);
                     if counts_runs && value == 1.0 {
                         let left_ns = positions.end.min(slices.length_ns) - position;
@@ -160,7 +160,7 @@ impl Aggregator {
                         summary.count = 1 + more as u64;
                         summary.value = (1 + more) as f64;
                     }
-                    self.cells[place as usize].summary.add(summary, op);
+                    self.cells[cell_index as usize].summary.add(summary, op);
                 }
                 _ => self.add_elsewhere(
                     slice,
@@ -201,14 +201,16 @@ impl Aggregator {
         if matches!(self.op, RangeOp::Quantile | RangeOp::RateCounter) {
             self.samples.push(sample);
         } else {
-            match self.places.entry((series, slice)) {
-                Entry::Occupied(place) => {
-                    self.cells[*place.get() as usize].summary.add(summary, self.op);
-                    self.recent[series as usize] = Some((slice, *place.get()));
+            match self.cell_indexes.entry((series, slice)) {
+                Entry::Occupied(cell_index) => {
+                    self.cells[*cell_index.get() as usize]
+                        .summary
+                        .add(summary, self.op);
+                    self.recent[series as usize] = Some((slice, *cell_index.get()));
                     return Ok(());
                 }
-                Entry::Vacant(place) => {
-                    self.recent[series as usize] = Some((slice, *place.insert(self.cells.len() as u32)));
+                Entry::Vacant(cell_index) => {
+                    self.recent[series as usize] = Some((slice, *cell_index.insert(self.cells.len() as u32)));
                     self.cells.push(Cell {
                         series,
                         slice,
@@ -225,7 +227,7 @@ impl Aggregator {
 
     /// Estimates the memory that the aggregator holds, in bytes.
     pub fn memory_bytes(&self) -> usize {
-        let tables = self.series.allocation_size() + self.places.allocation_size();
+        let tables = self.series.allocation_size() + self.cell_indexes.allocation_size();
         let lists = size_of_val(&*self.recent) + size_of_val(&*self.cells) + size_of_val(&*self.samples);
         tables + lists + self.label_bytes
     }

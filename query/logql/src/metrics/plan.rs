@@ -185,9 +185,9 @@ impl MetricPlan {
                     return constant(value);
                 }
                 let mut operands = [Vec::new(), Vec::new()];
-                for (place, side) in [&it.left, &it.right].into_iter().enumerate() {
+                for (index, side) in [&it.left, &it.right].into_iter().enumerate() {
                     if side.constant().is_none() {
-                        operands[place] = self.matrix(
+                        operands[index] = self.matrix(
                             side,
                             partials,
                             evaluation,

@@ -24,24 +24,24 @@ struct Sliding {
 }
 
 impl Sliding {
-    fn summary(&mut self, cells: &mut [Cell], places: Range<usize>, op: RangeOp) -> Summary {
-        if places.start >= self.middle {
-            for place in (places.start + 1..places.end).rev() {
-                let later = cells[place].summary;
-                cells[place - 1].summary.add(later, op);
+    fn summary(&mut self, cells: &mut [Cell], indexes: Range<usize>, op: RangeOp) -> Summary {
+        if indexes.start >= self.middle {
+            for index in (indexes.start + 1..indexes.end).rev() {
+                let later = cells[index].summary;
+                cells[index - 1].summary.add(later, op);
             }
-            self.middle = places.end;
-            self.end = places.end;
+            self.middle = indexes.end;
+            self.end = indexes.end;
             self.rest = None;
         }
-        for cell in &cells[self.end..places.end] {
+        for cell in &cells[self.end..indexes.end] {
             match &mut self.rest {
                 Some(rest) => rest.add(cell.summary, op),
                 None => self.rest = Some(cell.summary),
             }
         }
-        self.end = places.end;
-        let mut summary = cells[places.start].summary;
+        self.end = indexes.end;
+        let mut summary = cells[indexes.start].summary;
         if let Some(rest) = self.rest {
             summary.add(rest, op);
         }
@@ -58,13 +58,13 @@ pub(super) fn of_cells<E>(
 ) -> Result<(), E> {
     let numbers: Vec<u64> = cells.iter().map(|cell| cell.slice).collect();
     let mut sliding = Sliding::default();
-    slices.ranges(&numbers).try_for_each(|(step, places)| {
+    slices.ranges(&numbers).try_for_each(|(step, indexes)| {
         let Summary {
             count,
             value,
             squares,
             ..
-        } = sliding.summary(cells, places, range.op);
+        } = sliding.summary(cells, indexes, range.op);
         let value = match range.op {
             RangeOp::Rate | RangeOp::BytesRate => value / range_seconds(range),
             RangeOp::Avg => value / count as f64,
@@ -89,13 +89,13 @@ pub(super) fn of_samples<E>(
         .map(|sample| slices.slice(sample.position).0)
         .collect();
     let mut values = Vec::new();
-    slices.ranges(&numbers).try_for_each(|(step, places)| {
+    slices.ranges(&numbers).try_for_each(|(step, indexes)| {
         let Some(phi) = range.quantile else {
-            let increase = counter_increase(&samples[places], slices.start_of(step), range.range_ms);
+            let increase = counter_increase(&samples[indexes], slices.start_of(step), range.range_ms);
             return visit(step, increase / range_seconds(range));
         };
         values.clear();
-        values.extend(samples[places].iter().map(|sample| sample.value));
+        values.extend(samples[indexes].iter().map(|sample| sample.value));
         visit(step, engine.quantile(phi, &mut values))
     })
 }

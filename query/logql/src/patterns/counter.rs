@@ -72,7 +72,7 @@ pub struct PatternCounter {
     steps: PatternSteps,
     shapes: Shapes,
     /// The index of each variant, by its [`lookup_key`].
-    places: HashMap<Vec<u8>, usize>,
+    variant_indexes: HashMap<Vec<u8>, usize>,
     key: Vec<u8>,
     bytes: usize,
     max_bytes: usize,
@@ -104,7 +104,7 @@ impl PatternCounter {
             reader: ShapeReader::default(),
             steps,
             shapes: Shapes::default(),
-            places: HashMap::new(),
+            variant_indexes: HashMap::new(),
             key: Vec::new(),
             bytes: 0,
             max_bytes,
@@ -161,7 +161,7 @@ impl PatternCounter {
         let shape = self.reader.read(text);
         let variants = &mut self.shapes.variants;
         lookup_key(&mut self.key, (service, level), &shape.key);
-        let place = self.places.get(&self.key).copied().unwrap_or_else(|| {
+        let index = self.variant_indexes.get(&self.key).copied().unwrap_or_else(|| {
             let variant = Variant {
                 service: service.clone(),
                 level: level.clone(),
@@ -169,11 +169,11 @@ impl PatternCounter {
                 tally: Tally::EMPTY,
             };
             self.bytes += variant.memory_bytes() + self.key.len();
-            self.places.insert(self.key.clone(), variants.len());
+            self.variant_indexes.insert(self.key.clone(), variants.len());
             variants.push(variant);
             variants.len() - 1
         });
-        let variant = &mut variants[place];
+        let variant = &mut variants[index];
         variant.shape.widen(&shape.holes);
         self.bytes -= variant.tally.memory_bytes();
         variant
@@ -184,11 +184,11 @@ impl PatternCounter {
 
     fn shrink(&mut self) {
         let (variants, is_folded) = at_most(std::mem::take(&mut self.shapes.variants), MAX_SHAPES / 2);
-        self.places.clear();
+        self.variant_indexes.clear();
         self.bytes = 0;
-        for (place, variant) in variants.iter().enumerate() {
+        for (index, variant) in variants.iter().enumerate() {
             lookup_key(&mut self.key, variant.class(), &variant.shape.key);
-            self.places.insert(self.key.clone(), place);
+            self.variant_indexes.insert(self.key.clone(), index);
             self.bytes += variant.memory_bytes() + self.key.len();
         }
         self.shapes.variants = variants;

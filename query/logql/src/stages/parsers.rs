@@ -131,9 +131,9 @@ impl Parsers {
             match value {
                 Json::Object(inner) if row.wants_any_with(name) => self.flatten(inner, depth + 1, row)?,
                 Json::String(written) | Json::Plain(written) if !name.is_empty() => {
-                    if let Some(place) = row.place_for_key(name) {
+                    if let Some(slot) = row.slot_for_key(name) {
                         row.set_decoded(
-                            place,
+                            slot,
                             strictly_unescaped(written, &mut self.unescaped).unwrap_or(""),
                         );
                     }
@@ -197,9 +197,9 @@ impl Parsers {
                 }
             } else if (keeps_empty || !value.is_empty())
                 && !found.is_empty()
-                && let Some(place) = row.place_for_key(found)
+                && let Some(slot) = row.slot_for_key(found)
             {
-                row.set_decoded(place, value);
+                row.set_decoded(slot, value);
             }
         }
         Ok(())
@@ -265,10 +265,10 @@ impl Parsers {
             );
             if let Json::String(written) = value
                 && !matches!(key.trim(), PACKED_TEXT | "")
-                && let Some(place) = row.place_for_key(&self.name)
+                && let Some(slot) = row.slot_for_key(&self.name)
             {
                 row.set_decoded(
-                    place,
+                    slot,
                     strictly_unescaped(written, &mut self.unescaped).unwrap_or(""),
                 );
             }

@@ -18,7 +18,7 @@ const MAX_DETAILS_BYTES: usize = 1024;
 /// The label names of earlier lines are forgotten once they take this many bytes.
 const KEPT_NAME_BYTES: usize = 1 << 20;
 /// The indexes of the slots of [`ERROR`] and [`ERROR_DETAILS`].
-const ERROR_PLACES: [usize; 2] = [0, 1];
+const ERROR_SLOTS: [usize; 2] = [0, 1];
 
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Category {
@@ -50,7 +50,7 @@ struct Slot {
 pub(crate) struct Row {
     /// The only names that matter, sorted; `None` if all do.
     wanted: Option<Vec<Text>>,
-    places: HashMap<Text, usize>,
+    slot_by_name: HashMap<Text, usize>,
     slots: Vec<Slot>,
     slot_bytes: usize,
     /// The indexes of the slots that the current line has used.
@@ -79,7 +79,7 @@ impl Row {
             row.add_slot(name.into(), false);
         }
         for name in row.wanted.clone().into_iter().flatten() {
-            if !row.places.contains_key(&name) {
+            if !row.slot_by_name.contains_key(&name) {
                 row.add_slot(name, true);
             }
         }
@@ -88,7 +88,7 @@ impl Row {
 
     fn add_slot(&mut self, name: Text, is_wanted: bool) -> usize {
         self.slot_bytes += name.len() + 2 * size_of::<Slot>();
-        self.places.insert(name.clone(), self.slots.len());
+        self.slot_by_name.insert(name.clone(), self.slots.len());
         let state = State::default();
         self.slots.push(Slot {
             name,
@@ -99,9 +99,9 @@ impl Row {
     }
 
     /// Returns the index of a label's slot, or `None` if nothing reads the label.
-    fn place(&mut self, name: &str) -> Option<usize> {
-        match self.places.get(name) {
-            Some(place) => Some(*place),
+    fn slot_of(&mut self, name: &str) -> Option<usize> {
+        match self.slot_by_name.get(name) {
+            Some(slot) => Some(*slot),
             None if self.wanted.is_none() => Some(self.add_slot(name.into(), true)),
             None => None,
         }
@@ -112,8 +112,8 @@ impl Row {
         if self.wanted.is_none() && self.slot_bytes > KEPT_NAME_BYTES {
             *self = Row::new(None);
         }
-        for place in self.listed.drain(..) {
-            self.slots[place].state = State::default();
+        for slot in self.listed.drain(..) {
+            self.slots[slot].state = State::default();
         }
         self.stage = 0;
         self.added_bytes = 0;
@@ -122,9 +122,9 @@ impl Row {
         if self.stream.as_ref().is_some_and(|last| Arc::ptr_eq(last, stream)) {
             self.values.truncate(self.stream_bytes);
             self.missing = self.missing_in_stream;
-            for (place, state) in &self.stream_states {
-                self.slots[*place].state = state.clone();
-                self.listed.push(*place);
+            for (slot, state) in &self.stream_states {
+                self.slots[*slot].state = state.clone();
+                self.listed.push(*slot);
             }
         } else {
             self.load_stream(stream);
@@ -138,8 +138,8 @@ impl Row {
         self.values.clear();
         self.missing = self.wanted.as_ref().map_or(usize::MAX, Vec::len);
         for (name, value) in stream.labels() {
-            if let Some(place) = self.place(name) {
-                self.store(place, Category::Stream, value).in_stream = true;
+            if let Some(slot) = self.slot_of(name) {
+                self.store(slot, Category::Stream, value).in_stream = true;
             }
         }
         stream.metadata().iter().for_each(|pair| self.add_metadata(pair));
@@ -147,7 +147,7 @@ impl Row {
         let states = self
             .listed
             .iter()
-            .map(|place| (*place, self.slots[*place].state.clone()));
+            .map(|slot| (*slot, self.slots[*slot].state.clone()));
         self.stream_states.extend(states);
         self.stream_bytes = self.values.len();
         self.missing_in_stream = self.missing;
@@ -155,51 +155,51 @@ impl Row {
     }
 
     fn add_metadata(&mut self, (name, value): &Label) {
-        if let Some(place) = self.place_beside_stream(name) {
-            self.record(place, Category::Metadata, value);
+        if let Some(slot) = self.slot_beside_stream(name) {
+            self.record(slot, Category::Metadata, value);
         }
     }
 
     /// Returns the index of the slot for `name`, or for `name` with `_extracted` if the stream has a label of that
     /// name.
-    fn place_beside_stream(&mut self, name: &str) -> Option<usize> {
-        let place = self.place(name)?;
-        if !self.slots[place].state.in_stream {
-            return Some(place);
+    fn slot_beside_stream(&mut self, name: &str) -> Option<usize> {
+        let slot = self.slot_of(name)?;
+        if !self.slots[slot].state.in_stream {
+            return Some(slot);
         }
         let mut renamed = std::mem::take(&mut self.buffer);
         renamed.clear();
         renamed.extend([name, EXTRACTED]);
-        let place = self.place(&renamed);
+        let slot = self.slot_of(&renamed);
         self.buffer = renamed;
-        place
+        slot
     }
 
-    fn store(&mut self, place: usize, category: Category, value: &str) -> &mut State {
+    fn store(&mut self, slot: usize, category: Category, value: &str) -> &mut State {
         let start = self.values.len();
         self.values.push_str(value);
-        let state = &mut self.slots[place].state;
+        let state = &mut self.slots[slot].state;
         if !std::mem::replace(&mut state.is_listed, true) {
-            self.listed.push(place);
+            self.listed.push(slot);
         }
         state.value = Some(start..self.values.len());
         state.category = category;
         state
     }
 
-    fn record(&mut self, place: usize, category: Category, value: &str) {
+    fn record(&mut self, slot: usize, category: Category, value: &str) {
         let stage = self.stage;
-        let is_wanted = self.slots[place].is_wanted;
-        let state = self.store(place, category, value);
+        let is_wanted = self.slots[slot].is_wanted;
+        let state = self.store(slot, category, value);
         if state.set_by.is_none() {
             state.set_by = Some(stage);
             self.missing -= usize::from(is_wanted);
         }
     }
 
-    fn add_parsed(&mut self, place: usize, value: &str) {
-        if self.has_room_for(self.slots[place].name.len() + value.len()) {
-            self.record(place, Category::Parsed, value);
+    fn add_parsed(&mut self, slot: usize, value: &str) {
+        if self.has_room_for(self.slots[slot].name.len() + value.len()) {
+            self.record(slot, Category::Parsed, value);
         }
     }
 
@@ -234,65 +234,65 @@ impl Row {
 
     /// Returns the slot in which a parser puts the value of a key. As in Loki, a parser doesn't replace metadata or
     /// what an earlier stage has set.
-    pub(crate) fn place_for_key(&mut self, name: &str) -> Option<usize> {
-        let place = self.place_beside_stream(name)?;
-        let Slot { is_wanted, state, .. } = &self.slots[place];
-        (*is_wanted && state.set_by.is_none_or(|stage| stage == self.stage)).then_some(place)
+    pub(crate) fn slot_for_key(&mut self, name: &str) -> Option<usize> {
+        let slot = self.slot_beside_stream(name)?;
+        let Slot { is_wanted, state, .. } = &self.slots[slot];
+        (*is_wanted && state.set_by.is_none_or(|stage| stage == self.stage)).then_some(slot)
     }
 
-    /// Sets the label in a [slot](Row::place_for_key). As in Loki, U+FFFD, which stands for invalid UTF-8, becomes a
+    /// Sets the label in a [slot](Row::slot_for_key). As in Loki, U+FFFD, which stands for invalid UTF-8, becomes a
     /// space.
-    pub(crate) fn set_decoded(&mut self, place: usize, value: &str) {
+    pub(crate) fn set_decoded(&mut self, slot: usize, value: &str) {
         if !value.is_ascii() && value.contains(char::REPLACEMENT_CHARACTER) {
-            self.add_parsed(place, &value.replace(char::REPLACEMENT_CHARACTER, " "));
+            self.add_parsed(slot, &value.replace(char::REPLACEMENT_CHARACTER, " "));
         } else {
-            self.add_parsed(place, value);
+            self.add_parsed(slot, value);
         }
     }
 
     pub(crate) fn set_captured(&mut self, name: &str, value: &str) {
-        if let Some(place) = self.place_for_key(name) {
-            self.add_parsed(place, value);
+        if let Some(slot) = self.slot_for_key(name) {
+            self.add_parsed(slot, value);
         }
     }
 
     /// Sets a label that the query names. If the stream has a label of that name, `_extracted` is appended to the name.
     pub(crate) fn set_beside_stream(&mut self, name: &str, value: &str) {
-        if let Some(place) = self.place_beside_stream(name) {
-            self.set_decoded(place, value);
+        if let Some(slot) = self.slot_beside_stream(name) {
+            self.set_decoded(slot, value);
         }
     }
 
     pub(crate) fn set(&mut self, name: &str, value: &str) {
-        if let Some(place) = self.place(name) {
-            self.add_parsed(place, value);
+        if let Some(slot) = self.slot_of(name) {
+            self.add_parsed(slot, value);
         }
     }
 
     pub(crate) fn is_in_stream(&self, name: &str) -> bool {
-        self.places
+        self.slot_by_name
             .get(name)
-            .is_some_and(|place| self.slots[*place].state.in_stream)
+            .is_some_and(|slot| self.slots[*slot].state.in_stream)
     }
 
-    fn value(&self, place: usize) -> Option<&str> {
-        Some(&self.values[self.slots[place].state.value.clone()?])
+    fn value(&self, slot: usize) -> Option<&str> {
+        Some(&self.values[self.slots[slot].state.value.clone()?])
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
-        self.value(*self.places.get(name)?)
+        self.value(*self.slot_by_name.get(name)?)
     }
 
     pub(crate) fn remove(&mut self, name: &str) {
-        if let Some(place) = self.places.get(name) {
-            self.slots[*place].state.value = None;
+        if let Some(slot) = self.slot_by_name.get(name) {
+            self.slots[*slot].state.value = None;
         }
     }
 
     /// Keeps only the labels that `keeps` accepts. The labels of an error are always kept.
     pub(crate) fn retain(&mut self, keeps: impl Fn(&str, &str) -> bool) {
-        for place in self.listed.iter().filter(|place| !ERROR_PLACES.contains(place)) {
-            let Slot { name, state, .. } = &mut self.slots[*place];
+        for slot in self.listed.iter().filter(|slot| !ERROR_SLOTS.contains(slot)) {
+            let Slot { name, state, .. } = &mut self.slots[*slot];
             state
                 .value
                 .take_if(|value| !keeps(name, &self.values[value.clone()]));
@@ -300,18 +300,18 @@ impl Row {
     }
 
     pub(crate) fn error(&self) -> Option<&str> {
-        self.value(ERROR_PLACES[0]).filter(|error| !error.is_empty())
+        self.value(ERROR_SLOTS[0]).filter(|error| !error.is_empty())
     }
 
     /// Sets `__error__`, and `__error_details__` unless they are empty.
     pub(crate) fn fail(&mut self, error: &str, details: impl Display) {
-        self.store(ERROR_PLACES[0], Category::Parsed, error);
+        self.store(ERROR_SLOTS[0], Category::Parsed, error);
         let mut text = std::mem::take(&mut self.buffer);
         text.clear();
         // Writing to a string can't fail.
         let _ = write!(text, "{details}");
         let details = &text[..text.floor_char_boundary(MAX_DETAILS_BYTES)];
-        let stored = self.store(ERROR_PLACES[1], Category::Parsed, details);
+        let stored = self.store(ERROR_SLOTS[1], Category::Parsed, details);
         stored.value.take_if(|_| details.is_empty());
         self.buffer = text;
     }
@@ -326,14 +326,14 @@ impl Row {
     }
 
     pub(crate) fn sort(&mut self) {
-        self.listed.sort_unstable_by_key(|place| &self.slots[*place].name);
+        self.listed.sort_unstable_by_key(|slot| &self.slots[*slot].name);
     }
 
     /// Returns the labels. After [`Row::sort`], they are in the order of their names.
     pub(crate) fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
         self.listed
             .iter()
-            .filter_map(|place| Some((&*self.slots[*place].name, self.value(*place)?)))
+            .filter_map(|slot| Some((&*self.slots[*slot].name, self.value(*slot)?)))
     }
 
     pub(crate) fn entry(&mut self, time_ns: u64, text: String) -> Entry {
@@ -344,9 +344,9 @@ impl Row {
             ..Entry::default()
         };
         let mut of_stream = self.stream.iter().flat_map(|stream| stream.labels());
-        for place in &self.listed {
-            let Slot { name, state, .. } = &self.slots[*place];
-            let Some(value) = self.value(*place) else { continue };
+        for slot in &self.listed {
+            let Slot { name, state, .. } = &self.slots[*slot];
+            let Some(value) = self.value(*slot) else { continue };
             match state.category {
                 Category::Stream => entry
                     .labels

@@ -64,8 +64,10 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Result<Value, Exec
         ("minf", _) => Float(floats.reduce(f64::min)?),
         ("ceil", [value]) => Float(float(value).ceil()),
         ("floor", [value]) => Float(float(value).floor()),
-        ("round", [value, Int(places)]) => Float(round(float(value), *places, 0.5)),
-        ("round", [value, Int(places), up_from]) => Float(round(float(value), *places, float(up_from))),
+        ("round", [value, Int(decimal_places)]) => Float(round(float(value), *decimal_places, 0.5)),
+        ("round", [value, Int(decimal_places), up_from]) => {
+            Float(round(float(value), *decimal_places, float(up_from)))
+        }
         _ => return None,
     }))
 }
@@ -105,8 +107,8 @@ fn divide(left: f64, right: f64) -> f64 {
     exact().unwrap_or(left / right)
 }
 
-fn round(value: f64, places: i64, up_from: f64) -> f64 {
-    let scale = 10_f64.powf(places as f64);
+fn round(value: f64, decimal_places: i64, up_from: f64) -> f64 {
+    let scale = 10_f64.powf(decimal_places as f64);
     let scaled = value * scale;
     (if scaled.fract() >= up_from {
         scaled.ceil()

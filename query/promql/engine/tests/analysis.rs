@@ -1,6 +1,6 @@
 //! Quorate's own functions in queries. The tests of `quorate-statistics` check their mathematics.
 
-use quorate_query::promqltest::{Memory, Places, Settings, TestStorage, run_script};
+use quorate_query::promqltest::{Memory, Settings, Shards, TestStorage, run_script};
 use quorate_query::value::{EvalOptions, Evaluated, Value};
 use quorate_query::{SampleColumns, Source, eval_instant, eval_range, parse};
 use quorate_series::Labels;
@@ -81,12 +81,12 @@ fn info(source: &dyn Source, query: &str, time_ms: i64) -> String {
 #[test]
 fn results_depend_neither_on_placement_nor_on_steps() {
     let mut whole = Memory::default();
-    let mut places = Places::new(3);
+    let mut shards = Shards::new(3);
     fleet(&mut whole);
-    fleet(&mut places);
+    fleet(&mut shards);
     let plain =
         |source: &dyn Source| Vec::from_iter((1..30).map(|hour| values(source, "avg(m)", hour * HOUR_MS)));
-    assert_ne!(plain(&whole), plain(&places), "elsewhere the last bits differ");
+    assert_ne!(plain(&whole), plain(&shards), "elsewhere the last bits differ");
     for query in [
         "anomaly_score(m{job=\"a\"})",
         "anomaly_score(avg(m))",
@@ -98,7 +98,7 @@ fn results_depend_neither_on_placement_nor_on_steps() {
         "correlation_over_time(m[1h], n[1h])",
     ] {
         let times = (NOW_MS - 100 * MINUTE_MS - 1, NOW_MS, 33 * MINUTE_MS);
-        let range = eval_range(&parse(query).unwrap(), &places, times, &EvalOptions::default());
+        let range = eval_range(&parse(query).unwrap(), &shards, times, &EvalOptions::default());
         let Value::Matrix(matrix) = range.unwrap().value else {
             panic!("{query}")
         };
@@ -116,7 +116,7 @@ fn results_depend_neither_on_placement_nor_on_steps() {
 
 #[test]
 fn modifiers_move_the_history_too() {
-    let mut source = Places::new(2);
+    let mut source = Shards::new(2);
     fleet(&mut source);
     let now = ask(&source, "anomaly_score(sum(m))", NOW_MS);
     assert!(now[0].1 > 5.0, "{now:?}");

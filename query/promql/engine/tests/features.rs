@@ -1,7 +1,7 @@
 //! The results of queries while the features that change results are off, which is the default.
 
 use quorate_query::Features;
-use quorate_query::promqltest::{Memory, Places, Settings, TestStorage, run_script};
+use quorate_query::promqltest::{Memory, Settings, Shards, TestStorage, run_script};
 
 /// Runs a script with the result-changing features off, both on one shard and with push-down to several.
 fn passes(script: &str) {
@@ -10,7 +10,7 @@ fn passes(script: &str) {
         use_start_timestamps: false,
         ..Features::ALL
     };
-    let storages: [&mut dyn TestStorage; 2] = [&mut Memory::default(), &mut Places::new(8)];
+    let storages: [&mut dyn TestStorage; 2] = [&mut Memory::default(), &mut Shards::new(8)];
     for storage in storages {
         let outcomes = run_script(script, storage, &Settings { features });
         for outcome in outcomes.expect("the storage works") {

@@ -7,7 +7,7 @@ use quorate_query::ast::{AggregateOp, Boundary, ValueType};
 use quorate_query::parse::functions::{
     FUNCTIONS, FunctionSpec, HistogramUse, Results, SelectorUse, StartTimeUse, TimeUse, Variadic,
 };
-use quorate_query::promqltest::{Memory, Places, Settings, TestStorage, run_script};
+use quorate_query::promqltest::{Memory, Settings, Shards, TestStorage, run_script};
 use quorate_query::value::{EvalOptions, Evaluated, Value};
 use quorate_query::{SampleColumns, SelectRequest, SeriesCursor, Source, SourceError};
 use quorate_query::{eval_instant, eval_range, parse};
@@ -195,13 +195,13 @@ fn functions_of_each_series_give_the_same_series_by_series() {
 #[test]
 fn queries_give_the_same_in_parts_as_whole() {
     let whole = memory(&SERIES);
-    let mut places = Places::new(4);
-    load(&mut places, &SERIES);
+    let mut shards = Shards::new(4);
+    load(&mut shards, &SERIES);
     let calls = FUNCTIONS
         .iter()
         .flat_map(|func| ["m", "h", "b"].map(|name| call(func, name, &format!("{name}[5m]"), true)));
     for query in calls.chain(aggregations("m")) {
-        let in_parts = ask(&places, &query, NOW_MS);
+        let in_parts = ask(&shards, &query, NOW_MS);
         assert_eq!(ask(&whole, &query, NOW_MS), in_parts, "{query}");
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use quorate_query::part::{PartAnswer, PartRequest};
-use quorate_query::promqltest::{Memory, Places, TestStorage};
+use quorate_query::promqltest::{Memory, Shards, TestStorage};
 use quorate_query::value::{EvalOptions, Evaluated};
 use quorate_query::{SampleColumns, SelectRequest, SeriesCursor, Source, SourceError};
 use quorate_query::{eval_instant, eval_range, parse};
@@ -122,22 +122,22 @@ fn evaluate(query: &str, source: &dyn Source, is_range: bool) -> (Evaluated, usi
 fn spelled(template: &str, number: impl Fn(usize) -> usize) -> String {
     let mut pieces = template.split('$').enumerate();
     let mut query = pieces.next().unwrap().1.to_owned();
-    for (place, piece) in pieces {
-        query.push_str(&format!("m{{none{}=\"\"}}{piece}", number(place)));
+    for (position, piece) in pieces {
+        query.push_str(&format!("m{{none{}=\"\"}}{piece}", number(position)));
     }
     query
 }
 
 fn compare(source: &dyn Source, with_histograms: bool) {
-    for (template, in_one_place, in_parts) in QUERIES {
+    for (template, on_one_shard, in_parts) in QUERIES {
         let reads = if source.evaluates_parts() {
             in_parts
         } else {
-            in_one_place
+            on_one_shard
         };
         for is_range in [true, false] {
             let same = spelled(template, |_| 0);
-            let apart = spelled(template, |place| place);
+            let apart = spelled(template, |position| position);
             let (once, read) = evaluate(&same, source, is_range);
             let (each, _) = evaluate(&apart, source, is_range);
             // NaN isn't equal to itself.
@@ -159,14 +159,14 @@ fn repeated_expressions_are_evaluated_once() {
         let mut memory = Memory::default();
         load(&mut memory, with_histograms);
         compare(memory.source(), with_histograms);
-        let mut places = Places::new(3);
-        load(&mut places, with_histograms);
-        compare(places.source(), with_histograms);
+        let mut shards = Shards::new(3);
+        load(&mut shards, with_histograms);
+        compare(shards.source(), with_histograms);
     }
 }
 
 #[test]
-fn each_place_in_the_query_is_named() {
+fn each_position_in_the_query_is_named() {
     let mut memory = Memory::default();
     load(&mut memory, false);
     let (evaluated, _) = evaluate("rate(m[1m]) + (  rate( m[1m]))", memory.source(), true);

@@ -8,7 +8,7 @@ use quorate_span::{Field, Span, TraceId};
 
 use super::compare::Counter;
 use super::plan::MetricsPlan;
-use super::table::{Candidate, Cell, LabelValue, PartialMetrics, Place, Table};
+use super::table::{Candidate, Cell, CellKey, LabelValue, PartialMetrics, Table};
 use crate::evaluate::{Trace, duration_text};
 use crate::function::Function;
 use crate::join::selects_item_by;
@@ -119,11 +119,11 @@ fn add_span<E>(
     trace_id: impl FnOnce() -> Result<TraceId, E>,
 ) -> Result<(), E> {
     let step = table.plan.steps.step_of(start_ns) as u16;
-    let place = Place { group, step, bucket };
-    table.add(place, Cell { spans: 1, value });
+    let cell_key = CellKey { group, step, bucket };
+    table.add(cell_key, Cell { spans: 1, value });
     if table.may_keep(start_ns) {
         table.offer(Candidate {
-            place,
+            cell_key,
             trace_id: trace_id()?,
             start_ns,
             value,
@@ -154,7 +154,7 @@ impl Layout {
         if matches!(program.function, Function::Compare(_)) {
             return None;
         }
-        let mut places = |property: &Property| match property {
+        let mut columns_of = |property: &Property| match property {
             _ if selects_item_by(&plan.spans.stage, property) => None,
             Property::Stored(own) => {
                 fields.extend_from_slice(own);
@@ -162,19 +162,19 @@ impl Layout {
             }
             Property::Derived(_) => None,
         };
-        let by = program.by.iter().map(|(_, property)| places(property));
+        let by = program.by.iter().map(|(_, property)| columns_of(property));
         let by = by.collect::<Option<_>>()?;
         let operand = match &program.operand {
             None => OperandColumn::None,
             Some(Property::Stored(own)) if own[..] == [Field::Duration] => OperandColumn::Duration,
-            Some(property) => OperandColumn::Fields(places(property)?),
+            Some(property) => OperandColumn::Fields(columns_of(property)?),
         };
         Some(Layout { fields, by, operand })
     }
 
     fn add_batch<E>(&self, table: &mut Table<'_>, batch: &Batch<'_, E>) -> Result<(), E> {
         let columns = &batch.columns;
-        let grouped = &columns[..self.by.last().map_or(0, |places| places.end)];
+        let grouped = &columns[..self.by.last().map_or(0, |column_range| column_range.end)];
         // Labels are built once for each combination of codes. A property has at most two fields.
         let mut groups: HashMap<[u32; 2 * MAX_GROUPINGS], u32> = HashMap::new();
         let mut by_code = vec![None; grouped.first().map_or(1, |column| column.values.len())];
@@ -185,7 +185,9 @@ impl Layout {
                     value: batch.durations_ns[row].min(i64::MAX as u64) as f64,
                     is_float: false,
                 }),
-                OperandColumn::Fields(places) => Operand::of(first_value(&columns[places.clone()], row)),
+                OperandColumn::Fields(column_range) => {
+                    Operand::of(first_value(&columns[column_range.clone()], row))
+                }
             };
             let Some(counted) = counted(table, operand) else {
                 continue;
@@ -193,7 +195,7 @@ impl Layout {
             let values = self
                 .by
                 .iter()
-                .map(|places| first_value(&columns[places.clone()], row));
+                .map(|column_range| first_value(&columns[column_range.clone()], row));
             let new = || group(table, values);
             let group = match grouped {
                 [] => *by_code[0].get_or_insert_with(new),
@@ -262,9 +264,9 @@ fn add_of_trace<E>(table: &mut Table<'_>, trace: &Trace<'_>, at: usize) -> Resul
     let span = &trace.spans[at];
     let stage = &table.plan.spans.stage;
     let value = |property: &Property| {
-        let matched = selects_item_by(stage, property).then(|| trace.matched_place(stage, at));
+        let matched = selects_item_by(stage, property).then(|| trace.matched_item(stage, at));
         matched
-            .and_then(|place| trace.property(property, place))
+            .and_then(|item| trace.property(property, item))
             .or_else(|| trace.property(property, at))
     };
     let operand = match &program.operand {

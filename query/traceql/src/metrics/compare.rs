@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use quorate_attribute::Text;
 use quorate_span::Scope;
 
-use super::table::{Candidate, Cell, LabelValue, PartialMetrics, Place, Table};
+use super::table::{Candidate, Cell, CellKey, LabelValue, PartialMetrics, Table};
 use crate::evaluate::Trace;
 use crate::limits::MAX_METRICS_BYTES;
 use crate::program::scalar;
@@ -66,7 +66,7 @@ impl Counter {
             values[3] = LabelValue::Nil;
             for group in [group, table.group(&values)] {
                 table.add(
-                    Place {
+                    CellKey {
                         group,
                         step,
                         bucket: 0,
@@ -118,7 +118,7 @@ impl Counter {
                 LabelValue::Nil,
             ]);
             table.offer(Candidate {
-                place: Place {
+                cell_key: CellKey {
                     group,
                     step,
                     bucket: 0,
@@ -152,8 +152,8 @@ pub(super) fn keep_frequent(table: &mut Table<'_>, count: usize) -> bool {
 fn frequent(partial: &PartialMetrics, count: usize) -> Vec<bool> {
     let groups = &partial.groups;
     let mut spans = vec![0; groups.len()];
-    for (place, cell) in &partial.cells {
-        spans[place.group as usize] += cell.spans;
+    for (cell_key, cell) in &partial.cells {
+        spans[cell_key.group as usize] += cell.spans;
     }
     let attribute = |group: usize| groups[group].split_last().map(|(_, attribute)| attribute);
     let mut order = Vec::from_iter(0..groups.len());

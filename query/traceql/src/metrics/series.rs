@@ -9,7 +9,7 @@ use quorate_span::{Field, TraceId};
 use super::compare;
 use super::error::MetricsError;
 use super::plan::MetricsPlan;
-use super::table::{BUCKETS, Candidate, Cell, LabelValue, PartialMetrics, Place, Table, Tally};
+use super::table::{BUCKETS, Candidate, Cell, CellKey, LabelValue, PartialMetrics, Table, Tally};
 use crate::function::{Function, SampleFilter};
 use crate::limits::{MAX_METRICS_BYTES, MAX_SAMPLES, MAX_SERIES};
 use crate::property::Property;
@@ -172,7 +172,7 @@ fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, Metr
     let function = &plan.program.function;
     let steps = plan.steps.count as usize;
     let max_rows = MAX_METRICS_BYTES / row_bytes(plan);
-    merged.cells.sort_unstable_by_key(|(place, _)| *place);
+    merged.cells.sort_unstable_by_key(|(cell_key, _)| *cell_key);
     let quantiles = match function {
         Function::Quantiles(quantiles) => &quantiles[..],
         _ => &[],
@@ -182,7 +182,7 @@ fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, Metr
     let mut rest = &merged.cells[..];
     for (number, group) in (0..).zip(&merged.groups) {
         let cells;
-        (cells, rest) = rest.split_at(rest.partition_point(|(place, _)| place.group == number));
+        (cells, rest) = rest.split_at(rest.partition_point(|(cell_key, _)| cell_key.group == number));
         let labels = labels(plan, group);
         // Adds a series with a further label, and with those exemplars of the group that belong to it.
         let mut push = |label: Option<(&str, f64)>, values, belongs: &dyn Fn(&Candidate) -> bool| {
@@ -192,7 +192,7 @@ fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, Metr
                 labels: labels.iter().cloned().chain(label).collect(),
                 values,
                 exemplars: exemplars
-                    .filter(|one| one.place.group == number && belongs(one))
+                    .filter(|one| one.cell_key.group == number && belongs(one))
                     .collect(),
             });
             if rows.len() > max_rows {
@@ -205,18 +205,21 @@ fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, Metr
             Function::Histogram => {
                 let used = cells
                     .iter()
-                    .fold(0u64, |used, (place, _)| used | (1 << place.bucket));
+                    .fold(0u64, |used, (cell_key, _)| used | (1 << cell_key.bucket));
                 for bucket in (0..BUCKETS as u8).filter(|bucket| used & (1 << bucket) != 0) {
                     let label = (BUCKET_LABEL, 2f64.powi(bucket.into()) / unit(plan));
-                    let values = values(plan, cells.iter().filter(|(place, _)| place.bucket == bucket));
-                    push(Some(label), values, &|one| one.place.bucket == bucket)?;
+                    let values = values(
+                        plan,
+                        cells.iter().filter(|(cell_key, _)| cell_key.bucket == bucket),
+                    );
+                    push(Some(label), values, &|one| one.cell_key.bucket == bucket)?;
                 }
             }
             Function::Quantiles(_) => {
                 for (at, &wanted) in quantiles.iter().enumerate() {
                     let mut values = vec![0.0; steps];
                     for step in cells.chunk_by(|left, right| left.0.step == right.0.step) {
-                        let buckets = step.iter().map(|(place, cell)| (place.bucket, cell.spans));
+                        let buckets = step.iter().map(|(cell_key, cell)| (cell_key.bucket, cell.spans));
                         values[usize::from(step[0].0.step)] = quantile(wanted, buckets) / unit(plan);
                     }
                     push(Some((QUANTILE_LABEL, wanted)), values, &|one| {
@@ -231,16 +234,16 @@ fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, Metr
 }
 
 /// The values of a series that has one cell for each step with spans.
-fn values<'a>(plan: &MetricsPlan, cells: impl Iterator<Item = &'a (Place, Cell)>) -> Vec<f64> {
+fn values<'a>(plan: &MetricsPlan, cells: impl Iterator<Item = &'a (CellKey, Cell)>) -> Vec<f64> {
     let function = &plan.program.function;
     let is_of_operands = matches!(
         function,
         Function::Min | Function::Max | Function::Sum | Function::Avg
     );
     let mut values = vec![if is_of_operands { f64::NAN } else { 0.0 }; plan.steps.count as usize];
-    for (place, cell) in cells {
+    for (cell_key, cell) in cells {
         let spans = cell.spans as f64;
-        values[usize::from(place.step)] = match function {
+        values[usize::from(cell_key.step)] = match function {
             Function::Rate => spans / (plan.steps.step_ns as f64 / 1e9),
             Function::Avg => cell.value / spans / unit(plan),
             _ if is_of_operands => cell.value / unit(plan),
@@ -270,10 +273,10 @@ fn quantile(quantile: f64, buckets: impl Iterator<Item = (u8, u64)> + Clone) -> 
 
 /// Returns the quantiles over all groups and steps. An exemplar is attached to the series of the quantile that is
 /// nearest to its value.
-fn quantiles_of_all(quantiles: &[f64], cells: &[(Place, Cell)]) -> Vec<f64> {
+fn quantiles_of_all(quantiles: &[f64], cells: &[(CellKey, Cell)]) -> Vec<f64> {
     let mut spans = [0; BUCKETS];
-    for (place, cell) in cells {
-        spans[usize::from(place.bucket)] += cell.spans;
+    for (cell_key, cell) in cells {
+        spans[usize::from(cell_key.bucket)] += cell.spans;
     }
     let buckets = (0..BUCKETS as u8).zip(spans).filter(|(_, spans)| *spans > 0);
     quantiles
@@ -348,7 +351,7 @@ fn series(plan: &MetricsPlan, row: Row) -> Option<Series> {
         Function::Rate | Function::Count | Function::Histogram | Function::Compare(_)
     );
     let exemplars = row.exemplars.iter().filter_map(|span| {
-        let sample = row.values[usize::from(span.place.step)];
+        let sample = row.values[usize::from(span.cell_key.step)];
         (!sample.is_nan()).then_some(Exemplar {
             trace_id: span.trace_id,
             start_ns: span.start_ns,

@@ -63,7 +63,7 @@ impl std::fmt::Display for LabelValue {
 
 /// Where a span is counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(super) struct Place {
+pub(super) struct CellKey {
     pub(super) group: u32,
     pub(super) step: u16,
     /// The bucket: the operand is at most 2 to this power, and above half of that. It is 0 for a function without
@@ -81,7 +81,7 @@ pub(super) struct Cell {
 /// A span that may become an exemplar.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(super) struct Candidate {
-    pub(super) place: Place,
+    pub(super) cell_key: CellKey,
     pub(super) trace_id: TraceId,
     pub(super) start_ns: u64,
     pub(super) value: f64,
@@ -112,7 +112,7 @@ pub(super) struct Tally {
 pub struct PartialMetrics {
     /// The values that the spans of each group share.
     pub(super) groups: Vec<Vec<LabelValue>>,
-    pub(super) cells: Vec<(Place, Cell)>,
+    pub(super) cells: Vec<(CellKey, Cell)>,
     pub(super) exemplars: Vec<Candidate>,
     pub(super) tally: Tally,
 }
@@ -121,17 +121,17 @@ impl PartialMetrics {
     /// Whether all numbers in the partial result are within the ranges of the query, so that they can be used as
     /// indexes.
     pub(super) fn fits(&self, plan: &MetricsPlan) -> bool {
-        let exists = |place: Place| {
-            (place.group as usize) < self.groups.len()
-                && u32::from(place.step) < plan.steps.count
-                && usize::from(place.bucket) < BUCKETS
+        let exists = |cell_key: CellKey| {
+            (cell_key.group as usize) < self.groups.len()
+                && u32::from(cell_key.step) < plan.steps.count
+                && usize::from(cell_key.bucket) < BUCKETS
         };
         let is_wanted = |one: &Candidate| plan.exemplars > 0 && plan.window().contains(one.start_ns);
-        self.cells.iter().all(|(place, _)| exists(*place))
+        self.cells.iter().all(|(cell_key, _)| exists(*cell_key))
             && self
                 .exemplars
                 .iter()
-                .all(|one| exists(one.place) && is_wanted(one))
+                .all(|one| exists(one.cell_key) && is_wanted(one))
     }
 
     /// Estimates the memory that merging this partial result takes.
@@ -159,7 +159,7 @@ pub(super) struct Table<'a> {
     groups: Vec<Vec<LabelValue>>,
     numbers: HashMap<Vec<LabelValue>, u32>,
     group_bytes: usize,
-    cells: HashMap<Place, Cell>,
+    cells: HashMap<CellKey, Cell>,
     /// The best exemplar candidate of each interval. The time range is divided into one equal interval per exemplar
     /// that the query may return.
     exemplars: Vec<Option<Candidate>>,
@@ -204,7 +204,7 @@ impl<'a> Table<'a> {
         number
     }
 
-    pub(super) fn add(&mut self, place: Place, more: Cell) {
+    pub(super) fn add(&mut self, cell_key: CellKey, more: Cell) {
         let function = &self.plan.program.function;
         let merge = |cell: &mut Cell| {
             cell.spans += more.spans;
@@ -214,7 +214,7 @@ impl<'a> Table<'a> {
                 _ => cell.value + more.value,
             };
         };
-        self.cells.entry(place).and_modify(merge).or_insert(more);
+        self.cells.entry(cell_key).and_modify(merge).or_insert(more);
     }
 
     fn interval_of(&self, start_ns: u64) -> usize {
@@ -232,7 +232,7 @@ impl<'a> Table<'a> {
     pub(super) fn offer(&mut self, offered: Candidate) {
         let interval = self.interval_of(offered.start_ns);
         let order = |one: Candidate| {
-            let group = &self.groups[one.place.group as usize];
+            let group = &self.groups[one.cell_key.group as usize];
             (rank(one.start_ns), one.trace_id, one.value.to_bits(), group)
         };
         if self.exemplars[interval].is_none_or(|kept| order(offered) < order(kept)) {
@@ -244,15 +244,19 @@ impl<'a> Table<'a> {
     pub(super) fn merge(&mut self, partial: PartialMetrics, wanted: impl Fn(usize) -> bool) {
         let groups = partial.groups.into_iter().enumerate();
         let numbers = Vec::from_iter(groups.map(|(at, values)| wanted(at).then(|| self.group(&values))));
-        let moved = |place: Place| numbers[place.group as usize].map(|group| Place { group, ..place });
-        for (place, cell) in partial.cells {
-            if let Some(place) = moved(place) {
-                self.add(place, cell);
+        let moved =
+            |cell_key: CellKey| numbers[cell_key.group as usize].map(|group| CellKey { group, ..cell_key });
+        for (cell_key, cell) in partial.cells {
+            if let Some(cell_key) = moved(cell_key) {
+                self.add(cell_key, cell);
             }
         }
         for candidate in partial.exemplars {
-            if let Some(place) = moved(candidate.place) {
-                self.offer(Candidate { place, ..candidate });
+            if let Some(cell_key) = moved(candidate.cell_key) {
+                self.offer(Candidate {
+                    cell_key,
+                    ..candidate
+                });
             }
         }
         self.tally.matched_spans += partial.tally.matched_spans;

@@ -147,23 +147,23 @@ impl<'a> Checker<'a> {
 
     pub(super) fn misplaced(&self, node: &Node<'_>, expected: &str) -> QueryError {
         QueryError::Syntax {
-            at: Position::of(self.query, node.place.start),
+            at: Position::of(self.query, node.location.start),
             expected: expected.to_owned(),
-            found: excerpt(&self.query[node.place.clone()]),
+            found: excerpt(&self.query[node.location.clone()]),
         }
     }
 
     pub(super) fn mistyped(&self, node: &Node<'_>, expected: &str) -> QueryError {
         QueryError::Type {
-            at: Position::of(self.query, node.place.start),
+            at: Position::of(self.query, node.location.start),
             expected: expected.to_owned(),
-            found: excerpt(&self.query[node.place.clone()]),
+            found: excerpt(&self.query[node.location.clone()]),
         }
     }
 
     pub(super) fn unsupported(&self, node: &Node<'_>, feature: &str, advice: &'static str) -> QueryError {
         QueryError::Unsupported {
-            at: Position::of(self.query, node.place.start),
+            at: Position::of(self.query, node.location.start),
             feature: feature.to_owned(),
             advice,
         }
@@ -343,7 +343,7 @@ impl<'a> Checker<'a> {
         self.regexes += 1;
         within(self.regexes, MAX_REGEXES, "regular expressions")?;
         let regex = GoRegex::new_anchored(pattern).map_err(|error| QueryError::Regex {
-            at: Position::of(self.query, right.place.start),
+            at: Position::of(self.query, right.location.start),
             reason: error.to_string(),
         })?;
         self.regex_bytes += regex.memory_bytes();

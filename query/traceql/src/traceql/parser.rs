@@ -34,7 +34,7 @@ pub(super) struct Parsed<'a> {
 pub(super) struct Node<'a> {
     pub(super) shape: Shape<'a>,
     /// The node's byte range in the query.
-    pub(super) place: Range<usize>,
+    pub(super) location: Range<usize>,
     depth: usize,
 }
 
@@ -117,11 +117,11 @@ impl<'a> Parser<'a> {
     }
 
     fn expected(&self, expected: &str) -> QueryError {
-        let place = self.tokens[self.next].1.clone();
+        let location = self.tokens[self.next].1.clone();
         QueryError::Syntax {
-            at: Position::of(self.query, place.start),
+            at: Position::of(self.query, location.start),
             expected: expected.to_owned(),
-            found: excerpt(&self.query[place]),
+            found: excerpt(&self.query[location]),
         }
     }
 
@@ -137,8 +137,12 @@ impl<'a> Parser<'a> {
             }
         };
         within(depth, MAX_DEPTH, "levels of nesting")?;
-        let place = start..self.tokens[self.next - 1].1.end;
-        Ok(Node { shape, place, depth })
+        let location = start..self.tokens[self.next - 1].1.end;
+        Ok(Node {
+            shape,
+            location,
+            depth,
+        })
     }
 
     fn expression(&mut self, min: u8, depth: usize) -> Result<Node<'a>, QueryError> {

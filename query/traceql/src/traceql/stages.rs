@@ -192,7 +192,7 @@ impl<'a> Stages<'a> {
         self.labels += 1;
         within(self.labels, MAX_COMPUTED_ATTRIBUTES, "groupings and aggregates")?;
         Ok(Label {
-            key: self.checker.query[call.place.clone()].into(),
+            key: self.checker.query[call.location.clone()].into(),
             is_duration: found == Type::Duration,
         })
     }

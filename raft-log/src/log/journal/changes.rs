@@ -60,26 +60,26 @@ impl Marks {
 pub(super) struct Changes {
     pub marks: Marks,
     /// The locations of the entries from `marks.from` on.
-    pub places: VecDeque<Location>,
+    pub locations: VecDeque<Location>,
 }
 
 impl Changes {
     /// Returns the index after that of the newest entry.
     pub(super) fn end(&self) -> u64 {
-        self.marks.from.unwrap_or(0) + self.places.len() as u64
+        self.marks.from.unwrap_or(0) + self.locations.len() as u64
     }
 
     /// Applies a step. If the step has an entry, that begins at byte `at` of `segment`.
     pub(super) fn take(&mut self, log: LogKey, step: Step, segment: u32, at: u32) -> io::Result<()> {
         match step {
             Step::Entry { index, bytes } => {
-                let place = Location { segment, at, bytes };
+                let location = Location { segment, at, bytes };
                 self.truncate(index);
-                if self.places.is_empty() {
+                if self.locations.is_empty() {
                     self.marks.from = Some(index);
                 }
                 while mutant!("wal_checksum_skipped") && self.end() < index {
-                    self.places.push_back(place);
+                    self.locations.push_back(location);
                 }
                 if self.end() != index {
                     return Err(damaged(format!(
@@ -87,7 +87,7 @@ impl Changes {
                         self.end()
                     )));
                 }
-                self.places.push_back(place);
+                self.locations.push_back(location);
             }
             Step::Vote(vote) => self.marks.vote = Some(vote),
             Step::Committed(at) => self.marks.committed = Some(at),
@@ -98,7 +98,7 @@ impl Changes {
                     .marks
                     .from
                     .map_or(0, |from| (upto.index + 1).saturating_sub(from));
-                self.drop_oldest(purged.min(self.places.len() as u64) as usize);
+                self.drop_oldest(purged.min(self.locations.len() as u64) as usize);
             }
             Step::Erase => {
                 let erasures = self.marks.erasures + 1;
@@ -111,18 +111,19 @@ impl Changes {
 
     fn truncate(&mut self, index: u64) {
         let from = self.marks.from.map_or(index, |from| from.min(index));
-        self.places.truncate((index - from) as usize);
+        self.locations.truncate((index - from) as usize);
         self.marks.from = Some(from);
     }
 
     /// How many entries are in segments up to this one.
     pub(super) fn count_up_to(&self, segment: u32) -> usize {
-        self.places.partition_point(|place| place.segment <= segment)
+        self.locations
+            .partition_point(|location| location.segment <= segment)
     }
 
     /// Forgets entries that are purged, or in the database now.
     pub(super) fn drop_oldest(&mut self, count: usize) {
-        self.places.drain(..count);
+        self.locations.drain(..count);
         self.marks.from = self.marks.from.map(|from| from + count as u64);
     }
 }

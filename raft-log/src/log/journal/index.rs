@@ -54,7 +54,7 @@ impl Index {
     pub(super) fn take(&mut self, segment: u32, at: u64, record: &[u8]) -> io::Result<()> {
         *self.sizes.entry(segment).or_default() += record.len() as u64;
         for_each_step(record, |log, step, offset| {
-            let at = u32::try_from(format::place_of(at, offset)).map_err(io::Error::other)?;
+            let at = u32::try_from(format::file_offset(at, offset)).map_err(io::Error::other)?;
             self.logs.entry(log).or_default().take(log, step, segment, at)
         })
     }
@@ -77,17 +77,17 @@ impl Index {
     }
 
     /// Returns the locations of the entries from the start of `range`, until their size exceeds `max_bytes`.
-    pub(super) fn places(&self, log: LogKey, range: Range<u64>, max_bytes: usize) -> Vec<Location> {
+    pub(super) fn locations(&self, log: LogKey, range: Range<u64>, max_bytes: usize) -> Vec<Location> {
         let held = self.held(log);
         let Some(changes) = self.logs.get(&log).filter(|_| held.contains(&range.start)) else {
             return Vec::new();
         };
         let mut bytes = 0;
-        let places = changes.places.range((range.start - held.start) as usize..);
-        let wanted = places.zip(range).map(|(place, _)| *place);
-        let fitting = wanted.take_while(|place| {
+        let locations = changes.locations.range((range.start - held.start) as usize..);
+        let wanted = locations.zip(range).map(|(location, _)| *location);
+        let fitting = wanted.take_while(|location| {
             let fits = bytes <= max_bytes;
-            bytes += place.bytes as usize;
+            bytes += location.bytes as usize;
             fits
         });
         fitting.collect()
@@ -101,7 +101,7 @@ impl Index {
         mut visit: impl FnMut(Record) -> bool,
     ) -> io::Result<bool> {
         let held = self.held(log);
-        for entry in Segments::of(db).entries(log, held.start, self.places(log, held, usize::MAX)) {
+        for entry in Segments::of(db).entries(log, held.start, self.locations(log, held, usize::MAX)) {
             if !visit(entry?) {
                 return Ok(false);
             }
@@ -117,11 +117,11 @@ impl Index {
     pub(super) fn spent_segments(&self, segment_bytes: u64) -> Vec<u32> {
         let mut live: BTreeMap<u32, u64> = BTreeMap::new();
         for changes in self.logs.values() {
-            let (older, newer) = changes.places.as_slices();
+            let (older, newer) = changes.locations.as_slices();
             let same = |one: &Location, next: &Location| one.segment == next.segment;
             for run in older.chunk_by(same).chain(newer.chunk_by(same)) {
                 *live.entry(run[0].segment).or_default() +=
-                    run.iter().map(|place| u64::from(place.bytes)).sum::<u64>();
+                    run.iter().map(|location| u64::from(location.bytes)).sum::<u64>();
             }
         }
         let mut all_live: u64 = live.values().sum();

@@ -210,8 +210,8 @@ impl JournalDevice {
         };
         let mut bytes: usize = found.iter().map(Record::cost).sum();
         let from = range.start + found.len() as u64;
-        let places = self.index.lock().places(log, from..range.end, max_bytes);
-        for entry in self.segments.entries(log, from, places) {
+        let locations = self.index.lock().locations(log, from..range.end, max_bytes);
+        for entry in self.segments.entries(log, from, locations) {
             let entry = entry?;
             bytes += entry.cost();
             if bytes > max_bytes && !found.is_empty() {
@@ -243,17 +243,17 @@ impl JournalDevice {
             // Another caller may have removed further segments.
             segment = segment.max(first.saturating_sub(1));
             for (log, changes) in &index.logs {
-                let left = changes.places.range(..changes.count_up_to(segment));
+                let left = changes.locations.range(..changes.count_up_to(segment));
                 logs.push((*log, changes.marks, left.copied().collect()));
             }
         }
         let mut ops = vec![set_number(FIRST, segment + 1)];
         let mut moved_bytes = 0;
-        for (log, marks, places) in &mut logs {
+        for (log, marks, locations) in &mut logs {
             ops.extend(catch_up(*log, *marks, &self.stored(*log, *marks)?));
             let left = self
                 .segments
-                .entries(*log, marks.from.unwrap_or(0), std::mem::take(places));
+                .entries(*log, marks.from.unwrap_or(0), std::mem::take(locations));
             if !mutant!("segment_removed_with_entries") {
                 let entries: Vec<Record> = left.collect::<io::Result<_>>()?;
                 moved_bytes += entries.iter().map(Record::cost).sum::<usize>();

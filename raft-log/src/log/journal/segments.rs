@@ -82,20 +82,20 @@ impl Segments {
         Ok(())
     }
 
-    /// Reads the entries at the locations `places`. The first has the index `from`.
+    /// Reads the entries at `locations`. The first has the index `from`.
     pub(super) fn entries(
         &self,
         log: LogKey,
         from: u64,
-        places: Vec<Location>,
+        locations: Vec<Location>,
     ) -> impl Iterator<Item = io::Result<Record>> {
         let mut open: Option<(u32, File)> = None;
-        places.into_iter().zip(from..).map(move |(place, index)| {
+        locations.into_iter().zip(from..).map(move |(location, index)| {
             let (_, file) = match &open {
-                Some(open) if open.0 == place.segment => open,
-                _ => open.insert((place.segment, self.open(place.segment)?)),
+                Some(open) if open.0 == location.segment => open,
+                _ => open.insert((location.segment, self.open(location.segment)?)),
             };
-            let bytes = format::read_content(file, place.at.into(), place.bytes as usize)?;
+            let bytes = format::read_content(file, location.at.into(), location.bytes as usize)?;
             match decode_entry(&bytes.into()) {
                 Some(entry) if entry.position.index == index => Ok(entry),
                 Some(next) if mutant!("wal_checksum_skipped") => Ok(Record {
@@ -104,8 +104,8 @@ impl Segments {
                     payload: Bytes::new(),
                 }),
                 _ => {
-                    let at = place.at;
-                    let path = self.path(place.segment);
+                    let at = location.at;
+                    let path = self.path(location.segment);
                     Err(damaged(format!(
                         "{log}: entry {index} is damaged, at byte {at} of {}",
                         path.display()

@@ -130,13 +130,13 @@ pub(in crate::log) fn frame(mut record: &[u8], length: u64, out: &mut Vec<u8>) -
 }
 
 /// Returns the file offset of byte `offset` of a record whose first fragment begins at `begin`.
-pub(in crate::log) fn place_of(begin: u64, offset: usize) -> u64 {
+pub(in crate::log) fn file_offset(begin: u64, offset: usize) -> u64 {
     let beyond = (HEADER + offset).checked_sub(room(begin));
     let headers = 1 + beyond.map_or(0, |beyond| 1 + beyond / (BLOCK - HEADER));
     begin + (offset + headers * HEADER) as u64
 }
 
-/// Reads `bytes` of a record, starting at the [file offset](place_of) `at`. No checksum is verified.
+/// Reads `bytes` of a record, starting at the [`file_offset`] `at`. No checksum is verified.
 pub(in crate::log) fn read_content(file: &File, mut at: u64, bytes: usize) -> io::Result<Vec<u8>> {
     let mut content = vec![0; bytes];
     let mut done = 0;
@@ -208,7 +208,7 @@ mod tests {
                 file.write_all_at(&framed, length).unwrap();
             }
             for offset in (0..30).chain(BLOCK - 30..BLOCK + 30) {
-                let found = read_content(&file, place_of(written[1].0, offset), long.len() - offset);
+                let found = read_content(&file, file_offset(written[1].0, offset), long.len() - offset);
                 assert!(found.unwrap() == long[offset..], "{left} {offset}");
             }
             let mut read = Vec::new();

@@ -36,19 +36,19 @@ impl TimesCache {
         &mut self,
         source: Source<'_>,
         block: u64,
-        place: u64,
+        address: u64,
     ) -> Result<Arc<[i64]>, StorageError> {
-        if let Some(column) = self.columns.get(&(source.cache_key(block), place)) {
+        if let Some(column) = self.columns.get(&(source.cache_key(block), address)) {
             return Ok(column.clone());
         }
-        let row = self.row(source, block, row_of(place))?;
+        let row = self.row(source, block, row_of(address))?;
         let column: Arc<[i64]> = row
-            .column(place)
-            .map_err(|detail| corrupt_times(self.key.shard, block, row_of(place), detail))?
+            .column(address)
+            .map_err(|detail| corrupt_times(self.key.shard, block, row_of(address), detail))?
             .into();
         self.make_room(column.len() * 8 + 50);
         self.columns
-            .insert((source.cache_key(block), place), column.clone());
+            .insert((source.cache_key(block), address), column.clone());
         Ok(column)
     }
 

@@ -70,7 +70,7 @@ impl RowGroupBuilder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Column {
     pub(crate) series: u64,
-    /// The address of the column's timestamps; see `TimesBuilder::place`.
+    /// The address of the column's timestamps; see `TimesBuilder::address_of`.
     pub(crate) times: u64,
     from: u32,
     to: u32,

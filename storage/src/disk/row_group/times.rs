@@ -12,7 +12,7 @@ use crate::codec::ints::{self, IntsEncoder};
 use crate::frame::{open_row, seal};
 
 const VERSION: u8 = 1;
-/// The maximum number of columns in one row. A column's address, called its `place`, is its row's number times this,
+/// The maximum number of columns in one row. A column's address is its row's number times this,
 /// plus its index in the row.
 pub(crate) const ROW_COLUMNS: u64 = 256;
 /// The maximum size of the columns that are remembered in order to find equal ones. Beyond it, equal columns are stored
@@ -47,22 +47,22 @@ pub(super) struct TimesBuilder {
 
 impl TimesBuilder {
     /// Returns the address of a column, which must not be empty, and the row that this column has filled, if any.
-    pub(super) fn place(&mut self, timestamps: &[i64]) -> (u64, Option<FinishedRow>) {
+    pub(super) fn address_of(&mut self, timestamps: &[i64]) -> (u64, Option<FinishedRow>) {
         if self.last.1 == timestamps {
             return (self.last.0, None);
         }
         let key = (timestamps.len(), hash(timestamps));
         self.last.1.clear();
         // A different column with the same hash replaces the remembered one.
-        if let Some((place, known)) = self.known.get(&key)
+        if let Some((address, known)) = self.known.get(&key)
             && ints::decode_all(known, timestamps.len(), &mut self.last.1).is_ok()
             && self.last.1 == timestamps
         {
-            self.last.0 = *place;
-            return (*place, None);
+            self.last.0 = *address;
+            return (*address, None);
         }
-        let place = self.row * ROW_COLUMNS + self.columns;
-        self.last.0 = place;
+        let address = self.row * ROW_COLUMNS + self.columns;
+        self.last.0 = address;
         timestamps.clone_into(&mut self.last.1);
         let from = self.data.len();
         put_u64(&mut self.data, timestamps.len() as u64);
@@ -76,9 +76,9 @@ impl TimesBuilder {
         }
         let encoded = &self.data[encoded_from..];
         self.known_bytes += encoded.len() + KNOWN_ENTRY_BYTES;
-        self.known.insert(key, (place, encoded.into()));
+        self.known.insert(key, (address, encoded.into()));
         let full = self.columns >= ROW_COLUMNS || self.data.len() >= ROW_BYTES;
-        (place, if full { self.finish() } else { None })
+        (address, if full { self.finish() } else { None })
     }
 
     /// Finishes and returns the current row, unless it is empty.
@@ -113,9 +113,9 @@ fn hash(timestamps: &[i64]) -> u64 {
     hash
 }
 
-/// Returns the number of the row that holds the column at address `place`.
-pub(super) fn row_of(place: u64) -> u64 {
-    place / ROW_COLUMNS
+/// Returns the number of the row that holds the column at `address`.
+pub(super) fn row_of(address: u64) -> u64 {
+    address / ROW_COLUMNS
 }
 
 /// A row whose directory is read.
@@ -144,10 +144,10 @@ impl TimesRow {
         self.bytes.len() + self.ends.len() * 8 + 100
     }
 
-    /// Returns the number of timestamps in the column at address `place`, and a reader of them. The error describes the
+    /// Returns the number of timestamps in the column at `address`, and a reader of them. The error describes the
     /// corruption.
-    fn open(&self, place: u64) -> Result<(usize, Reader<'_>), &'static str> {
-        let at = (place % ROW_COLUMNS) as usize;
+    fn open(&self, address: u64) -> Result<(usize, Reader<'_>), &'static str> {
+        let at = (address % ROW_COLUMNS) as usize;
         let to = *self.ends.get(at).ok_or("it lacks a column")?;
         let from = at
             .checked_sub(1)
@@ -160,14 +160,14 @@ impl TimesRow {
         Ok((count.ok_or(MALFORMED_COLUMN)?, reader))
     }
 
-    /// Returns the number of timestamps in the column at address `place`.
-    pub(crate) fn column_len(&self, place: u64) -> Result<usize, &'static str> {
-        self.open(place).map(|(count, _)| count)
+    /// Returns the number of timestamps in the column at `address`.
+    pub(crate) fn column_len(&self, address: u64) -> Result<usize, &'static str> {
+        self.open(address).map(|(count, _)| count)
     }
 
-    /// Returns the timestamps of the column at address `place`, strictly ascending. The error describes the corruption.
-    pub(crate) fn column(&self, place: u64) -> Result<Vec<i64>, &'static str> {
-        let (count, mut reader) = self.open(place)?;
+    /// Returns the timestamps of the column at `address`, strictly ascending. The error describes the corruption.
+    pub(crate) fn column(&self, address: u64) -> Result<Vec<i64>, &'static str> {
+        let (count, mut reader) = self.open(address)?;
         let mut timestamps = Vec::new();
         if ints::decode(&mut reader, count, &mut timestamps).is_err() || !reader.is_empty() {
             return Err(MALFORMED_COLUMN);
@@ -205,7 +205,7 @@ mod tests {
             let times: Vec<i64> = (0..30)
                 .map(|i| 1_700_000_000_000 + column + i * 15_000 + i % 3)
                 .collect();
-            assert!(builder.place(&times).1.is_none());
+            assert!(builder.address_of(&times).1.is_none());
         }
         builder.finish().unwrap().bytes
     }
@@ -215,34 +215,34 @@ mod tests {
         let bytes = row();
         crate::golden::check("times-v1", &bytes);
         let row = TimesRow::parse(bytes).unwrap();
-        for place in 0..4 {
-            let times = row.column(place).unwrap();
-            assert_eq!((times.len(), times[0]), (30, 1_700_000_000_000 + place as i64));
+        for address in 0..4 {
+            let times = row.column(address).unwrap();
+            assert_eq!((times.len(), times[0]), (30, 1_700_000_000_000 + address as i64));
         }
         assert!(row.column(4).is_err());
     }
 
     #[test]
-    fn equal_columns_share_a_place() {
+    fn equal_columns_share_an_address() {
         let mut builder = TimesBuilder::default();
         let column = |from: i64| (from..from + 100).collect::<Vec<i64>>();
-        assert_eq!(builder.place(&column(0)).0, 0);
-        assert_eq!(builder.place(&column(7)).0, 1);
-        assert_eq!(builder.place(&column(0)).0, 0);
-        assert_eq!(builder.place(&column(0)[..99]).0, 2);
+        assert_eq!(builder.address_of(&column(0)).0, 0);
+        assert_eq!(builder.address_of(&column(7)).0, 1);
+        assert_eq!(builder.address_of(&column(0)).0, 0);
+        assert_eq!(builder.address_of(&column(0)[..99]).0, 2);
         let mut rows = 0;
         for from in 100..400 {
-            rows += usize::from(builder.place(&column(from)).1.is_some());
+            rows += usize::from(builder.address_of(&column(from)).1.is_some());
         }
         assert_eq!(rows, 1);
         assert_eq!(builder.finish().unwrap().number, 1);
-        assert_eq!(builder.place(&column(7)).0, 1, "places outlive their row");
+        assert_eq!(builder.address_of(&column(7)).0, 1, "addresses outlive their row");
     }
 
     #[test]
     fn timestamps_that_do_not_ascend_are_refused() {
         let mut builder = TimesBuilder::default();
-        builder.place(&[1, 2, 2]);
+        builder.address_of(&[1, 2, 2]);
         let row = TimesRow::parse(builder.finish().unwrap().bytes).unwrap();
         assert!(row.column(0).is_err());
     }
@@ -264,8 +264,8 @@ mod tests {
             let crc = crc32c::crc32c(&bytes);
             bytes.extend(crc.to_le_bytes());
             if let Ok(row) = TimesRow::parse(bytes) {
-                for place in 0..=ROW_COLUMNS {
-                    let _ = row.column(place);
+                for address in 0..=ROW_COLUMNS {
+                    let _ = row.column(address);
                 }
             }
         }

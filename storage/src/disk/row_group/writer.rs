@@ -127,13 +127,13 @@ impl BlockWriter {
         let window_ms = window_ms(timestamps);
         while !timestamps.is_empty() {
             let end = column_end(timestamps, window_ms);
-            if let Some(place) = self.begin(RowGroupKind::Values, metric, series, &timestamps[..end])? {
+            if let Some(address) = self.begin(RowGroupKind::Values, metric, series, &timestamps[..end])? {
                 let encoder = &mut self.encoder;
                 let bits = &bits[..end];
                 let bytes = self
                     .values
                     .open
-                    .push(series, place, |out| encoder.encode(bits, out));
+                    .push(series, address, |out| encoder.encode(bits, out));
                 self.block.bytes += bytes;
             }
             if self.values.open.is_full() {
@@ -158,13 +158,13 @@ impl BlockWriter {
         let window_ms = window_ms(timestamps);
         while !timestamps.is_empty() {
             let end = column_end(timestamps, window_ms).min(column_len(histograms));
-            if let Some(place) = self.begin(RowGroupKind::Histograms, metric, series, &timestamps[..end])? {
+            if let Some(address) = self.begin(RowGroupKind::Histograms, metric, series, &timestamps[..end])? {
                 let encoder = &mut self.histograms_encoder;
                 let column = &histograms[..end];
                 let bytes = self
                     .histograms
                     .open
-                    .push(series, place, |out| encoder.encode(column, out));
+                    .push(series, address, |out| encoder.encode(column, out));
                 self.block.bytes += bytes;
                 self.block.histograms += end as u64;
             }
@@ -200,7 +200,7 @@ impl BlockWriter {
             };
             row_groups.key = self.key.row_group(self.block.number, row_groups.kind, at);
         }
-        let (place, row) = self.times.place(timestamps);
+        let (address, row) = self.times.address_of(timestamps);
         if let Some(row) = row {
             self.keep(row)?;
         }
@@ -208,7 +208,7 @@ impl BlockWriter {
         self.block.samples += timestamps.len() as u64;
         self.block.min_ms = self.block.min_ms.min(*first);
         self.block.max_ms = self.block.max_ms.max(*last);
-        Ok(Some(place))
+        Ok(Some(address))
     }
 
     fn close_values(&mut self) -> Result<(), StorageError> {

@@ -83,9 +83,9 @@ impl Pass<'_> {
             }
             match TimesRow::parse(value.to_vec()) {
                 Ok(parsed) => {
-                    for place in 0..parsed.len() {
-                        if let Err(detail) = parsed.column(place) {
-                            problems.add(format!("{what}, column {place}: {detail}"));
+                    for index in 0..parsed.len() {
+                        if let Err(detail) = parsed.column(index) {
+                            problems.add(format!("{what}, column {index}: {detail}"));
                         }
                     }
                     self.times.push(parsed);

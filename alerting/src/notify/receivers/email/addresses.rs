@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_list_is_refused_with_its_place() {
+    fn what_is_no_list_is_refused_with_its_position() {
         for text in [
             "ann",
             "a@",

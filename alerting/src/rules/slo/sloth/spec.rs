@@ -126,7 +126,7 @@ fn read_indicator(
 ) -> Option<Indicator> {
     let dialect = service.dialect;
     let kinds = (sli.take("events"), sli.take("raw"), sli.take("plugin"));
-    let place = sli.node;
+    let location = sli.node;
     reader.warn_of_rest(sli);
     let query = |fields: &mut Fields<'_>, key: &str, reader: &SloReader<'_>| -> Option<Queries> {
         require(fields, key);
@@ -165,7 +165,7 @@ fn read_indicator(
         }
         _ => {
             let what = "`sli` needs exactly one of `events`, `raw` and `plugin`";
-            reader.diagnostics.at(place, what);
+            reader.diagnostics.at(location, what);
             return None;
         }
     };

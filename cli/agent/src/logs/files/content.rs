@@ -6,8 +6,8 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::time::SystemTime;
 
+use crate::logs::checkpoints::{FileKey, Mark, Position};
 use crate::logs::clock::unix_ns;
-use crate::logs::places::{FileKey, Mark, Position};
 
 /// The maximum number of bytes in the checksum of a file's start. `TAIL_BYTES` is the same limit for the checksum of
 /// the bytes just before the offset.

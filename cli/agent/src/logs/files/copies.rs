@@ -32,7 +32,7 @@ pub(super) fn open(met: &Met) -> io::Result<File> {
 /// Whether `met` is a copy of `original`. The copy may still be incomplete.
 pub(super) fn is_copy(met: &Met, original: &Followed) -> io::Result<bool> {
     let is_younger = |born_ns| key_of(&met.metadata).born_ns >= born_ns;
-    if !original.place.key.is_some_and(|key| is_younger(key.born_ns))
+    if !original.checkpoint.key.is_some_and(|key| is_younger(key.born_ns))
         || original.lost.is_some() && original.handle.is_none()
         || !met.has_rotated_name && age(&met.metadata) > SIMILAR_COPY
     {
@@ -53,24 +53,24 @@ pub(super) fn verify(original: &mut Followed, now: Instant) -> io::Result<()> {
 
 /// Whether `met` is the continuation of `lost` in the way that `how` describes.
 pub(super) fn succeeds(met: &Met, lost: &Followed, how: Succession) -> io::Result<bool> {
-    let position = &lost.place.position;
+    let position = &lost.checkpoint.position;
     let key = key_of(&met.metadata);
     // The device isn't compared, because device numbers can change at a reboot.
     let is_same_inode = lost
-        .place
+        .checkpoint
         .key
         .is_some_and(|old| (old.inode, old.born_ns) == (key.inode, key.born_ns));
     let has_evidence = position.head.bytes > 0 || !lost.held.is_empty();
-    let is_plausible = if met.path == lost.place.origin {
+    let is_plausible = if met.path == lost.checkpoint.origin {
         // The file is at the lost file's own path. A new file there may well begin with the same header as the old one,
         // so it counts only if a full `HEAD_BYTES` can be compared.
         how == Succession::Whole && position.head.bytes as usize >= HEAD_BYTES
     } else {
-        let is_truncated = lost.place.key.is_none();
+        let is_truncated = lost.checkpoint.key.is_none();
         is_truncated && met.has_rotated_name
             || has_evidence && (is_truncated || met.has_rotated_name || how == Succession::Whole)
     };
-    if lost.lost.is_none() || !(is_same_inode || is_plausible && !lost.place.is_rotated) {
+    if lost.lost.is_none() || !(is_same_inode || is_plausible && !lost.checkpoint.is_rotated) {
         return Ok(false);
     }
     let file = open(met)?;

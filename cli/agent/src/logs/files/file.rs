@@ -13,9 +13,9 @@ use quorate_ingest::lines::guessed::STATED_TIME;
 use super::content::{self, HEAD_BYTES, key_of};
 use super::listing::{Stamp, age, explain};
 use crate::logs::batch::{self, Batch};
+use crate::logs::checkpoints::{Checkpoint, Mark, Position};
 use crate::logs::clock::{Clock, unix_ns};
 use crate::logs::config::{Encoding, Reading};
-use crate::logs::places::{Mark, Place, Position};
 use crate::logs::text::{Chunk, Flush, LineTime, Notice, Parser, Past, encoding};
 
 /// How often a changing file is polled.
@@ -60,12 +60,12 @@ pub(super) struct Shared {
     pub is_final: bool,
 }
 
-/// How the file's `Place` differs from the one that is stored on disk.
+/// How the file's `Checkpoint` differs from the one that is stored on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Unsaved {
     Nothing,
     Position,
-    Place,
+    Checkpoint,
 }
 
 /// What a poll has found.
@@ -78,7 +78,7 @@ pub(super) enum Polled {
 }
 
 pub(super) struct Followed {
-    pub place: Place,
+    pub checkpoint: Checkpoint,
     pub stream: Rc<Stream>,
     pub unsaved: Unsaved,
     /// Where the file was last seen.
@@ -106,13 +106,13 @@ pub(super) struct Followed {
 }
 
 impl Followed {
-    pub(super) fn new(place: Place, stream: Rc<Stream>, now: Instant) -> Followed {
+    pub(super) fn new(checkpoint: Checkpoint, stream: Rc<Stream>, now: Instant) -> Followed {
         Followed {
-            location: place.origin.clone(),
-            past: Past::after(place.position.clock.latest_ns),
-            place,
+            location: checkpoint.origin.clone(),
+            past: Past::after(checkpoint.position.clock.latest_ns),
+            checkpoint,
             stream,
-            unsaved: Unsaved::Place,
+            unsaved: Unsaved::Checkpoint,
             lost: None,
             handle: None,
             refusal: None,
@@ -132,8 +132,8 @@ impl Followed {
         if self.seen.is_none_or(|(stamp, ..)| stamp != Stamp::of(metadata)) {
             self.due = now;
         }
-        if self.place.is_rotated {
-            self.place.position.size = self.place.position.size.max(metadata.len());
+        if self.checkpoint.is_rotated {
+            self.checkpoint.position.size = self.checkpoint.position.size.max(metadata.len());
         }
         self.location = path;
         self.lost = None;
@@ -142,22 +142,22 @@ impl Followed {
     /// Updates `is_rotated`, once the content has been verified to be at `location`. A renamed file doesn't count as
     /// rotated before that, because it may have been truncated before the rename.
     fn confirm(&mut self) {
-        let is_rotated = self.location.as_os_str() != self.place.origin.as_os_str();
-        if is_rotated != self.place.is_rotated {
-            self.place.is_rotated = is_rotated;
-            self.unsaved = Unsaved::Place;
+        let is_rotated = self.location.as_os_str() != self.checkpoint.origin.as_os_str();
+        if is_rotated != self.checkpoint.is_rotated {
+            self.checkpoint.is_rotated = is_rotated;
+            self.unsaved = Unsaved::Checkpoint;
         }
     }
 
     /// Continues reading in the file at `path`, which is known to have the content up to the current position.
     pub(super) fn continue_in(&mut self, path: PathBuf, metadata: &Metadata, now: Instant) {
-        self.place.key = Some(key_of(metadata));
-        self.place.position.size = 0;
+        self.checkpoint.key = Some(key_of(metadata));
+        self.checkpoint.position.size = 0;
         self.handle = None;
         self.seen = None;
-        self.unsaved = Unsaved::Place;
+        self.unsaved = Unsaved::Checkpoint;
         self.held.clear();
-        self.place.is_rotated = path != self.place.origin;
+        self.checkpoint.is_rotated = path != self.checkpoint.origin;
         self.found(path, metadata, now);
     }
 
@@ -170,15 +170,15 @@ impl Followed {
 
     /// Returns the number of bytes that are not in any request yet, based on the file's last known size.
     pub(super) fn unread_bytes(&self) -> u64 {
-        self.place
+        self.checkpoint
             .position
             .size
-            .saturating_sub(self.place.position.offset)
+            .saturating_sub(self.checkpoint.position.offset)
     }
 
     /// Runs `work` on the file, which is opened for that if need be.
     pub(super) fn with_file<T>(&self, work: impl FnOnce(&File) -> io::Result<T>) -> io::Result<T> {
-        match (&self.handle, self.place.key) {
+        match (&self.handle, self.checkpoint.key) {
             (Some(file), _) => work(file),
             (None, Some(key)) => work(&content::open(&self.location, key)?),
             (None, None) => Err(io::ErrorKind::NotFound.into()),
@@ -187,7 +187,7 @@ impl Followed {
 
     /// Checks for a truncation as thoroughly as a poll would, but without reading lines.
     pub(super) fn verify(&mut self, now: Instant) -> io::Result<()> {
-        let position = &self.place.position;
+        let position = &self.checkpoint.position;
         let is_intact = self.with_file(|file| {
             let mut buffer = vec![0; self.held.len()];
             let is_same =
@@ -201,16 +201,16 @@ impl Followed {
     }
 
     fn truncated(&mut self, now: Instant) -> Polled {
-        self.place.key = None;
+        self.checkpoint.key = None;
         self.handle = None;
-        self.unsaved = Unsaved::Place;
+        self.unsaved = Unsaved::Checkpoint;
         self.lost = Some((now, 0));
         Polled::Lost
     }
 
     /// Opens a file that has to wait for its turn, so that it can be read even if it is deleted meanwhile.
     pub(super) fn keep_open(&mut self, shared: &mut Shared) {
-        if let (None, Some(key), 1..) = (&self.handle, self.place.key, shared.free_descriptors) {
+        if let (None, Some(key), 1..) = (&self.handle, self.checkpoint.key, shared.free_descriptors) {
             // If this fails, the next poll of the file reports why.
             self.handle = content::open(&self.location, key).ok();
             shared.free_descriptors -= usize::from(self.handle.is_some());
@@ -245,7 +245,7 @@ impl Followed {
         };
         self.is_behind = polled == Polled::More;
         let idle = self.idle(now);
-        let is_rotated = self.place.is_rotated;
+        let is_rotated = self.checkpoint.is_rotated;
         let longest = if is_rotated { IDLE_ROTATED_POLL } else { IDLE_POLL };
         self.due = match polled {
             Polled::More => now,
@@ -269,7 +269,7 @@ impl Followed {
             .as_ref()
             .map_or_else(|| fs::metadata(&self.location), File::metadata)?;
         let key = key_of(&metadata);
-        if self.handle.is_none() && Some(key) != self.place.key {
+        if self.handle.is_none() && Some(key) != self.checkpoint.key {
             return Err(io::ErrorKind::NotFound.into());
         }
         let stamp = Stamp::of(&metadata);
@@ -290,14 +290,14 @@ impl Followed {
             self.catch_up();
             return Ok(Polled::Done);
         }
-        if stamp.size < self.place.position.size {
+        if stamp.size < self.checkpoint.position.size {
             return Ok(self.truncated(now));
         }
         let (file, was_open) = match self.handle.take() {
             Some(file) => (file, true),
             None => (content::open(&self.location, key)?, false),
         };
-        let size_before = std::mem::replace(&mut self.place.position.size, stamp.size);
+        let size_before = std::mem::replace(&mut self.checkpoint.position.size, stamp.size);
         if stamp.size > size_before {
             self.has_grown_by_buffers = (stamp.size - size_before).is_multiple_of(BUFFER_UNIT_BYTES);
         }
@@ -306,7 +306,7 @@ impl Followed {
             polled = self.read(&file, LONG_CHUNK_BYTES, flush, reading, shared, batch)?;
         }
         if polled == Some(Polled::Lost) {
-            self.place.position.size = size_before;
+            self.checkpoint.position.size = size_before;
             return Ok(self.truncated(now));
         }
         self.confirm();
@@ -319,7 +319,7 @@ impl Followed {
 
     /// Decides how much of the end of the file must be emitted now instead of being held back.
     fn flush(&self, size: u64, reading: &Reading, now: Instant) -> Flush {
-        let is_rotated = self.location != self.place.origin;
+        let is_rotated = self.location != self.checkpoint.origin;
         let ends_with_buffer = size.is_multiple_of(BUFFER_UNIT_BYTES) || self.has_grown_by_buffers;
         let may_be_buffered = ends_with_buffer && !is_rotated && self.lost.is_none();
         match self.idle(now) {
@@ -335,7 +335,7 @@ impl Followed {
     /// Records that the file has been read to its end. This is skipped for a file that has had no line so far, because
     /// old lines may be about to be copied into it.
     fn catch_up(&mut self) {
-        if self.place.position.offset > 0 {
+        if self.checkpoint.position.offset > 0 {
             let has_waiting_line = self.unread_bytes() > 0;
             self.past.catch_up(unix_ns(SystemTime::now()), has_waiting_line);
         }
@@ -352,7 +352,7 @@ impl Followed {
         shared: &mut Shared,
         batch: &mut Batch,
     ) -> io::Result<Option<Polled>> {
-        let position = self.place.position;
+        let position = self.checkpoint.position;
         let is_at_end = self.unread_bytes() <= max_bytes;
         let wanted = position.tail.bytes as usize + self.unread_bytes().min(max_bytes) as usize;
         shared.buffer.resize(shared.buffer.len().max(wanted), 0);
@@ -387,7 +387,7 @@ impl Followed {
             Ok(encoding) => encoding,
             Err(why) => {
                 self.refuse(why.to_string());
-                self.place.position.size = position.offset;
+                self.checkpoint.position.size = position.offset;
                 self.finished = Some(Flush::All);
                 return Ok(Some(Polled::Done));
             }
@@ -408,9 +408,9 @@ impl Followed {
             chunk.flush = Flush::Overlong;
             consumed = self.emit(&chunk, reading, &mut shared.parser, batch);
         }
-        self.place.position.read_ns = now_ns;
+        self.checkpoint.position.read_ns = now_ns;
         if consumed > 0 {
-            self.place.position.advance(&bytes[..tail.len() + consumed]);
+            self.checkpoint.position.advance(&bytes[..tail.len() + consumed]);
             self.unsaved = self.unsaved.max(Unsaved::Position);
         }
         self.held.clear();
@@ -431,7 +431,7 @@ impl Followed {
         // Fewer than four NULs may be part of a character. The count is made even to keep UTF-16 aligned.
         let padding = bytes.iter().take_while(|byte| **byte == 0).count() & !1;
         if padding >= 4 {
-            let position = &mut self.place.position;
+            let position = &mut self.checkpoint.position;
             position.offset += padding as u64;
             position.start = position.offset;
             self.held.clear();
@@ -443,13 +443,13 @@ impl Followed {
     pub(super) fn salvage(&mut self, offset: u64, reading: &Reading, shared: &mut Shared, batch: &mut Batch) {
         let held = std::mem::take(&mut self.held);
         let skipped =
-            usize::try_from(offset.saturating_sub(self.place.position.offset)).unwrap_or(usize::MAX);
+            usize::try_from(offset.saturating_sub(self.checkpoint.position.offset)).unwrap_or(usize::MAX);
         if let (Some(bytes), Some(encoding)) = (held.get(skipped..), self.encoding) {
             let chunk = Chunk {
                 bytes,
                 encoding,
                 flush: Flush::All,
-                now_ns: self.place.position.read_ns,
+                now_ns: self.checkpoint.position.read_ns,
             };
             self.emit(&chunk, reading, &mut shared.parser, batch);
         }
@@ -506,7 +506,7 @@ impl Followed {
     pub(super) fn stored_position(&self) -> Position {
         Position {
             clock: self.stream.clock.get(),
-            ..self.place.position
+            ..self.checkpoint.position
         }
     }
 }

@@ -18,8 +18,8 @@ use super::listing::{Listing, Watched};
 use super::survey::{Met, Root, Survey};
 use super::{loss, names};
 use crate::logs::batch::{Batch, label_string};
+use crate::logs::checkpoints::{Change, Checkpoint, Position, State};
 use crate::logs::config::{Source, Start};
-use crate::logs::places::{Change, Place, Position, State};
 use crate::logs::stats::Stats;
 use crate::logs::text::container::STREAMS;
 use crate::pods::Pods;
@@ -103,14 +103,16 @@ impl<'a> Files<'a> {
             next_scan: (now, now),
             needs_scan: true,
         };
-        for (id, place) in &state.files {
-            let Some(source) = sources.iter().position(|source| source.matches(&place.path)) else {
+        for (id, checkpoint) in &state.files {
+            let Some(source) = sources.iter().position(|source| source.matches(&checkpoint.path)) else {
                 files.unsaved.push(Change::Forgotten(*id));
                 continue;
             };
-            let stream = files.stream(&place.path, source);
-            stream.clock.set(stream.clock.get().merged(place.position.clock));
-            let mut file = Followed::new(place.clone(), stream, now);
+            let stream = files.stream(&checkpoint.path, source);
+            stream
+                .clock
+                .set(stream.clock.get().merged(checkpoint.position.clock));
+            let mut file = Followed::new(checkpoint.clone(), stream, now);
             file.unsaved = Unsaved::Nothing;
             file.lost = Some((now, 0));
             files.files.insert(*id, file);
@@ -240,18 +242,21 @@ impl<'a> Files<'a> {
     fn scan(&mut self, batch: &mut Batch, now: Instant) {
         self.needs_scan = false;
         let known = self.files.values().map(|file| Root {
-            path: file.place.path.clone(),
-            origin: file.place.origin.clone(),
+            path: file.checkpoint.path.clone(),
+            origin: file.checkpoint.origin.clone(),
             source: file.stream.source,
             is_first: false,
         });
-        let inodes = self.files.values().filter_map(|file| Some(file.place.key?.inode));
+        let inodes = self
+            .files
+            .values()
+            .filter_map(|file| Some(file.checkpoint.key?.inode));
         let mut survey = Survey::take(self.sources, &self.expanded, known, &HashSet::from_iter(inodes));
         let mut unknown = self.recognize(std::mem::take(&mut survey.met), &survey.listing, now);
         unknown.order_by_key(|met| (key_of(&met.metadata).born_ns, met.metadata.modified().ok()));
         let mut origins = HashSet::new();
         if !unknown.is_empty() {
-            origins.extend(self.files.values().map(|file| file.place.origin.clone()));
+            origins.extend(self.files.values().map(|file| file.checkpoint.origin.clone()));
         }
         // An original must be followed before its copy can be recognized.
         let (related, unrelated) = unknown.into_iter().partition(|met| met.relative.is_some());
@@ -282,7 +287,8 @@ impl<'a> Files<'a> {
     /// rotated files stay in the order of their creation.
     fn put_rotated_first(&mut self, first_id: u64) {
         let new = self.files.split_off(&first_id).into_values();
-        let (rotated, live): (Vec<Followed>, Vec<Followed>) = new.partition(|file| file.place.is_rotated);
+        let (rotated, live): (Vec<Followed>, Vec<Followed>) =
+            new.partition(|file| file.checkpoint.is_rotated);
         self.files
             .extend((first_id..).zip(rotated.into_iter().chain(live)));
     }
@@ -292,7 +298,7 @@ impl<'a> Files<'a> {
         let ids = self
             .files
             .iter()
-            .filter_map(|(id, file)| Some((file.place.key?, *id)));
+            .filter_map(|(id, file)| Some((file.checkpoint.key?, *id)));
         let ids: HashMap<_, _> = ids.collect();
         // If there are several links to one file, prefer one that a glob matches.
         all.order_by_key(|met| (met.own.is_none(), met.relative.is_some()));
@@ -306,22 +312,22 @@ impl<'a> Files<'a> {
             // If the file was renamed to an unrelated name that a glob matches, that path becomes its `Root`, so that
             // rotations from the new path are seen.
             let is_new_root =
-                |root: &Rc<Root>| met.relative.is_none() && self.files[id].place.origin != root.origin;
+                |root: &Rc<Root>| met.relative.is_none() && self.files[id].checkpoint.origin != root.origin;
             let root = met.own.filter(is_new_root);
             let root = root.map(|root| (self.stream(&root.path, root.source), root));
             if let Some(file) = self.files.get_mut(id) {
                 if let Some((stream, root)) = root {
-                    file.place.path = root.path.clone();
-                    file.place.origin = root.origin.clone();
+                    file.checkpoint.path = root.path.clone();
+                    file.checkpoint.origin = root.origin.clone();
                     file.stream = stream;
-                    file.unsaved = Unsaved::Place;
+                    file.unsaved = Unsaved::Checkpoint;
                 }
                 file.found(met.path, &met.metadata, now);
             }
         }
         for file in self.files.values_mut() {
-            let mut paths = file.place.origin.ancestors();
-            if !file.place.key.is_some_and(|key| seen.contains(&key))
+            let mut paths = file.checkpoint.origin.ancestors();
+            if !file.checkpoint.key.is_some_and(|key| seen.contains(&key))
                 && !paths.any(|path| listing.failures.contains_key(path))
             {
                 file.lost.get_or_insert((now, 0)).1 += 1;
@@ -344,7 +350,10 @@ impl<'a> Files<'a> {
         }
         let mut families = HashMap::<PathBuf, Vec<u64>>::new();
         for (id, file) in &self.files {
-            families.entry(file.place.origin.clone()).or_default().push(*id);
+            families
+                .entry(file.checkpoint.origin.clone())
+                .or_default()
+                .push(*id);
         }
         let family = |root: &Option<Rc<Root>>| {
             let ids = root.as_ref().and_then(|root| families.get(&root.origin));
@@ -397,13 +406,13 @@ impl<'a> Files<'a> {
             let Some(file) = self.files.get_mut(id).filter(|file| file.refusal.is_none()) else {
                 continue;
             };
-            if !is_copy && !file.place.is_rotated {
+            if !is_copy && !file.checkpoint.is_rotated {
                 is_copy = copies::is_copy(met, file)?;
                 copies::verify(file, now)?;
                 // The file was truncated, and its new content is followed only from the next scan on. `met` may be a
                 // copy of that new content, so it has to wait.
-                is_copy |= file.place.key.is_none();
-                self.needs_scan |= file.place.key.is_none();
+                is_copy |= file.checkpoint.key.is_none();
+                self.needs_scan |= file.checkpoint.key.is_none();
             }
         }
         Ok(is_copy && !self.shared.is_final)
@@ -428,12 +437,12 @@ impl<'a> Files<'a> {
         let end = Position::at_end(&copy)?;
         let kept = metadata
             .len()
-            .max(file.place.position.offset + file.held.len() as u64);
-        if let missing_bytes @ 1.. = file.place.position.size.saturating_sub(kept) {
+            .max(file.checkpoint.position.offset + file.held.len() as u64);
+        if let missing_bytes @ 1.. = file.checkpoint.position.size.saturating_sub(kept) {
             self.stats.losses.add(1);
             let what =
                 "lines were lost, because they were written between the copy of a file and its truncation";
-            tracing::warn!(file = ?file.place.path, missing_bytes, "{what}");
+            tracing::warn!(file = ?file.checkpoint.path, missing_bytes, "{what}");
         }
         file.salvage(
             metadata.len(),
@@ -442,13 +451,13 @@ impl<'a> Files<'a> {
             batch,
         );
         if how == Succession::Short {
-            file.place.position = end;
+            file.checkpoint.position = end;
         }
         file.continue_in(met.path.clone(), &metadata, now);
         Ok(true)
     }
 
-    /// Begins to follow a file. `origins` has the resolved paths (`Place::origin`) of the files that were followed
+    /// Begins to follow a file. `origins` has the resolved paths (`Checkpoint::origin`) of the files that were followed
     /// before this scan.
     fn follow(&mut self, met: Met, origins: &HashSet<PathBuf>, listing: &mut Listing, now: Instant) {
         let Some(root) = (if met.has_rotated_name {
@@ -478,14 +487,14 @@ impl<'a> Files<'a> {
                 .and_then(|file| Position::at_end(&file))
                 .unwrap_or(position);
         }
-        let place = Place {
+        let checkpoint = Checkpoint {
             path: root.path.clone(),
             origin: root.origin.clone(),
             key: Some(key_of(&met.metadata)),
             is_rotated: false,
             position,
         };
-        let mut file = Followed::new(place, self.stream(&root.path, root.source), now);
+        let mut file = Followed::new(checkpoint, self.stream(&root.path, root.source), now);
         file.continue_in(met.path, &met.metadata, now);
         self.files.insert(self.next_id, file);
         self.next_id += 1;
@@ -503,13 +512,13 @@ impl<'a> Files<'a> {
                 } else {
                     MOVED_TIMEOUT
                 };
-                let is_read = metadata.len() <= file.place.position.offset || file.refusal.is_some();
+                let is_read = metadata.len() <= file.checkpoint.position.offset || file.refusal.is_some();
                 if !is_read || lost_for.min(file.idle(now)) < timeout {
                     self.needs_scan |= is_read && metadata.nlink() == 0;
                     return true;
                 }
             } else {
-                let is_unmounted = may_be_unmounted(&file.place);
+                let is_unmounted = may_be_unmounted(&file.checkpoint);
                 if scans < LOST_SCANS
                     || lost_for
                         < if is_unmounted {
@@ -540,13 +549,13 @@ impl<'a> Files<'a> {
         let of_files = self.files.iter().filter_map(|(id, file)| match file.unsaved {
             Unsaved::Nothing => None,
             Unsaved::Position => Some(Change::Moved(*id, file.stored_position())),
-            Unsaved::Place => {
+            Unsaved::Checkpoint => {
                 let position = file.stored_position();
-                Some(Change::Placed(
+                Some(Change::Checkpoint(
                     *id,
-                    Place {
+                    Checkpoint {
                         position,
-                        ..file.place.clone()
+                        ..file.checkpoint.clone()
                     },
                 ))
             }
@@ -565,9 +574,9 @@ impl<'a> Files<'a> {
 
 /// Whether a file's file system may have been unmounted. The mount point then still exists, but it is on another device
 /// than the file was. If it is the target of a bind mount, it is empty instead.
-fn may_be_unmounted(place: &Place) -> bool {
-    let is_elsewhere = |directory: Metadata| place.key.is_some_and(|key| key.device != directory.dev());
-    place.origin.parent().is_some_and(|directory| {
+fn may_be_unmounted(checkpoint: &Checkpoint) -> bool {
+    let is_elsewhere = |directory: Metadata| checkpoint.key.is_some_and(|key| key.device != directory.dev());
+    checkpoint.origin.parent().is_some_and(|directory| {
         directory.metadata().map_or(true, is_elsewhere)
             || directory
                 .read_dir()

@@ -10,8 +10,8 @@ use quorate_line::Line;
 
 use super::Files;
 use crate::logs::batch::{Batch, MAX_LINE_BYTES};
+use crate::logs::checkpoints::State;
 use crate::logs::config::LogsConfig;
-use crate::logs::places::State;
 use crate::logs::preview::decoded;
 use crate::logs::stats::Stats;
 
@@ -268,7 +268,7 @@ fn a_file_is_found_whose_rotated_name_keeps_the_extension() {
 }
 
 #[test]
-fn the_places_of_a_directory_that_is_mounted_late_are_kept() {
+fn the_checkpoints_of_a_directory_that_is_mounted_late_are_kept() {
     let mut host = Host::started("logs/*.log");
     fs::create_dir(host.path("logs")).unwrap();
     host.append("logs/a.log", "1\n");

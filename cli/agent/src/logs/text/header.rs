@@ -35,7 +35,7 @@ const WEEKDAYS: [&[u8]; 7] = [b"Mon", b"Tue", b"Wed", b"Thu", b"Fri", b"Sat", b"
 /// Whether `date` is at a position where a known log format puts the timestamp of a line. `before` is the text that
 /// precedes it in the line.
 #[inline]
-pub(super) fn is_place_of_time(before: &[u8], date: &[u8]) -> bool {
+pub(super) fn is_position_of_time(before: &[u8], date: &[u8]) -> bool {
     before.is_empty()
         || is_header(before)
         || is_indented_header(before, date)

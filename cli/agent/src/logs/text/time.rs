@@ -8,7 +8,7 @@ use quorate_ingest::lines::calendar::{self, fraction};
 use quorate_ingest::lines::guessed::{Guess, MAX_AHEAD_NS};
 
 use super::backwards::{Backwards, Date};
-use super::header::{TIME_KEYS, WEAK_TIME_KEYS, is_place_of_time, without_service};
+use super::header::{TIME_KEYS, WEAK_TIME_KEYS, is_position_of_time, without_service};
 use super::nesting::Nesting;
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -212,7 +212,7 @@ impl<'a> Times<'a> {
             rest = after;
         }
         let date = before.date()?;
-        if second > 60 || !is_place_of_time(before.0, &text[before.0.len()..]) {
+        if second > 60 || !is_position_of_time(before.0, &text[before.0.len()..]) {
             return None;
         }
         let Some(mut date) = date else {

@@ -13,8 +13,8 @@ pub(super) fn seems_to_have_time(line: &[u8]) -> bool {
     let mut rest = line;
     while let Some(at) = rest.iter().position(u8::is_ascii_digit) {
         let (number, after) = split_number(&rest[at..]);
-        let place = line.len() - after.len() - number.len();
-        if begins_time(number, after) && !is_address(word_around(line, place)) {
+        let offset = line.len() - after.len() - number.len();
+        if begins_time(number, after) && !is_address(word_around(line, offset)) {
             return true;
         }
         rest = after;
@@ -38,11 +38,11 @@ fn begins_time(number: &[u8], after: &[u8]) -> bool {
     }
 }
 
-/// Returns the run of hexadecimal digits, colons and dots around the offset `place`.
-fn word_around(line: &[u8], place: usize) -> &str {
+/// Returns the run of hexadecimal digits, colons and dots around `offset`.
+fn word_around(line: &[u8], offset: usize) -> &str {
     let is_in_word = |byte: &&u8| byte.is_ascii_hexdigit() || matches!(byte, b':' | b'.');
-    let start = place - line[..place].iter().rev().take_while(is_in_word).count();
-    let end = place + line[place..].iter().take_while(is_in_word).count();
+    let start = offset - line[..offset].iter().rev().take_while(is_in_word).count();
+    let end = offset + line[offset..].iter().take_while(is_in_word).count();
     let word = str::from_utf8(&line[start..end]).unwrap_or_default();
     word.trim_end_matches([':', '.'])
 }

@@ -99,7 +99,7 @@ const TARGETS: [Target; 4] = [
 
 /// The planted bugs that are caught in the same way.
 struct Bugs {
-    place: &'static str,
+    suite: &'static str,
     names: Vec<&'static str>,
     /// The number of bugs in a step, which should take a few minutes.
     per_step: usize,
@@ -236,27 +236,27 @@ impl Tier {
     }
 
     fn planted_bugs(&self) -> Vec<Step> {
-        let places = [
+        let suites = [
             Bugs {
-                place: "nodes",
+                suite: "nodes",
                 names: MUTANTS.iter().map(|mutant| mutant.name).collect(),
                 per_step: 8,
                 kind: Kind::Testbed,
             },
             Bugs {
-                place: "operator",
+                suite: "operator",
                 names: OPERATED.iter().map(|(name, ..)| *name).collect(),
                 per_step: 8,
                 kind: Kind::Testbed,
             },
             Bugs {
-                place: "simulation",
+                suite: "simulation",
                 names: mutants::all_simulated().map(|bug| bug.name).collect(),
                 per_step: 16,
                 kind: Kind::Computing,
             },
             Bugs {
-                place: "tests",
+                suite: "tests",
                 names: TESTED.iter().map(|(name, ..)| *name).collect(),
                 per_step: 24,
                 kind: Kind::Plain,
@@ -264,13 +264,13 @@ impl Tier {
         ];
         let mut steps = Vec::new();
         let mut seen = BTreeSet::new();
-        for mut bugs in places {
-            // `--only` runs a bug for every list in `places` that has it. So a bug that is in several lists is named
+        for mut bugs in suites {
+            // `--only` runs a bug for every list in `suites` that has it. So a bug that is in several lists is named
             // only in the steps of the first one.
             bugs.names.retain(|name| seen.insert(*name));
             for (number, names) in (1..).zip(bugs.names.chunks(bugs.per_step)) {
                 steps.push(
-                    self.mutants(format!("bugs/{}/{number}", bugs.place), names)
+                    self.mutants(format!("bugs/{}/{number}", bugs.suite), names)
                         .of_kind(bugs.kind),
                 );
             }

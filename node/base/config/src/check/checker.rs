@@ -1,4 +1,4 @@
-//! Collects the errors and warnings of checks, each with the place where its key was given.
+//! Collects the errors and warnings of checks, each with the location where its key was given.
 
 use std::collections::BTreeMap;
 
@@ -58,7 +58,7 @@ impl Checker<'_> {
     }
 
     /// Where a key was given, as an aside in a message.
-    pub(super) fn place(&self, key: &str) -> String {
+    pub(super) fn location(&self, key: &str) -> String {
         match self.origins.get(key) {
             Some(origin) => format!(" ({origin})"),
             None => " (default)".to_string(),
@@ -78,11 +78,11 @@ impl Checker<'_> {
             small.1 <= large.1
         };
         let relation = if strict { "less than" } else { "at most" };
-        let place_small = self.place(small.0);
-        let place_large = self.place(large.0);
+        let location_small = self.location(small.0);
+        let location_large = self.location(large.0);
         self.require(&[small.0, large.0], holds, || {
             format!(
-                "expected {} to be {relation} {}, found {}{place_small} and {}{place_large}",
+                "expected {} to be {relation} {}, found {}{location_small} and {}{location_large}",
                 small.0,
                 large.0,
                 small.1.show(),

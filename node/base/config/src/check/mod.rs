@@ -313,10 +313,10 @@ impl Checker<'_> {
         );
         let twice = raft.heartbeat_interval.saturating_mul(2);
         let keys = ["raft.election_timeout_min", "raft.heartbeat_interval"];
-        let place = self.place("raft.heartbeat_interval");
+        let location = self.location("raft.heartbeat_interval");
         self.require(&keys, raft.election_timeout_min >= twice, || {
             format!(
-                "expected at least twice raft.heartbeat_interval, {}{place}, so that one lost heartbeat starts no election; found {}",
+                "expected at least twice raft.heartbeat_interval, {}{location}, so that one lost heartbeat starts no election; found {}",
                 raft.heartbeat_interval.show(),
                 raft.election_timeout_min.show(),
             )

@@ -89,7 +89,7 @@ pub(super) fn is_as_bootstrapped(cluster: &Cluster) -> bool {
         && groups.all(|(_, info)| {
             info.moving.is_none()
                 && info.learners.is_empty()
-                && nodes(&info.replicas) == nodes(&info.founders)
+                && nodes(&info.replicas) == nodes(&info.initial_replicas)
         })
 }
 

@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_snapshot_that_always_fails_at_one_place_stops_counting_as_progress() {
+    fn a_snapshot_that_always_fails_at_one_offset_stops_counting_as_progress() {
         let mut received = Received::default();
         let mut attempt = |bytes| {
             assert!(!received.advances_to(0), "a restart is no progress");

@@ -48,7 +48,7 @@ impl Bed {
                 replica: first + node,
                 node,
             });
-            (id, GroupInfo::founded(replicas.collect(), 1))
+            (id, GroupInfo::bootstrapped(replicas.collect(), 1))
         };
         let others = (1..=6).chain([RULES_GROUP]).zip(1..);
         let others = others.map(|(id, index)| group(id, index * 100, nodes.min(3)));
@@ -310,7 +310,7 @@ fn healing_says_why_it_does_not_act() {
     let mut bed = Bed::new(7);
     let shard = bed.state.cluster.as_mut().unwrap().groups.get_mut(&1).unwrap();
     shard.replicas[2].node = 7;
-    shard.founders[2].node = 7;
+    shard.initial_replicas[2].node = 7;
     bed.down = vec![(3, 60 * MINUTE), (7, 60 * MINUTE)];
     assert_eq!(bed.healing(3), Some(Healing::Rebuilding));
     bed.state

@@ -202,7 +202,7 @@ mod tests {
                 started_ms: 0,
                 step,
             }),
-            ..GroupInfo::founded(held(voters), voters[0])
+            ..GroupInfo::bootstrapped(held(voters), voters[0])
         }
     }
 

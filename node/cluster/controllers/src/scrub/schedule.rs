@@ -72,7 +72,7 @@ mod tests {
     const HELD: ReplicaInfo = ReplicaInfo { replica: 1, node: 1 };
 
     fn due_at(members: &Members, group: GroupId, wall_ms: i64, uptime_ms: i64) -> Option<Due> {
-        let info = GroupInfo::founded(vec![HELD, ReplicaInfo { replica: 2, node: 2 }], 1);
+        let info = GroupInfo::bootstrapped(vec![HELD, ReplicaInfo { replica: 2, node: 2 }], 1);
         let uptime_ms = uptime_ms.unsigned_abs();
         due(members, (group, &info), HELD, Now { wall_ms, uptime_ms })
     }

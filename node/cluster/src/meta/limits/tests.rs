@@ -74,14 +74,14 @@ fn the_limits_of_tenants_leave_room_for_the_stored_reads() {
 
 #[test]
 fn every_limit_keeps_its_own_value() {
-    let founded = |limit: &Limit| limit.min + limit.name.len() as u64;
+    let initial = |limit: &Limit| limit.min + limit.name.len() as u64;
     let mut cluster = cluster();
     cluster.level = level::HIGHEST;
-    cluster.limits = ClusterLimits::new(founded);
-    cluster.tenants = Tenants::new(&cluster.limits, founded);
+    cluster.limits = ClusterLimits::new(initial);
+    cluster.tenants = Tenants::new(&cluster.limits, initial);
     for limit in LIMITS {
         let value = |cluster: &Cluster| cluster.tenants.limit(limit, None, &cluster.limits);
-        assert_eq!(value(&cluster), founded(limit), "{}", limit.name);
+        assert_eq!(value(&cluster), initial(limit), "{}", limit.name);
         set(&mut cluster, None, limit.name, Some(limit.max)).unwrap();
         assert_eq!(value(&cluster), limit.max, "{}", limit.name);
         // A limit without a field must need a level above 5, because nodes of the release at level 5 would refuse it.

@@ -215,7 +215,7 @@ mod tests {
         });
         GroupInfo {
             moving,
-            ..GroupInfo::founded(replicas(voters), 1)
+            ..GroupInfo::bootstrapped(replicas(voters), 1)
         }
     }
 

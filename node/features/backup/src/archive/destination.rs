@@ -101,7 +101,7 @@ impl Known {
 }
 
 async fn find_items(config: &Config, items: &[ItemRef]) -> Result<Location, StoreError> {
-    let places = config.archive_places();
+    let places = config.archive_urls();
     for url in &places {
         let store = match BackupStore::open(&config.store, url).await {
             Err(StoreError::Empty(_)) => continue,
@@ -126,7 +126,7 @@ async fn find_source(
     except: &StoreUrl,
 ) -> Result<Option<BackupStore>, StoreError> {
     let noted: StoreUrl = state.store.parse().map_err(StoreError::Config)?;
-    let mut places = config.archive_places();
+    let mut places = config.archive_urls();
     if !places.contains(&&noted) {
         places.push(&noted);
     }

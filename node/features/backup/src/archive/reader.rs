@@ -19,7 +19,7 @@ const COMMAND_CACHE_BYTES: u64 = 1 << 30;
 
 /// The reader of a node.
 pub fn archive_reader(config: &Config, gate: Arc<Gate>) -> Arc<ArchiveReader> {
-    let urls = config.archive_places();
+    let urls = config.archive_urls();
     let of_disk = || {
         // An error counts as a size of 0 and isn't logged here, because the disk monitor reports it.
         let disk = rustix::fs::statvfs(&config.data_dir);

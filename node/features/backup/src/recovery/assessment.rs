@@ -313,7 +313,10 @@ impl<'a> Assessment<'a> {
         let placed = placed.map_err(|error| PlanError::Internal(error.to_string()))?;
         let mut groups = BTreeMap::new();
         for (group, nodes) in placed.iter().flat_map(|placed| &placed.assignments) {
-            groups.insert(*group, Revival::Founded(nodes.iter().map(&mut allot).collect()));
+            groups.insert(
+                *group,
+                Revival::Bootstrapped(nodes.iter().map(&mut allot).collect()),
+            );
         }
         for &Held { node, survey } in self.stuck.values().flatten() {
             // Every node needs a replica of the meta group, so these are added here. The planner adds the replicas of

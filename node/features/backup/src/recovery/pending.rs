@@ -64,7 +64,7 @@ pub fn adopt_origin(data_dir: &Path) -> Result<(), PendingError> {
         origin: plan.origin,
         meta_replica: meta_replicas.get(&former.node_id).copied(),
         meta_replicas: meta_replicas.clone().into_iter().collect(),
-        founding: None,
+        bootstrap_progress: None,
         ..former
     };
     dir.bind(&identity)?;

@@ -154,7 +154,7 @@ impl Restore {
             .groups
             .get(&META_GROUP)
             .into_iter()
-            .flat_map(|meta| &meta.founders);
+            .flat_map(|meta| &meta.initial_replicas);
         let voters: Vec<_> = meta.map(|founder| founder.replica).collect();
         let cluster = self
             .restored(new, founding, now_ms)

@@ -67,7 +67,11 @@ impl Seeder {
         let Some(info) = view.groups.get(&replica.group) else {
             return Ok(());
         };
-        let founders: Vec<ReplicaId> = info.founders.iter().map(|founder| founder.replica).collect();
+        let founders: Vec<ReplicaId> = info
+            .initial_replicas
+            .iter()
+            .map(|founder| founder.replica)
+            .collect();
         let is_member = info.members().any(|(held, _)| held.replica == replica.replica);
         // Any other replica is filled by its leader.
         if !is_member || !founders.contains(&replica.replica) || machine.durable()?.position.is_some() {

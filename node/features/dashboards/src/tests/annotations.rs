@@ -73,7 +73,7 @@ fn rows_and_requests_have_their_golden_bytes() {
 }
 
 #[test]
-fn filters_select_by_overlap_place_and_tags() {
+fn filters_select_by_overlap_location_and_tags() {
     let mut group = Group::new(Limits::STANDARD);
     let tags = |words: &str| Vec::from_iter(words.split_whitespace().map(str::to_owned));
     for annotation in [

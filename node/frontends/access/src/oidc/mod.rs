@@ -155,9 +155,9 @@ impl Provider {
         let (http, folder) = match &config.http_config_file {
             None => (HttpConfig::default(), Path::new("")),
             Some(path) => {
-                let place = || format!("oidc.http_config_file {}", path.display());
+                let location = || format!("oidc.http_config_file {}", path.display());
                 let text = quorate_config::read_file(path).context("oidc.http_config_file")?;
-                let parsed = HttpConfig::from_yaml(&text).with_context(place)?;
+                let parsed = HttpConfig::from_yaml(&text).with_context(location)?;
                 (parsed, path.parent().unwrap_or(Path::new("")))
             }
         };
@@ -242,13 +242,13 @@ impl Provider {
 
     async fn fetch(&self) -> anyhow::Result<(Vec<Key>, Discovered)> {
         let issuer = &self.config.issuer;
-        let place = format!(
+        let location = format!(
             "{}/.well-known/openid-configuration",
             issuer.trim_end_matches('/')
         );
-        let found = self.get(&place).await?;
+        let found = self.get(&location).await?;
         let found: Discovered =
-            serde_json::from_slice(&found).with_context(|| format!("{place} says nothing of keys"))?;
+            serde_json::from_slice(&found).with_context(|| format!("{location} says nothing of keys"))?;
         ensure!(
             found.issuer == *issuer,
             "oidc.issuer is {issuer:?}, and the provider calls itself {:?}; both have to be the same",

@@ -85,10 +85,13 @@ impl Authority {
         };
         let certificate = read(AUTHORITIES)?;
         let key = read(AUTHORITY_KEY)?;
-        let place = || folder.join(AUTHORITIES).display().to_string();
-        let der = CertificateDer::from_pem_slice(certificate.as_bytes()).with_context(place)?;
+        let location = || folder.join(AUTHORITIES).display().to_string();
+        let der = CertificateDer::from_pem_slice(certificate.as_bytes()).with_context(location)?;
         let Some(Subject::Authority { cluster }) = Subject::of(&der) else {
-            anyhow::bail!("{}: not the certificate of an authority for a cluster", place());
+            anyhow::bail!(
+                "{}: not the certificate of an authority for a cluster",
+                location()
+            );
         };
         let key =
             KeyPair::from_pem(&key).with_context(|| folder.join(AUTHORITY_KEY).display().to_string())?;
@@ -115,10 +118,10 @@ impl Authority {
             let path = folder.join(name);
             fs::read_to_string(&path).with_context(|| format!("can't read {}", path.display()))
         };
-        let place = |name: &str| folder.join(name).display().to_string();
+        let location = |name: &str| folder.join(name).display().to_string();
         let certificate = read(CERTIFICATE)?;
-        let key = KeyPair::from_pem(&read(KEY)?).with_context(|| place(KEY))?;
-        let (ids, issuer) = foreign::describe(&certificate, &key).with_context(|| place(CERTIFICATE))?;
+        let key = KeyPair::from_pem(&read(KEY)?).with_context(|| location(KEY))?;
+        let (ids, issuer) = foreign::describe(&certificate, &key).with_context(|| location(CERTIFICATE))?;
         let authority = Authority {
             cluster: ids.choose(&[]).to_owned(),
             issuer,

@@ -130,8 +130,8 @@ impl NodeKey {
                 key
             }
             text => {
-                let place = || format!("can't read {}", path.display());
-                KeyPair::from_pem(&text.with_context(place)?).with_context(place)?
+                let location = || format!("can't read {}", path.display());
+                KeyPair::from_pem(&text.with_context(location)?).with_context(location)?
             }
         };
         ensure!(

@@ -92,18 +92,21 @@ impl Tls {
         let Some(folder) = config.certificates_dir.clone() else {
             return Ok(Tls { web, ..Tls::none() });
         };
-        let place = || format!("certificates_dir {}", folder.display());
+        let location = || format!("certificates_dir {}", folder.display());
         let loaded = Files::read(&folder)
             .and_then(|files| Loaded::new(&files))
-            .with_context(place)?;
+            .with_context(location)?;
         let Subject::Node { cluster, node } = loaded.subject.clone() else {
-            anyhow::bail!("{}: the certificate is a person's; a node needs its own", place());
+            anyhow::bail!(
+                "{}: the certificate is a person's; a node needs its own",
+                location()
+            );
         };
         // A node that joins may leave its id to the cluster.
         ensure!(
             node == config.node_id || config.node_id == 0,
             "{}: the certificate is for node {node}, and node_id is {}",
-            place(),
+            location(),
             config.node_id
         );
         Ok(Tls {

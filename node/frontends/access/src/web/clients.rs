@@ -101,15 +101,15 @@ fn provider(section: &TlsSection) -> anyhow::Result<CryptoProvider> {
 }
 
 fn versions(section: &TlsSection) -> anyhow::Result<Vec<&'static SupportedProtocolVersion>> {
-    let place = |wanted: &Option<String>, default: usize| match wanted.as_deref() {
+    let version_index = |wanted: &Option<String>, default: usize| match wanted.as_deref() {
         None | Some("") => Ok(default),
         Some(wanted) => {
             let known = VERSIONS.iter().position(|known| *known == wanted);
             known.with_context(|| format!("tls_server_config: unknown TLS version {wanted}"))
         }
     };
-    let min = place(&section.min_version, 2)?;
-    let max = place(&section.max_version, 3)?;
+    let min = version_index(&section.min_version, 2)?;
+    let max = version_index(&section.max_version, 3)?;
     let all = [(2, &version::TLS12), (3, &version::TLS13)];
     let wanted: Vec<_> = all
         .into_iter()

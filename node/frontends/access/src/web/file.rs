@@ -118,12 +118,14 @@ impl TlsSection {
 }
 
 /// The innermost key that begins at or before a line and column.
-fn key_at(node: &Node, place: (u64, u64)) -> Option<&str> {
+fn key_at(node: &Node, location: (u64, u64)) -> Option<&str> {
     let Value::Mapping(entries) = &node.value else {
         return None;
     };
-    let (key, value) = entries.iter().rfind(|(key, _)| (key.line, key.column) <= place)?;
-    key_at(value, place).or(Some(key.name.as_str()))
+    let (key, value) = entries
+        .iter()
+        .rfind(|(key, _)| (key.line, key.column) <= location)?;
+    key_at(value, location).or(Some(key.name.as_str()))
 }
 
 impl File {

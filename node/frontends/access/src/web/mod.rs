@@ -138,15 +138,15 @@ impl WebConfig {
 impl Current {
     /// Reads the file and those that it names. Returns `None` if nothing differs from `before`.
     fn read(path: &Path, before: Option<&Seen>) -> anyhow::Result<Option<Current>> {
-        let place = || format!("web_config_file {}", path.display());
+        let location = || format!("web_config_file {}", path.display());
         let text = quorate_config::read_file(path).context("web_config_file")?;
-        let file = File::parse(&text).with_context(place)?;
+        let file = File::parse(&text).with_context(location)?;
         let folder = path.parent().unwrap_or(Path::new(""));
         let section = file.tls_server_config.as_ref().filter(|section| section.is_on());
         let material = section.map(|section| section.read(folder)).transpose();
         let seen = Seen {
             text,
-            tls: material.with_context(place)?,
+            tls: material.with_context(location)?,
         };
         if before == Some(&seen) {
             return Ok(None);
@@ -156,10 +156,10 @@ impl Current {
             .map(|(section, material)| clients::server(section, material))
             .transpose();
         Ok(Some(Current {
-            tls: tls.with_context(place)?,
-            headers: file.headers().with_context(place)?,
-            users: file.users().with_context(place)?,
-            rate: file.rate().with_context(place)?,
+            tls: tls.with_context(location)?,
+            headers: file.headers().with_context(location)?,
+            users: file.users().with_context(location)?,
+            rate: file.rate().with_context(location)?,
             seen,
         }))
     }

@@ -34,7 +34,7 @@ struct Block<T> {
 impl<T> Block<T> {
     /// Returns the index in `values` at which the value of a step is, or would be inserted.
     #[inline]
-    fn place(&self, step: usize) -> usize {
+    fn value_index(&self, step: usize) -> usize {
         let before = (1 << (step % 64)) - 1;
         if self.present & before == before {
             return step % 64;
@@ -77,14 +77,14 @@ impl<T> Sparse<T> {
 
     pub(super) fn get(&self, step: usize) -> Option<&T> {
         let block = &self.blocks[self.find(step / 64).ok()?];
-        has_step(block.present, step).then(|| &block.values[block.place(step)])
+        has_step(block.present, step).then(|| &block.values[block.value_index(step)])
     }
 
     pub(super) fn get_mut(&mut self, step: usize) -> Option<&mut T> {
         let at = self.find(step / 64).ok()?;
         let block = &mut self.blocks[at];
-        let place = block.place(step);
-        has_step(block.present, step).then(|| &mut block.values[place])
+        let value_index = block.value_index(step);
+        has_step(block.present, step).then(|| &mut block.values[value_index])
     }
 
     /// The steps and their values, in order.
@@ -104,7 +104,7 @@ impl<T> Sparse<T> {
     pub(super) fn for_each_run(&self, mut f: impl FnMut(Range<usize>, &[T])) {
         for block in &self.blocks {
             for run in runs_in(block.word, block.present) {
-                let values = &block.values[block.place(run.start)..][..run.len()];
+                let values = &block.values[block.value_index(run.start)..][..run.len()];
                 f(run, values);
             }
         }
@@ -117,7 +117,7 @@ impl<T> Sparse<T> {
             let Ok(at) = self.find(word) else { continue };
             let block = &self.blocks[at];
             for run in runs_in(word, block.present & mask) {
-                let values = &block.values[block.place(run.start)..][..run.len()];
+                let values = &block.values[block.value_index(run.start)..][..run.len()];
                 f(run, values);
             }
         }
@@ -153,8 +153,8 @@ impl<T: Default> Sparse<T> {
             self.add_steps(at, mask & !had);
         }
         let block = &mut self.blocks[at];
-        let place = block.place(run.start);
-        (&mut block.values[place..][..run.len()], had)
+        let value_index = block.value_index(run.start);
+        (&mut block.values[value_index..][..run.len()], had)
     }
 
     /// The value of a step, and whether it had one. If not, it gets the default.
@@ -188,11 +188,11 @@ impl<T: Default> Sparse<T> {
         self.unaccounted.0 += grow(&mut block.values, count);
         self.unaccounted.1 += count;
         for run in runs_in(block.word, new) {
-            let place = block.place(run.start);
+            let value_index = block.value_index(run.start);
             block
                 .values
                 .resize_with(block.values.len() + run.len(), T::default);
-            block.values[place..].rotate_right(run.len());
+            block.values[value_index..].rotate_right(run.len());
             block.present |= mask_of(&run);
         }
     }

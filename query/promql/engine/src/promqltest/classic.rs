@@ -35,14 +35,14 @@ pub(super) fn as_native(loaded: &[(Labels, SampleColumns)]) -> Result<Vec<(Label
             let classic = by_time.entry(time).or_default();
             match part {
                 ClassicSeries::Bucket(bound) => {
-                    let place = classic.buckets.partition_point(|(other, _)| *other < bound);
+                    let position = classic.buckets.partition_point(|(other, _)| *other < bound);
                     // One bound may be written in several ways. Only the first such series counts.
                     if classic
                         .buckets
-                        .get(place)
+                        .get(position)
                         .is_none_or(|(other, _)| *other != bound)
                     {
-                        classic.buckets.insert(place, (bound, value));
+                        classic.buckets.insert(position, (bound, value));
                     }
                 }
                 ClassicSeries::Count => classic.count = Some(value),

@@ -7,8 +7,8 @@ mod classic;
 mod compare;
 mod error;
 mod memory;
-mod places;
 mod script;
+mod shards;
 mod starts;
 mod variants;
 
@@ -23,8 +23,8 @@ use crate::{Features, eval_instant, eval_range, parse, parse_with};
 
 pub use error::ScriptError;
 pub use memory::Memory;
-pub use places::Places;
 pub use script::EvalTime;
+pub use shards::Shards;
 
 use error::{Context as _, Result, bail, ensure};
 use quorate_series::{Labels, Matcher, SampleColumns};

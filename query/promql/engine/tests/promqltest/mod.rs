@@ -8,10 +8,10 @@ use std::{env, fs};
 use anyhow::{Context, Result};
 use quorate_query::ast::Expr;
 use quorate_query::parse;
-use quorate_query::promqltest::{Memory, Outcome, Places, Settings, TestStorage, run_script};
+use quorate_query::promqltest::{Memory, Outcome, Settings, Shards, TestStorage, run_script};
 
 /// The number of simulated shards.
-const PLACES: usize = 8;
+const SHARDS: usize = 8;
 
 /// What an evaluation needs, as the reports of Prometheus's conformance count it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -50,7 +50,7 @@ fn run(path: &Path, spread: Spread) -> Result<Report> {
     let text = fs::read_to_string(path).with_context(|| name.clone().into_owned())?;
     let storage: &mut dyn TestStorage = match spread {
         Spread::No => &mut Memory::default(),
-        Spread::InParts => &mut Places::new(PLACES),
+        Spread::InParts => &mut Shards::new(SHARDS),
     };
     let outcomes =
         run_script(&text, storage, &Settings::default()).with_context(|| name.clone().into_owned())?;

@@ -95,11 +95,11 @@ fn nested_rows_and_tabs_become_rows() {
     rows[1]["spec"]["repeat"] = json!({"mode": "variable", "value": "host"});
     let (dashboard, warnings) = converted(json!({"layout": kind("RowsLayout", json!({"rows": rows}))}));
     let describe = |panel: &Value| {
-        let place = &panel["gridPos"];
+        let position = &panel["gridPos"];
         let inner = &panel["panels"][0]["title"];
         format!(
             "{} {},{} {} {inner}",
-            panel["title"], place["x"], place["y"], panel["repeat"]
+            panel["title"], position["x"], position["y"], panel["repeat"]
         )
         .replace('"', "")
     };

@@ -22,7 +22,7 @@ const REPEATS: &str = "A row or tab is repeated within a repeated one. Only the 
 const NAMES: &str =
     "Rows or tabs have variables of the same name. The first one applies to the whole dashboard here.";
 const UNPLACED: &str = "The file has panels that its layout doesn't place, or places in a `GridLayoutRow` of Grafana 12.0. They are left out.";
-const PLACES: &str =
+const BAD_REFERENCES: &str =
     "The layout refers to a panel twice, or to one that the file lacks. Those places are left out.";
 
 /// The settings that a layout inherits from the rows and tabs around it.
@@ -131,7 +131,7 @@ impl<'a> Flat<'a> {
 
     fn add_grid(&mut self, layout: &'a Value, around: &Around<'a>) {
         let has_row = !(self.panels.is_empty() && around.title.is_empty() && around.repeat.is_empty());
-        let place = json!({"x": 0, "y": self.top, "w": COLUMNS, "h": 1});
+        let position = json!({"x": 0, "y": self.top, "w": COLUMNS, "h": 1});
         self.top += u64::from(has_row);
         let mut panels = Vec::new();
         let mut bottom = self.top;
@@ -143,11 +143,11 @@ impl<'a> Flat<'a> {
             self.note_conditions(item);
             let name = text(&item["element"]["name"]);
             if !self.elements[name].is_object() || !self.placed.insert(name) {
-                self.warnings.insert(PLACES);
+                self.warnings.insert(BAD_REFERENCES);
                 continue;
             }
             let ([x, y, w, h], per_row) = match text(&layout["kind"]) {
-                "AutoGridLayout" => automatic_place(&layout["spec"], at as u64),
+                "AutoGridLayout" => automatic_position(&layout["spec"], at as u64),
                 _ => (
                     ["x", "y", "width", "height"].map(|key| number(&item[key]).unwrap_or(0)),
                     number(&item["repeat"]["maxPerRow"]),
@@ -171,7 +171,7 @@ impl<'a> Flat<'a> {
                 Vec::new()
             };
             let repeat = Some(shortened(around.repeat)).filter(|name| !name.is_empty());
-            let mut row = json!({"type": "row", "title": around.title, "collapsed": is_collapsed, "repeat": repeat, "gridPos": place});
+            let mut row = json!({"type": "row", "title": around.title, "collapsed": is_collapsed, "repeat": repeat, "gridPos": position});
             row["panels"] = inner.into();
             self.panels.push(without_nulls(row));
         }
@@ -184,7 +184,7 @@ impl<'a> Flat<'a> {
 
 /// Returns the `x`, `y`, width and height of the item at index `at` in an automatic grid, and the number of items per
 /// line.
-fn automatic_place(grid: &Value, at: u64) -> ([u64; 4], Option<u64>) {
+fn automatic_position(grid: &Value, at: u64) -> ([u64; 4], Option<u64>) {
     let items = list(&grid["items"]).len() as u64;
     let most = number(&grid["maxColumnCount"]).unwrap_or(3).clamp(1, COLUMNS);
     let columns = most.min(items).max(1);

@@ -82,8 +82,8 @@ impl Piece {
     /// Returns the piece's items within a list of `count` items that follows `before` other items, as indexes into that
     /// list.
     pub(super) fn among(self, before: usize, count: usize) -> Range<usize> {
-        let place = |item: u32| (item as usize).saturating_sub(before).min(count);
-        place(self.from)..place(self.to)
+        let index_of = |item: u32| (item as usize).saturating_sub(before).min(count);
+        index_of(self.from)..index_of(self.to)
     }
 }
 

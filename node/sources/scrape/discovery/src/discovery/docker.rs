@@ -57,9 +57,9 @@ impl Docker {
             warnings.push("the keys for logins, TLS and proxies are ignored unless `host` begins with http:// or https://".into());
         }
         let plain = HttpClient::new(HttpConfig::default());
-        let (base, client) = match host.split_once("://").filter(|(_, place)| !place.is_empty()) {
+        let (base, client) = match host.split_once("://").filter(|(_, address)| !address.is_empty()) {
             Some(("http" | "https", _)) => (host.clone(), given),
-            Some(("tcp", place)) => (format!("http://{place}"), plain),
+            Some(("tcp", address)) => (format!("http://{address}"), plain),
             Some(("unix", path)) => {
                 let path = reading.locate(path).unwrap_or_else(|_| {
                     fields.error(format!(

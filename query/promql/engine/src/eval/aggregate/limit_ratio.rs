@@ -37,11 +37,11 @@ pub(super) fn evaluate<'q>(
         }
     }
     let (labels, input) = ctx.vector(&expr.expr, grid)?.split();
-    let places: Vec<f64> = labels.iter().map(place).collect();
+    let offsets: Vec<f64> = labels.iter().map(offset).collect();
     let columns = Share {
         input,
         ratio,
-        places: places.into_iter(),
+        offsets: offsets.into_iter(),
     };
     Vector::new(&ctx.memory, labels, columns)
 }
@@ -49,17 +49,17 @@ pub(super) fn evaluate<'q>(
 struct Share<'q> {
     input: Unlabelled<'q>,
     ratio: Scalar<'q>,
-    places: std::vec::IntoIter<f64>,
+    offsets: std::vec::IntoIter<f64>,
 }
 
 impl<'q> Columns<'q> for Share<'q> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         self.input.next(out)?;
-        let place = self.places.next().unwrap_or_default();
+        let offset = self.offsets.next().unwrap_or_default();
         let present = out.present_mut();
         for word in present.used() {
             for step in steps_in(word, present.word(word)) {
-                if !is_taken(place, self.ratio.get(step).clamp(-1.0, 1.0)) {
+                if !is_taken(offset, self.ratio.get(step).clamp(-1.0, 1.0)) {
                     present.remove(step);
                 }
             }
@@ -68,16 +68,16 @@ impl<'q> Columns<'q> for Share<'q> {
     }
 }
 
-fn is_taken(place: f64, ratio: f64) -> bool {
+fn is_taken(offset: f64, ratio: f64) -> bool {
     if ratio >= 0.0 {
-        place < ratio
+        offset < ratio
     } else {
-        place >= 1.0 + ratio
+        offset >= 1.0 + ratio
     }
 }
 
 /// Maps a label set to a position in [0, 1], by xxHash64 over each name and value with its length before it.
-fn place(labels: &Labels) -> f64 {
+fn offset(labels: &Labels) -> f64 {
     let mut bytes = Vec::with_capacity(labels.as_bytes().len());
     for (name, value) in labels.iter() {
         for text in [name, value] {
@@ -107,10 +107,10 @@ mod tests {
     fn a_share_and_its_complement_are_everything() {
         for index in 0..200 {
             let labels = Labels::from_pairs([("s", index.to_string().as_str())]).unwrap();
-            let place = place(&labels);
-            assert!((0.0..=1.0).contains(&place));
-            assert!(is_taken(place, 0.3) != is_taken(place, -0.7));
-            assert!(is_taken(place, -1.0) && !is_taken(place, 0.0));
+            let offset = offset(&labels);
+            assert!((0.0..=1.0).contains(&offset));
+            assert!(is_taken(offset, 0.3) != is_taken(offset, -0.7));
+            assert!(is_taken(offset, -1.0) && !is_taken(offset, 0.0));
         }
     }
 

@@ -143,13 +143,13 @@ impl<'q> Grouped<'q> {
     fn sort(&mut self) {
         let mut order: Vec<usize> = (0..self.groups.len()).collect();
         order.sort_unstable_by(|a, b| self.groups[*a].cmp(&self.groups[*b]));
-        let mut place_of = vec![0; order.len()];
-        for (place, group) in order.iter().enumerate() {
-            place_of[*group] = place;
+        let mut position_of = vec![0; order.len()];
+        for (position, group) in order.iter().enumerate() {
+            position_of[*group] = position;
         }
         self.groups = order.iter().map(|group| self.groups[*group].clone()).collect();
         for group in &mut self.group_of {
-            *group = place_of[*group];
+            *group = position_of[*group];
         }
     }
 }

@@ -29,7 +29,7 @@ pub(super) struct OneSide<'q> {
     /// For each variant, one of its series.
     representatives: Vec<usize>,
     /// For each series, its group and its variant.
-    place_of: Vec<(usize, usize)>,
+    position_of: Vec<(usize, usize)>,
     /// For each variant, its samples, once they are read.
     columns: Vec<Packed<'q>>,
     /// For groups of several series, the series that has the sample at each step.
@@ -56,7 +56,7 @@ impl<'q> OneSide<'q> {
         let mut variants: HashMap<(usize, Labels), usize> = HashMap::new();
         let mut variants_of: Vec<Vec<usize>> = Vec::new();
         let mut representatives = Vec::new();
-        let mut place_of = Vec::with_capacity(labels.len());
+        let mut position_of = Vec::with_capacity(labels.len());
         for (series, set) in labels.iter().enumerate() {
             let group = *groups.entry(signature(set, matching)).or_insert_with(|| {
                 variants_of.push(Vec::new());
@@ -68,7 +68,7 @@ impl<'q> OneSide<'q> {
                 variants_of[group].push(representatives.len() - 1);
                 representatives.len() - 1
             });
-            place_of.push((group, variant));
+            position_of.push((group, variant));
         }
         Ok(OneSide {
             ctx,
@@ -77,7 +77,7 @@ impl<'q> OneSide<'q> {
             groups,
             variants_of,
             representatives,
-            place_of,
+            position_of,
             columns: Vec::new(),
             owners: HashMap::new(),
             conflict: None,
@@ -110,7 +110,7 @@ impl<'q> OneSide<'q> {
     pub(super) fn partner(&self, group: usize, step: usize) -> Option<(usize, Cell)> {
         let variant = match self.variants(group) {
             [only] => *only,
-            _ => self.place_of[*self.owners.get(&group)?.get(step)?].1,
+            _ => self.position_of[*self.owners.get(&group)?.get(step)?].1,
         };
         Some((variant, self.columns[variant].cell(step)?))
     }
@@ -133,12 +133,14 @@ impl<'q> OneSide<'q> {
             self.columns.push(Packed::new(&self.ctx.memory, false)?);
         }
         let mut series_of = vec![0_u32; self.variants_of.len()];
-        self.place_of.iter().for_each(|(group, _)| series_of[*group] += 1);
+        self.position_of
+            .iter()
+            .for_each(|(group, _)| series_of[*group] += 1);
         let mut column = Column::new(&self.ctx.memory, steps)?;
         for series in 0..self.labels.len() {
             unread.next(&mut column)?;
             self.ctx.work(steps)?;
-            let (group, variant) = self.place_of[series];
+            let (group, variant) = self.position_of[series];
             self.columns[variant].take_in(&column)?;
             if series_of[group] == 1 {
                 continue;

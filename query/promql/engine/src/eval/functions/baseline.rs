@@ -127,17 +127,17 @@ fn at_points<'a>(
 #[derive(Default)]
 struct Observed<'a> {
     series: Vec<(Labels, Packed<'a>)>,
-    places: HashMap<Labels, usize>,
+    indexes: HashMap<Labels, usize>,
 }
 
 impl<'a> Observed<'a> {
     /// The values of a series, which is added if it is new.
     fn of(&mut self, ctx: &'a Context<'a>, labels: Labels) -> Result<&mut Packed<'a>, EvalError> {
-        let place = *self.places.entry(labels.clone()).or_insert(self.series.len());
-        if place == self.series.len() {
+        let index = *self.indexes.entry(labels.clone()).or_insert(self.series.len());
+        if index == self.series.len() {
             self.series.push((labels, Packed::new(&ctx.memory, false)?));
         }
-        Ok(&mut self.series[place].1)
+        Ok(&mut self.series[index].1)
     }
 
     fn into_sorted(mut self) -> (Vec<Labels>, Vec<Packed<'a>>) {

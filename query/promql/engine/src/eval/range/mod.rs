@@ -149,8 +149,8 @@ impl<'a> Window<'a> {
     }
 
     /// Returns a sample by its index in the window.
-    fn cell(&self, place: usize) -> Cell {
-        let index = self.first + place;
+    fn cell(&self, offset: usize) -> Cell {
+        let index = self.first + offset;
         match self.samples.histogram(index) {
             Some(histogram) => Cell::Histogram(Arc::clone(histogram)),
             None => Cell::Number(self.samples.values[index]),

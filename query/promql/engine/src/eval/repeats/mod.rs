@@ -78,11 +78,11 @@ fn replay<'q>(
     expr: &Expr,
 ) -> Result<Vector<'q>, EvalError> {
     if !cached.warnings.is_empty() || !cached.infos.is_empty() {
-        let places: HashMap<u32, u32> = starts(first).into_iter().zip(starts(expr)).collect();
+        let moved_starts: HashMap<u32, u32> = starts(first).into_iter().zip(starts(expr)).collect();
         let moved = |annotations: &[Annotation]| {
             let moved = annotations.iter().map(|annotation| {
                 let start = annotation.start();
-                annotation.moved(start.map(|start| places.get(&start).copied().unwrap_or(start)))
+                annotation.moved(start.map(|start| moved_starts.get(&start).copied().unwrap_or(start)))
             });
             moved.collect()
         };

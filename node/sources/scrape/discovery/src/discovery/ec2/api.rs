@@ -16,11 +16,11 @@ const MAX_CODE_BYTES: usize = 64;
 /// Reads a key with the URL of a service. `scheme` is the default for a host without one.
 pub(super) fn read_url(fields: &mut Fields<'_>, key: &str, scheme: &str) -> Option<String> {
     let url = fields.read(key, |text| {
-        let (scheme, place) = text.split_once("://").unwrap_or((scheme, text));
-        if !matches!(scheme, "http" | "https") || place.contains(['?', '#', '@']) {
+        let (scheme, address) = text.split_once("://").unwrap_or((scheme, text));
+        if !matches!(scheme, "http" | "https") || address.contains(['?', '#', '@']) {
             return Err("expected http:// or https://, a host and perhaps a path");
         }
-        Ok((!place.is_empty()).then(|| format!("{scheme}://{}", place.trim_end_matches('/'))))
+        Ok((!address.is_empty()).then(|| format!("{scheme}://{}", address.trim_end_matches('/'))))
     });
     url.flatten()
 }

@@ -244,14 +244,14 @@ impl Kubernetes {
         if namespaces.is_empty() {
             namespaces.push(String::new());
         }
-        let mut places = BTreeSet::new();
+        let mut scopes = BTreeSet::new();
         for &resource in &self.resources {
             match resource {
-                Resource::Node | Resource::Namespace => _ = places.insert(("", resource)),
-                _ => places.extend(namespaces.iter().map(|namespace| (namespace.as_str(), resource))),
+                Resource::Node | Resource::Namespace => _ = scopes.insert(("", resource)),
+                _ => scopes.extend(namespaces.iter().map(|namespace| (namespace.as_str(), resource))),
             }
         }
-        let caches = places.into_iter().map(|(namespace, resource)| {
+        let caches = scopes.into_iter().map(|(namespace, resource)| {
             let selector = self.selectors.get(&resource).cloned().unwrap_or_default();
             Cache::new(resource, namespace, selector, discoverer.health.add_provider())
         });

@@ -11,16 +11,16 @@ use crate::source::{SelectRequest, SeriesCursor, Source, SourceError};
 
 /// Simulated shards, each with some of the series. As in a cluster, the series of a target are on one shard.
 #[derive(Debug)]
-pub struct Places(Vec<Memory>);
+pub struct Shards(Vec<Memory>);
 
-impl Places {
+impl Shards {
     /// Creates `count` empty shards.
-    pub fn new(count: usize) -> Places {
-        Places((0..count).map(|_| Memory::default()).collect())
+    pub fn new(count: usize) -> Shards {
+        Shards((0..count).map(|_| Memory::default()).collect())
     }
 }
 
-impl TestStorage for Places {
+impl TestStorage for Shards {
     fn clear(&mut self) -> Result<(), ScriptError> {
         self.0.iter_mut().try_for_each(Memory::clear)
     }
@@ -32,8 +32,8 @@ impl TestStorage for Places {
                 (None, None) => one.0.hash(&mut hasher),
                 target => target.hash(&mut hasher),
             }
-            let place = hasher.finish() as usize % self.0.len();
-            self.0[place].append(std::slice::from_ref(one))?;
+            let shard = hasher.finish() as usize % self.0.len();
+            self.0[shard].append(std::slice::from_ref(one))?;
         }
         Ok(())
     }
@@ -43,11 +43,11 @@ impl TestStorage for Places {
     }
 }
 
-impl Source for Places {
+impl Source for Shards {
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
         let mut all = Vec::new();
-        for place in &self.0 {
-            all.extend(place.select(request)?);
+        for shard in &self.0 {
+            all.extend(shard.select(request)?);
         }
         all.sort_by(|a, b| a.labels().cmp(b.labels()));
         Ok(all)
@@ -63,9 +63,9 @@ impl Source for Places {
 
     fn evaluate(&self, request: &PartRequest<'_>) -> Result<Option<Vec<PartAnswer>>, SourceError> {
         let mut answers = Vec::new();
-        for place in &self.0 {
+        for shard in &self.0 {
             let mut series = Vec::new();
-            let end = eval_part(request.query, &request.spec, place, request.abort, &mut |one| {
+            let end = eval_part(request.query, &request.spec, shard, request.abort, &mut |one| {
                 series.push(one);
                 Ok(())
             });

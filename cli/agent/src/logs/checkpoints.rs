@@ -51,7 +51,7 @@ pub(super) struct Position {
 
 /// The identity of one followed file, and the agent's position in it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Place {
+pub(super) struct Checkpoint {
     /// The path that a glob has matched, from which the labels come.
     #[serde(with = "path_bytes")]
     pub path: PathBuf,
@@ -66,7 +66,7 @@ pub(super) struct Place {
 
 /// Where the journal is read from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum JournalPlace {
+pub(super) enum JournalCheckpoint {
     /// No entry has been read yet. Reading begins at this time, in Unix seconds.
     Since(u64),
     After(String, Clock),
@@ -75,11 +75,11 @@ pub(super) enum JournalPlace {
 /// A change to the stored state. The order of the variants is part of the file format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Change {
-    Placed(u64, Place),
+    Checkpoint(u64, Checkpoint),
     Moved(u64, Position),
     Forgotten(u64),
     Globs(BTreeSet<String>),
-    Journal(JournalPlace),
+    Journal(JournalCheckpoint),
 }
 
 /// The state that results from applying all records of the file.
@@ -87,10 +87,10 @@ pub(super) enum Change {
 pub(super) struct State {
     /// The sequence number of the next request. The earlier requests contain all lines up to the stored read positions.
     pub next_request: u64,
-    pub files: BTreeMap<u64, Place>,
+    pub files: BTreeMap<u64, Checkpoint>,
     /// The globs that have been expanded before.
     pub globs: BTreeSet<String>,
-    pub journal: Option<JournalPlace>,
+    pub journal: Option<JournalCheckpoint>,
 }
 
 impl State {
@@ -98,22 +98,23 @@ impl State {
         self.next_request = next_request;
         for change in changes {
             match change {
-                Change::Placed(id, place) => drop(self.files.insert(id, place)),
+                Change::Checkpoint(id, checkpoint) => drop(self.files.insert(id, checkpoint)),
                 Change::Moved(id, position) => {
-                    if let Some(place) = self.files.get_mut(&id) {
-                        place.position = position;
+                    if let Some(checkpoint) = self.files.get_mut(&id) {
+                        checkpoint.position = position;
                     }
                 }
                 Change::Forgotten(id) => drop(self.files.remove(&id)),
                 Change::Globs(globs) => self.globs = globs,
-                Change::Journal(place) => self.journal = Some(place),
+                Change::Journal(checkpoint) => self.journal = Some(checkpoint),
             }
         }
     }
 
     fn encoded(&self) -> Vec<u8> {
         let files = self.files.iter();
-        let mut changes = Vec::from_iter(files.map(|(id, place)| Change::Placed(*id, place.clone())));
+        let mut changes =
+            Vec::from_iter(files.map(|(id, checkpoint)| Change::Checkpoint(*id, checkpoint.clone())));
         changes.push(Change::Globs(self.globs.clone()));
         changes.extend(self.journal.clone().map(Change::Journal));
         [HEAD, &record(self.next_request, &changes)].concat()
@@ -147,8 +148,8 @@ fn next_record(rest: &mut &[u8]) -> Option<(u64, Vec<Change>)> {
     is_intact.then(|| postcard::from_bytes(content).ok())?
 }
 
-/// The file `places`, with the state that it holds.
-pub(super) struct Places {
+/// The file of the checkpoints, whose name is `places`, with the state that it holds.
+pub(super) struct CheckpointFile {
     folder: PathBuf,
     pub state: State,
     /// The file, and how many bytes may still be appended before it is rewritten. `None` if the end of the file may be
@@ -156,8 +157,8 @@ pub(super) struct Places {
     appending: Option<(File, usize)>,
 }
 
-impl Places {
-    pub(super) fn open(folder: &Path) -> io::Result<Places> {
+impl CheckpointFile {
+    pub(super) fn open(folder: &Path) -> io::Result<CheckpointFile> {
         let path = folder.join("places");
         let state = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => State::default(),
@@ -168,7 +169,7 @@ impl Places {
                 ))
             })?,
         };
-        Ok(Places {
+        Ok(CheckpointFile {
             folder: folder.to_owned(),
             state,
             appending: None,
@@ -249,7 +250,7 @@ mod tests {
             read_ns: at(7),
             clock,
         };
-        let place = Place {
+        let checkpoint = Checkpoint {
             path: "/var/log/a.log".into(),
             origin: OsString::from_vec(b"/mnt/\xff.log".into()).into(),
             key: Some(FileKey {
@@ -261,28 +262,30 @@ mod tests {
             position,
         };
         match kind {
-            0 => Change::Placed(id, place),
+            0 => Change::Checkpoint(id, checkpoint),
             1 => Change::Moved(id, position),
             2 => Change::Forgotten(id),
             3 => Change::Globs([format!("/var/log/{number}*")].into()),
-            4 => Change::Journal(JournalPlace::Since(number)),
-            _ => Change::Journal(JournalPlace::After(format!("s={number}"), clock)),
+            4 => Change::Journal(JournalCheckpoint::Since(number)),
+            _ => Change::Journal(JournalCheckpoint::After(format!("s={number}"), clock)),
         }
     }
 
     #[test]
     fn the_format_is_stable_and_a_damaged_first_record_is_refused() {
         let folder = tempfile::tempdir().unwrap();
-        let mut places = Places::open(folder.path()).unwrap();
-        places.commit(1, &[change(0, 7, 100), change(3, 0, 5)]).unwrap();
+        let mut checkpoints = CheckpointFile::open(folder.path()).unwrap();
+        checkpoints
+            .commit(1, &[change(0, 7, 100), change(3, 0, 5)])
+            .unwrap();
         let later = [1, 2, 4, 5].map(|kind| change(kind, 7, 200));
-        places.commit(2, &later).unwrap();
+        checkpoints.commit(2, &later).unwrap();
         let path = folder.path().join("places");
         let mut content = fs::read(&path).unwrap();
         quorate_golden::check("places", &content);
         content[20] ^= 1;
         fs::write(&path, content).unwrap();
-        let error = Places::open(folder.path()).err().unwrap();
+        let error = CheckpointFile::open(folder.path()).err().unwrap();
         assert!(error.to_string().contains("places is damaged"), "{error}");
     }
 
