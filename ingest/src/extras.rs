@@ -65,7 +65,7 @@ impl ExemplarEntry {
                 }
                 EXEMPLAR_VALUE => value = f64::from_bits(wire::fixed64(msg, &mut pos)?),
                 EXEMPLAR_TIMESTAMP => timestamp_ms = wire::varint(msg, &mut pos)?.cast_signed(),
-                key => wire::skip_unknown(msg, &mut pos, key, &[1, 2, 3])?,
+                key => wire::skip_unknown(msg, &mut pos, key, &[LABELS, EXEMPLAR_VALUE, EXEMPLAR_TIMESTAMP])?,
             }
         }
         Ok(Self::new(at, timestamp_ms, value))
@@ -182,7 +182,8 @@ impl MetadataEntry {
                 METADATA_HELP => &mut entry.help,
                 METADATA_UNIT => &mut entry.unit,
                 key => {
-                    wire::skip_unknown(msg, &mut pos, key, &[1, 2, 4, 5])?;
+                    let known = [METADATA_TYPE, METADATA_FAMILY, METADATA_HELP, METADATA_UNIT];
+                    wire::skip_unknown(msg, &mut pos, key, &known)?;
                     continue;
                 }
             };

@@ -51,7 +51,7 @@ pub fn outline(raw: &[u8], mut each: impl FnMut(EncodedSeries<'_>)) -> Result<u6
                 each(EncodedSeries(&raw[pos..end]));
                 pos = end;
             }
-            key => wire::skip_unknown(raw, &mut pos, key, &[1, 2])?,
+            key => wire::skip_unknown(raw, &mut pos, key, &[SEQUENCE, TIMESERIES])?,
         }
     }
     Ok(sequence)
@@ -81,7 +81,7 @@ impl EncodedSeries<'_> {
                     }
                     pos = end;
                 }
-                key => wire::skip_unknown(series, &mut pos, key, &[1])?,
+                key => wire::skip_unknown(series, &mut pos, key, &[LABELS])?,
             }
         }
         Ok(hash)

@@ -38,7 +38,20 @@ const RESET_HINT: u32 = varint_key(14);
 const TIMESTAMP: u32 = varint_key(15);
 const CUSTOM_VALUES: u32 = 16;
 const START: u32 = varint_key(17);
-const KNOWN: [u32; 16] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16];
+/// The fields that are refused if they have another wire type. Repeated numbers check their own.
+const KNOWN: [u32; 11] = [
+    COUNT_INT,
+    COUNT_FLOAT,
+    SUM,
+    SCHEMA,
+    ZERO_THRESHOLD,
+    ZERO_COUNT_INT,
+    ZERO_COUNT_FLOAT,
+    len_key(NEGATIVE_SPANS),
+    len_key(POSITIVE_SPANS),
+    RESET_HINT,
+    TIMESTAMP,
+];
 
 const SPAN_OFFSET: u32 = varint_key(1);
 const SPAN_LENGTH: u32 = varint_key(2);
@@ -319,7 +332,7 @@ fn span(msg: &[u8], pos: &mut usize, out: &mut Vec<BucketSpan>) -> Result<(), De
         match wire::key(msg, pos)? {
             SPAN_OFFSET => span.offset = sint32(msg, pos)?,
             SPAN_LENGTH => span.length = wire::varint(msg, pos)? as u32,
-            key => wire::skip_unknown(msg, pos, key, &[1, 2])?,
+            key => wire::skip_unknown(msg, pos, key, &[SPAN_OFFSET, SPAN_LENGTH])?,
         }
     }
     out.push(span);

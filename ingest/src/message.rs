@@ -129,10 +129,9 @@ impl<'a> Message<'a> {
 /// value.
 pub(crate) struct Fields<'a, const N: usize> {
     pub(crate) message: Message<'a>,
-    pub(crate) parts: [Message<'a>; N],
-    pub(crate) numbers: [u64; N],
-    /// How many messages or texts each field has.
-    pub(crate) counts: [usize; N],
+    parts: [Message<'a>; N],
+    numbers: [u64; N],
+    counts: [usize; N],
 }
 
 impl<'a, const N: usize> Fields<'a, N> {
@@ -161,8 +160,27 @@ impl<'a, const N: usize> Fields<'a, N> {
         Ok(fields)
     }
 
-    pub(crate) fn bytes(&self, number: usize) -> &'a [u8] {
-        self.parts[number].bytes()
+    /// Returns the message or text in `field`, which is empty if the field is missing.
+    #[inline(always)]
+    pub(crate) fn part(&self, field: u32) -> Message<'a> {
+        self.parts[field as usize]
+    }
+
+    #[inline(always)]
+    pub(crate) fn bytes(&self, field: u32) -> &'a [u8] {
+        self.part(field).bytes()
+    }
+
+    /// Returns the raw bits of the number in `field`, or 0 if the field is missing.
+    #[inline(always)]
+    pub(crate) fn number(&self, field: u32) -> u64 {
+        self.numbers[field as usize]
+    }
+
+    /// Returns how many messages or texts `field` has.
+    #[inline(always)]
+    pub(crate) fn count(&self, field: u32) -> usize {
+        self.counts[field as usize]
     }
 }
 

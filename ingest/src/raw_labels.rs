@@ -98,7 +98,7 @@ pub(crate) fn read_label(msg: &[u8], mut pos: usize) -> Result<LabelSpan, Decode
                 span.value = pos..end;
                 pos = end;
             }
-            key => wire::skip_unknown(msg, &mut pos, key, &[1, 2])?,
+            key => wire::skip_unknown(msg, &mut pos, key, &[LABEL_NAME, LABEL_VALUE])?,
         }
     }
     Ok(span)

@@ -112,7 +112,7 @@ fn walk_message(
                 pos = end;
             }
             V2_SYMBOLS | V2_TIMESERIES if series_key == TIMESERIES => return Err(DecodeError::RemoteWrite2),
-            key => wire::skip_unknown(raw, &mut pos, key, &[series_key >> 3, 3])?,
+            key => wire::skip_unknown(raw, &mut pos, key, &[series_key, METADATA])?,
         }
     }
     Ok(())
@@ -170,7 +170,7 @@ fn walk_series(
                 batch.histograms.read(raw, pos..end)?;
                 pos = end;
             }
-            key => wire::skip_unknown(msg, &mut pos, key, &[1, 2, 3, 4])?,
+            key => wire::skip_unknown(msg, &mut pos, key, &[LABELS, SAMPLES, EXEMPLARS, HISTOGRAMS])?,
         }
     }
     let labels = labels.finish(raw.len());
@@ -261,7 +261,7 @@ fn read_any_sample(msg: &[u8], mut pos: usize) -> Result<(i64, f64), DecodeError
             // Convert from the exact bits, because NaN payloads carry meaning, such as the staleness marker.
             SAMPLE_VALUE => value = f64::from_bits(wire::fixed64(msg, &mut pos)?),
             SAMPLE_TIMESTAMP => timestamp_ms = wire::varint(msg, &mut pos)?.cast_signed(),
-            key => wire::skip_unknown(msg, &mut pos, key, &[1, 2])?,
+            key => wire::skip_unknown(msg, &mut pos, key, &[SAMPLE_VALUE, SAMPLE_TIMESTAMP])?,
         }
     }
     Ok((timestamp_ms, value))

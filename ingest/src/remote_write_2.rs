@@ -42,6 +42,8 @@ const HISTOGRAMS: u32 = len_key(3);
 const EXEMPLARS: u32 = len_key(4);
 const METADATA: u32 = len_key(5);
 const CREATED_TIMESTAMP: u32 = varint_key(6);
+/// The fields of a series that may have only one wire type.
+const SERIES_KEYS: [u32; 5] = [SAMPLES, HISTOGRAMS, EXEMPLARS, METADATA, CREATED_TIMESTAMP];
 
 const SAMPLE_VALUE: u32 = fixed64_key(1);
 const SAMPLE_TIMESTAMP: u32 = varint_key(2);
@@ -127,7 +129,7 @@ fn find_symbols(raw: &[u8], symbols: &mut Symbols) -> Result<(), DecodeError> {
             }
             TIMESERIES => pos = end_of_field(raw, &mut pos)?,
             V1_TIMESERIES | V1_METADATA => return Err(DecodeError::RemoteWrite1),
-            key => wire::skip_unknown(raw, &mut pos, key, &[4, 5])?,
+            key => wire::skip_unknown(raw, &mut pos, key, &[SYMBOLS, TIMESERIES])?,
         }
     }
     Ok(())
@@ -224,7 +226,7 @@ impl Walk<'_> {
                     pos = end;
                 }
                 CREATED_TIMESTAMP => created_ms = wire::varint(msg, &mut pos)?.cast_signed(),
-                key => wire::skip_unknown(msg, &mut pos, key, &[2, 3, 4, 5, 6])?,
+                key => wire::skip_unknown(msg, &mut pos, key, &SERIES_KEYS)?,
             }
         }
         self.created(created_ms, firsts);
@@ -276,7 +278,7 @@ impl Walk<'_> {
                 }
                 EXEMPLAR_VALUE => value = f64::from_bits(wire::fixed64(msg, &mut pos)?),
                 EXEMPLAR_TIMESTAMP => timestamp_ms = wire::varint(msg, &mut pos)?.cast_signed(),
-                key => wire::skip_unknown(msg, &mut pos, key, &[2, 3])?,
+                key => wire::skip_unknown(msg, &mut pos, key, &[EXEMPLAR_VALUE, EXEMPLAR_TIMESTAMP])?,
             }
         }
         let references = &self.exemplar_labels[..];
@@ -378,7 +380,9 @@ impl Description {
                 METADATA_TYPE => self.kind = wire::varint(msg, &mut pos)? as i32,
                 METADATA_HELP => self.help = wire::varint(msg, &mut pos)? as u32,
                 METADATA_UNIT => self.unit = wire::varint(msg, &mut pos)? as u32,
-                key => wire::skip_unknown(msg, &mut pos, key, &[1, 3, 4])?,
+                key => {
+                    wire::skip_unknown(msg, &mut pos, key, &[METADATA_TYPE, METADATA_HELP, METADATA_UNIT])?
+                }
             }
         }
         Ok(())
@@ -402,7 +406,12 @@ fn read_sample(raw: &[u8], at: Range<usize>) -> Result<(i64, f64, i64), DecodeEr
             SAMPLE_VALUE => value = f64::from_bits(wire::fixed64(msg, &mut pos)?),
             SAMPLE_TIMESTAMP => timestamp_ms = wire::varint(msg, &mut pos)?.cast_signed(),
             SAMPLE_START => start_ms = wire::varint(msg, &mut pos)?.cast_signed(),
-            key => wire::skip_unknown(msg, &mut pos, key, &[1, 2, 3])?,
+            key => wire::skip_unknown(
+                msg,
+                &mut pos,
+                key,
+                &[SAMPLE_VALUE, SAMPLE_TIMESTAMP, SAMPLE_START],
+            )?,
         }
     }
     Ok((timestamp_ms, value, start_ms))

@@ -177,10 +177,15 @@ pub(crate) fn fixed32(msg: &[u8], pos: &mut usize) -> Result<u32, DecodeError> {
     Ok(u32::from_le_bytes(*bytes))
 }
 
-/// Skips the field with this `key`, whose content starts at `pos`. Fails if the field's number is in `known`: the
-/// caller handles those fields with the right wire type, so this one has a wrong type.
-pub(crate) fn skip_unknown(msg: &[u8], pos: &mut usize, key: u32, known: &[u32]) -> Result<(), DecodeError> {
-    if known.contains(&(key >> 3)) {
+/// Skips the field with this `key`, whose content starts at `pos`. Fails if one of `known_keys` has the same
+/// field number: the caller handles those keys, so this field has a wrong wire type.
+pub(crate) fn skip_unknown(
+    msg: &[u8],
+    pos: &mut usize,
+    key: u32,
+    known_keys: &[u32],
+) -> Result<(), DecodeError> {
+    if known_keys.iter().any(|known| known >> 3 == key >> 3) {
         return Err(malformed(*pos, "wrong wire type of a known field"));
     }
     skip_field(msg, pos, key, 0)

@@ -13,7 +13,9 @@ use super::time::{Time, unit_of_nanoseconds};
 use crate::DecodeError;
 use crate::message::{Field, Fields, Message};
 use crate::push::otlp::fields::any_value::{ARRAY, KVLIST};
-use crate::push::otlp::fields::{LIST_VALUES, RESOURCE_ATTRIBUTES, SCOPE_ATTRIBUTES};
+use crate::push::otlp::fields::{
+    LIST_VALUES, RESOURCE_ATTRIBUTES, SCOPE_ATTRIBUTES, SCOPE_DROPPED_ATTRIBUTES, SCOPE_NAME, SCOPE_VERSION,
+};
 use crate::push::otlp::{MAX_LINE_VALUE_DEPTH, value_text};
 
 /// The attributes of a resource that become labels.
@@ -40,21 +42,22 @@ const LABELS: [&str; 18] = [
 
 const REQUEST_RESOURCE_LOGS: u32 = 1;
 const RESOURCE_SCOPE_LOGS: u32 = 2;
+const SCOPE_LOGS_SCOPE: u32 = 1;
 const SCOPE_LOG_RECORDS: u32 = 2;
 
 /// The fields of a `LogRecord`.
 mod record {
-    pub(super) const TIME: usize = 1;
-    pub(super) const SEVERITY_NUMBER: usize = 2;
-    pub(super) const SEVERITY_TEXT: usize = 3;
-    pub(super) const BODY: usize = 5;
+    pub(super) const TIME: u32 = 1;
+    pub(super) const SEVERITY_NUMBER: u32 = 2;
+    pub(super) const SEVERITY_TEXT: u32 = 3;
+    pub(super) const BODY: u32 = 5;
     pub(super) const ATTRIBUTES: u32 = 6;
-    pub(super) const DROPPED_ATTRIBUTES: usize = 7;
-    pub(super) const FLAGS: usize = 8;
-    pub(super) const TRACE_ID: usize = 9;
-    pub(super) const SPAN_ID: usize = 10;
-    pub(super) const OBSERVED_TIME: usize = 11;
-    pub(super) const EVENT_NAME: usize = 12;
+    pub(super) const DROPPED_ATTRIBUTES: u32 = 7;
+    pub(super) const FLAGS: u32 = 8;
+    pub(super) const TRACE_ID: u32 = 9;
+    pub(super) const SPAN_ID: u32 = 10;
+    pub(super) const OBSERVED_TIME: u32 = 11;
+    pub(super) const EVENT_NAME: u32 = 12;
 }
 
 pub(super) fn decode(body: &[u8], builder: &mut Builder) -> Result<(), DecodeError> {
@@ -68,8 +71,8 @@ pub(super) fn decode(body: &[u8], builder: &mut Builder) -> Result<(), DecodeErr
         let resource = reader.resource(resource)?;
         while let Some(mut of_scope) = of_resource.next_of(RESOURCE_SCOPE_LOGS)? {
             let fields = Fields::<3>::of(of_scope)?;
-            if fields.counts[SCOPE_LOG_RECORDS as usize] > 0 {
-                let source = reader.source(&resource, fields.parts[1])?;
+            if fields.count(SCOPE_LOG_RECORDS) > 0 {
+                let source = reader.source(&resource, fields.part(SCOPE_LOGS_SCOPE))?;
                 while let Some(record) = of_scope.next_of(SCOPE_LOG_RECORDS)? {
                     reader.record(record, &source)?;
                 }
@@ -128,9 +131,12 @@ impl Reader<'_> {
         self.builder.fields.clone_from(&resource.metadata);
         self.attributes("", scope, SCOPE_ATTRIBUTES, 0)?;
         let scope = Fields::<5>::of(scope)?;
-        self.text("scope_name", scope.bytes(1))?;
-        self.text("scope_version", scope.bytes(2))?;
-        self.number("scope_dropped_attributes_count", scope.numbers[4].into())?;
+        self.text("scope_name", scope.bytes(SCOPE_NAME))?;
+        self.text("scope_version", scope.bytes(SCOPE_VERSION))?;
+        self.number(
+            "scope_dropped_attributes_count",
+            scope.number(SCOPE_DROPPED_ATTRIBUTES).into(),
+        )?;
         let shared = take(&mut self.builder.fields);
         self.builder.source(resource.labels.clone(), shared)
     }
@@ -138,34 +144,32 @@ impl Reader<'_> {
     fn record(&mut self, message: Message<'_>, source: &Source) -> Result<(), DecodeError> {
         let fields = Fields::<13>::of(message)?;
         // This catches other signals: a span has its trace id in this field, and a metric its name.
-        if fields.counts[record::TIME] > 0 {
+        if fields.count(record::TIME) > 0 {
             let what = "only log records are taken here; send spans to /v1/traces and metrics to /v1/metrics";
             return Err(DecodeError::Unreadable(what.into()));
         }
         self.attributes("", message, record::ATTRIBUTES, 0)?;
         let attributes = self.builder.fields.len();
-        let (time_ns, observed_ns) = match (
-            fields.numbers[record::TIME],
-            fields.numbers[record::OBSERVED_TIME],
-        ) {
+        let (time_ns, observed_ns) = match (fields.number(record::TIME), fields.number(record::OBSERVED_TIME))
+        {
             (0, observed_ns) => (observed_ns, 0),
             both => both,
         };
         self.number("observed_timestamp", observed_ns.into())?;
         self.number(
             "dropped_attributes_count",
-            fields.numbers[record::DROPPED_ATTRIBUTES].into(),
+            fields.number(record::DROPPED_ATTRIBUTES).into(),
         )?;
-        self.number("flags", fields.numbers[record::FLAGS].into())?;
+        self.number("flags", fields.number(record::FLAGS).into())?;
         self.number(
             SEVERITY_NUMBER,
-            (fields.numbers[record::SEVERITY_NUMBER] as i32).into(),
+            (fields.number(record::SEVERITY_NUMBER) as i32).into(),
         )?;
         self.text("severity_text", fields.bytes(record::SEVERITY_TEXT))?;
         self.text("event_name", fields.bytes(record::EVENT_NAME))?;
         self.id("span_id", fields.bytes(record::SPAN_ID))?;
         self.id("trace_id", fields.bytes(record::TRACE_ID))?;
-        let body = fields.parts[record::BODY];
+        let body = fields.part(record::BODY);
         let text = match self.json(body, 0, self.builder.limits.line_bytes)? {
             Some(json) => self.builder.text(&json.start, json.bytes),
             None => {

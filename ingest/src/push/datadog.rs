@@ -15,6 +15,13 @@ use super::sink::{PushError, Sink, TOO_MANY_LABELS};
 use crate::DecodeError;
 use crate::message::{Field, Message};
 
+const PAYLOAD_SERIES: u32 = 1;
+const SERIES_RESOURCES: u32 = 1;
+const SERIES_TAGS: u32 = 3;
+const SERIES_POINTS: u32 = 4;
+const SERIES_TYPE: u32 = 5;
+const SERIES_SOURCE_TYPE_NAME: u32 = 7;
+
 /// The error for a negative count. PromQL would read a falling sum as a counter reset, and count its whole value as an
 /// increase.
 pub(super) const NEGATIVE_COUNT: &str = "a count is negative; send what can fall as a gauge";
@@ -24,7 +31,7 @@ pub(super) const NO_VALUE: &[u8] = b"no_label_value";
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     let mut payload = Message::new(body);
     let mut position = 0;
-    while let Some(message) = payload.next_of(1)? {
+    while let Some(message) = payload.next_of(PAYLOAD_SERIES)? {
         position += 1;
         let [_, name] = message.parts()?;
         let outcome = Series::of_message(message, sink).and_then(|series| series.finish(name.bytes(), sink));
@@ -101,20 +108,22 @@ impl Series {
         let mut series = Series::default();
         while let Some(field) = message.field()? {
             match field {
-                (1, Field::Bytes(resource)) => {
+                (SERIES_RESOURCES, Field::Bytes(resource)) => {
                     let [kind, name] = resource.parts()?;
                     series.tags.push(kind.bytes(), name.bytes());
                 }
-                (3, Field::Bytes(tag)) => series.tag(tag.bytes()),
-                (4, Field::Bytes(point)) => {
+                (SERIES_TAGS, Field::Bytes(tag)) => series.tag(tag.bytes()),
+                (SERIES_POINTS, Field::Bytes(point)) => {
                     let [value, seconds] = point.numbers()?.map(Option::unwrap_or_default);
                     series
                         .points
                         .push((seconds.cast_signed().saturating_mul(1_000), f64::from_bits(value)));
                     sink.has_room_for(series.points.len())?;
                 }
-                (5, Field::Varint(kind)) => series.is_count = kind == 1,
-                (7, Field::Bytes(source)) => series.tags.push("source_type_name", source.bytes()),
+                (SERIES_TYPE, Field::Varint(kind)) => series.is_count = kind == 1,
+                (SERIES_SOURCE_TYPE_NAME, Field::Bytes(source)) => {
+                    series.tags.push("source_type_name", source.bytes())
+                }
                 _ => {}
             }
         }

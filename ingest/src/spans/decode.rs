@@ -1,4 +1,4 @@
-//! Reads an `ExportTraceServiceRequest`. The table in `push/otlp/json.rs` has the names of its fields.
+//! Reads an `ExportTraceServiceRequest`.
 
 use std::sync::Arc;
 
@@ -6,9 +6,11 @@ use quorate_attribute::{Attribute, Stream};
 use quorate_span::{Event, Kind, Link, Span, SpanId, Status, TraceId};
 
 use super::decoded::{DecodedSpans, SpanLimits};
+use super::fields::{REQUEST_RESOURCE_SPANS, event, link, resource_spans, scope_spans, span, status};
 use super::values::{MEMORY_LIMIT, ValueReader, add_dropped};
 use crate::canonical::shown;
 use crate::message::{Fields, Message};
+use crate::push::otlp::fields::{SCOPE_ATTRIBUTES, SCOPE_NAME, SCOPE_VERSION};
 use crate::{DecodeError, push};
 
 /// Reads an `ExportTraceServiceRequest` or a `TracesData`. An invalid span is rejected without affecting the others.
@@ -22,7 +24,7 @@ pub fn decode_protobuf(
 ) -> Result<DecodedSpans, DecodeError> {
     let mut decoder = Decoder::new(limits, max_memory_bytes, bytes.len());
     let mut request = Message::new(bytes);
-    while let Some(of_resource) = request.next_of(1)? {
+    while let Some(of_resource) = request.next_of(REQUEST_RESOURCE_SPANS)? {
         decoder.resource_spans(of_resource)?;
     }
     Ok(decoder.finish())
@@ -48,32 +50,32 @@ impl<const N: usize> Fields<'_, N> {
     #[inline]
     fn attributes(
         &self,
-        number: usize,
+        number: u32,
         reader: &mut ValueReader,
     ) -> Result<(Vec<Attribute>, u32), DecodeError> {
-        let (list, dropped) = reader.attributes(self.message, number as u32, self.counts[number])?;
-        Ok((list, add_dropped(self.numbers[number + 1], dropped)))
+        let (list, dropped) = reader.attributes(self.message, number, self.count(number))?;
+        Ok((list, add_dropped(self.number(number + 1), dropped)))
     }
 
     /// Like `attributes`, for events or links. `read` returns `None` for an item that is dropped.
     #[inline]
     fn items<T>(
         &self,
-        number: usize,
+        number: u32,
         reader: &mut ValueReader,
         read: fn(Message<'_>, &mut ValueReader) -> Result<Option<T>, DecodeError>,
     ) -> Result<(Vec<T>, u32), DecodeError> {
         let mut rest = self.message;
-        let sent = self.counts[number];
+        let sent = self.count(number);
         let mut list = reader.list(sent)?;
         for _ in 0..sent {
             if list.len() >= reader.limits.attributes {
                 reader.texts.has_truncated = true;
                 break;
             }
-            list.extend(read(rest.next_of(number as u32)?.unwrap_or_default(), reader)?);
+            list.extend(read(rest.next_of(number)?.unwrap_or_default(), reader)?);
         }
-        let dropped = add_dropped(self.numbers[number + 1], sent - list.len());
+        let dropped = add_dropped(self.number(number + 1), sent - list.len());
         Ok((list, dropped))
     }
 }
@@ -130,14 +132,18 @@ impl Decoder {
         let [resource, _, schema_url] = message.parts()?;
         let of_resource = self.resource(resource, schema_url)?;
         let is_truncated = self.reader.texts.has_truncated;
-        while let Some(mut of_scope) = message.next_of(2)? {
+        while let Some(mut of_scope) = message.next_of(resource_spans::SCOPE_SPANS)? {
             let fields = Fields::<4>::of(of_scope)?;
-            if fields.counts[2] == 0 {
+            if fields.count(scope_spans::SPANS) == 0 {
                 continue;
             }
             self.reader.texts.has_truncated = is_truncated;
-            let source = self.source(&of_resource, fields.parts[1], fields.parts[3])?;
-            while let Some(span) = of_scope.next_of(2)? {
+            let source = self.source(
+                &of_resource,
+                fields.part(scope_spans::SCOPE),
+                fields.part(scope_spans::SCHEMA_URL),
+            )?;
+            while let Some(span) = of_scope.next_of(scope_spans::SPANS)? {
                 self.add(span, &source, None)?;
             }
         }
@@ -153,10 +159,10 @@ impl Decoder {
         let reader = &mut self.reader;
         let scope = Fields::<5>::of(scope)?;
         let before_bytes = reader.texts.memory_bytes;
-        let (scope_attributes, dropped_scope_attributes) = scope.attributes(3, reader)?;
+        let (scope_attributes, dropped_scope_attributes) = scope.attributes(SCOPE_ATTRIBUTES, reader)?;
         let stream = Arc::new(Stream {
-            scope_name: reader.text(scope.bytes(1))?,
-            scope_version: reader.text(scope.bytes(2))?,
+            scope_name: reader.text(scope.bytes(SCOPE_NAME))?,
+            scope_version: reader.text(scope.bytes(SCOPE_VERSION))?,
             scope_attributes,
             dropped_scope_attributes,
             scope_schema_url: reader.text(schema_url.bytes())?,
@@ -218,7 +224,7 @@ impl Decoder {
         decoded.rejected += 1;
         let position = decoded.spans.len() as u64 + decoded.rejected;
         decoded.first_rejection.get_or_insert_with(|| {
-            let name = shown(span.bytes(5));
+            let name = shown(span.bytes(span::NAME));
             let service = shown(source.stream.service().as_bytes());
             format!("span {position} ({name} of the service {service}): {}", why())
         });
@@ -228,11 +234,11 @@ impl Decoder {
 type Ids = (TraceId, SpanId, Option<SpanId>);
 
 fn ids(span: &SpanFields<'_>) -> Result<Ids, &'static str> {
-    let trace_id = TraceId::from_bytes(span.bytes(1))
+    let trace_id = TraceId::from_bytes(span.bytes(span::TRACE_ID))
         .ok_or("its trace id must have 16 bytes, which are 32 hexadecimal digits in JSON")?;
-    let span_id = SpanId::from_bytes(span.bytes(2))
+    let span_id = SpanId::from_bytes(span.bytes(span::SPAN_ID))
         .ok_or("its span id must have 8 bytes, which are 16 hexadecimal digits in JSON")?;
-    let parent_id = optional_id(span.bytes(4), SpanId::from_bytes)
+    let parent_id = optional_id(span.bytes(span::PARENT_ID), SpanId::from_bytes)
         .ok_or("its parent's id must be empty or have 8 bytes, which are 16 hexadecimal digits in JSON")?;
     match (trace_id.0, span_id.0) {
         (0, _) => Err("its trace id must not be all zeros"),
@@ -256,31 +262,31 @@ fn span(
     source: &Source,
     reader: &mut ValueReader,
 ) -> Result<Span, DecodeError> {
-    let status = Fields::<4>::of(fields.parts[15])?;
-    let (attributes, dropped_attributes) = fields.attributes(9, reader)?;
-    let (events, dropped_events) = fields.items(11, reader, event)?;
-    let (links, dropped_links) = fields.items(13, reader, link)?;
-    let end_ns = fields.numbers[8];
+    let status = Fields::<4>::of(fields.part(span::STATUS))?;
+    let (attributes, dropped_attributes) = fields.attributes(span::ATTRIBUTES, reader)?;
+    let (events, dropped_events) = fields.items(span::EVENTS, reader, event)?;
+    let (links, dropped_links) = fields.items(span::LINKS, reader, link)?;
+    let end_ns = fields.number(span::END_TIME);
     // A span without a start would stretch its trace back to 1970.
-    let start_ns = if fields.numbers[7] == 0 {
+    let start_ns = if fields.number(span::START_TIME) == 0 {
         end_ns
     } else {
-        fields.numbers[7]
+        fields.number(span::START_TIME)
     };
     Ok(Span {
         stream: source.stream.clone(),
         trace_id,
         span_id,
         parent_id,
-        trace_state: reader.text(fields.bytes(3))?,
-        flags: fields.numbers[16] as u32,
-        name: reader.text(fields.bytes(5))?,
-        kind: Kind::from_number(fields.numbers[6]).unwrap_or_default(),
+        trace_state: reader.text(fields.bytes(span::TRACE_STATE))?,
+        flags: fields.number(span::FLAGS) as u32,
+        name: reader.text(fields.bytes(span::NAME))?,
+        kind: Kind::from_number(fields.number(span::KIND)).unwrap_or_default(),
         start_ns,
         // A clock can be set back during a span. Rejecting the span would orphan its children.
         duration_ns: end_ns.saturating_sub(start_ns),
-        status: Status::from_number(status.numbers[3]).unwrap_or_default(),
-        status_message: reader.text(status.bytes(2))?,
+        status: Status::from_number(status.number(status::CODE)).unwrap_or_default(),
+        status_message: reader.text(status.bytes(status::MESSAGE))?,
         attributes,
         dropped_attributes,
         events,
@@ -292,10 +298,10 @@ fn span(
 
 fn event(message: Message<'_>, reader: &mut ValueReader) -> Result<Option<Event>, DecodeError> {
     let fields = Fields::<5>::of(message)?;
-    let (attributes, dropped_attributes) = fields.attributes(3, reader)?;
+    let (attributes, dropped_attributes) = fields.attributes(event::ATTRIBUTES, reader)?;
     Ok(Some(Event {
-        time_ns: fields.numbers[1],
-        name: reader.text(fields.bytes(2))?,
+        time_ns: fields.number(event::TIME),
+        name: reader.text(fields.bytes(event::NAME))?,
         attributes,
         dropped_attributes,
     }))
@@ -304,16 +310,18 @@ fn event(message: Message<'_>, reader: &mut ValueReader) -> Result<Option<Event>
 /// Reads a link. OpenTelemetry allows a link to have empty or zero ids, since its attributes may still be of use.
 fn link(message: Message<'_>, reader: &mut ValueReader) -> Result<Option<Link>, DecodeError> {
     let fields = Fields::<7>::of(message)?;
-    let trace_id = optional_id(fields.bytes(1), TraceId::from_bytes);
-    let Some((trace_id, span_id)) = trace_id.zip(optional_id(fields.bytes(2), SpanId::from_bytes)) else {
+    let trace_id = optional_id(fields.bytes(link::TRACE_ID), TraceId::from_bytes);
+    let Some((trace_id, span_id)) =
+        trace_id.zip(optional_id(fields.bytes(link::SPAN_ID), SpanId::from_bytes))
+    else {
         return Ok(None);
     };
-    let (attributes, dropped_attributes) = fields.attributes(4, reader)?;
+    let (attributes, dropped_attributes) = fields.attributes(link::ATTRIBUTES, reader)?;
     Ok(Some(Link {
         trace_id,
         span_id,
-        trace_state: reader.text(fields.bytes(3))?,
-        flags: fields.numbers[6] as u32,
+        trace_state: reader.text(fields.bytes(link::TRACE_STATE))?,
+        flags: fields.number(link::FLAGS) as u32,
         attributes,
         dropped_attributes,
     }))

@@ -6,6 +6,10 @@ use std::sync::Arc;
 use quorate_attribute::{Attribute, Stream, Value};
 use quorate_span::{Event, Link, Span, Status};
 
+use super::fields::{REQUEST_RESOURCE_SPANS, event, link, resource_spans, scope_spans, span, status};
+use crate::push::otlp::fields::{
+    LIST_VALUES, RESOURCE_ATTRIBUTES, SCOPE_ATTRIBUTES, SCOPE_NAME, SCOPE_VERSION, any_value, key_value,
+};
 use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 
 /// The spans of one resource, by scope. No list is empty.
@@ -49,7 +53,7 @@ pub fn encode_protobuf(spans: &[Span]) -> Vec<u8> {
             for spans in &scopes {
                 out.scope(&spans[0].stream, |out| {
                     for span in spans {
-                        out.message(2, |out| out.span(span));
+                        out.message(scope_spans::SPANS, |out| out.span(span));
                     }
                 });
             }
@@ -121,70 +125,78 @@ impl Writer {
 
     /// Writes a `ResourceSpans`.
     fn resource(&mut self, stream: &Stream, scopes: impl FnOnce(&mut Writer)) {
-        self.message(1, |out| {
-            out.message(1, |out| {
-                out.attributes(1, &stream.resource, stream.dropped_resource_attributes)
+        self.message(REQUEST_RESOURCE_SPANS, |out| {
+            out.message(resource_spans::RESOURCE, |out| {
+                out.attributes(
+                    RESOURCE_ATTRIBUTES,
+                    &stream.resource,
+                    stream.dropped_resource_attributes,
+                )
             });
             scopes(out);
-            out.text(3, &stream.resource_schema_url);
+            out.text(resource_spans::SCHEMA_URL, &stream.resource_schema_url);
         });
     }
 
     /// Writes a `ScopeSpans`.
     fn scope(&mut self, stream: &Stream, spans: impl FnOnce(&mut Writer)) {
-        self.message(2, |out| {
-            out.message(1, |out| {
-                out.text(1, &stream.scope_name);
-                out.text(2, &stream.scope_version);
-                out.attributes(3, &stream.scope_attributes, stream.dropped_scope_attributes);
+        self.message(resource_spans::SCOPE_SPANS, |out| {
+            out.message(scope_spans::SCOPE, |out| {
+                out.text(SCOPE_NAME, &stream.scope_name);
+                out.text(SCOPE_VERSION, &stream.scope_version);
+                out.attributes(
+                    SCOPE_ATTRIBUTES,
+                    &stream.scope_attributes,
+                    stream.dropped_scope_attributes,
+                );
             });
             spans(out);
-            out.text(3, &stream.scope_schema_url);
+            out.text(scope_spans::SCHEMA_URL, &stream.scope_schema_url);
         });
     }
 
     fn span(&mut self, span: &Span) {
-        self.bytes(1, &span.trace_id.to_bytes());
-        self.bytes(2, &span.span_id.to_bytes());
-        self.text(3, &span.trace_state);
+        self.bytes(span::TRACE_ID, &span.trace_id.to_bytes());
+        self.bytes(span::SPAN_ID, &span.span_id.to_bytes());
+        self.text(span::TRACE_STATE, &span.trace_state);
         if let Some(parent_id) = span.parent_id {
-            self.bytes(4, &parent_id.to_bytes());
+            self.bytes(span::PARENT_ID, &parent_id.to_bytes());
         }
-        self.text(5, &span.name);
-        self.number(6, span.kind as u32);
-        self.time(7, span.start_ns);
-        self.time(8, span.end_ns());
-        self.attributes(9, &span.attributes, span.dropped_attributes);
+        self.text(span::NAME, &span.name);
+        self.number(span::KIND, span.kind as u32);
+        self.time(span::START_TIME, span.start_ns);
+        self.time(span::END_TIME, span.end_ns());
+        self.attributes(span::ATTRIBUTES, &span.attributes, span.dropped_attributes);
         for event in &span.events {
-            self.message(11, |out| out.event(event));
+            self.message(span::EVENTS, |out| out.event(event));
         }
-        self.number(12, span.dropped_events);
+        self.number(span::DROPPED_EVENTS, span.dropped_events);
         for link in &span.links {
-            self.message(13, |out| out.link(link));
+            self.message(span::LINKS, |out| out.link(link));
         }
-        self.number(14, span.dropped_links);
+        self.number(span::DROPPED_LINKS, span.dropped_links);
         // Even an empty status is written, as the Collector does, because readers in Go may not expect nil.
-        self.message(15, |out| out.status(span.status, &span.status_message));
-        self.flags(16, span.flags);
+        self.message(span::STATUS, |out| out.status(span.status, &span.status_message));
+        self.flags(span::FLAGS, span.flags);
     }
 
     pub(super) fn status(&mut self, status: Status, message: &str) {
-        self.text(2, message);
-        self.number(3, status as u32);
+        self.text(status::MESSAGE, message);
+        self.number(status::CODE, status as u32);
     }
 
     fn event(&mut self, event: &Event) {
-        self.time(1, event.time_ns);
-        self.text(2, &event.name);
-        self.attributes(3, &event.attributes, event.dropped_attributes);
+        self.time(event::TIME, event.time_ns);
+        self.text(event::NAME, &event.name);
+        self.attributes(event::ATTRIBUTES, &event.attributes, event.dropped_attributes);
     }
 
     fn link(&mut self, link: &Link) {
-        self.bytes(1, &link.trace_id.to_bytes());
-        self.bytes(2, &link.span_id.to_bytes());
-        self.text(3, &link.trace_state);
-        self.attributes(4, &link.attributes, link.dropped_attributes);
-        self.flags(6, link.flags);
+        self.bytes(link::TRACE_ID, &link.trace_id.to_bytes());
+        self.bytes(link::SPAN_ID, &link.span_id.to_bytes());
+        self.text(link::TRACE_STATE, &link.trace_state);
+        self.attributes(link::ATTRIBUTES, &link.attributes, link.dropped_attributes);
+        self.flags(link::FLAGS, link.flags);
     }
 
     /// Writes attributes into `field`, and the count of dropped ones into the next field, where OTLP always has it.
@@ -197,25 +209,27 @@ impl Writer {
 
     pub(super) fn attribute(&mut self, field: u32, key: &str, value: &Value) {
         self.message(field, |out| {
-            out.text(1, key);
-            out.message(2, |out| out.value(value));
+            out.text(key_value::KEY, key);
+            out.message(key_value::VALUE, |out| out.value(value));
         });
     }
 
     fn value(&mut self, value: &Value) {
         match value {
             Value::Empty => {}
-            Value::Text(text) => self.bytes(1, text.as_bytes()),
-            Value::Bool(value) => self.varint(2, u64::from(*value)),
-            Value::Int(value) => self.varint(3, value.cast_unsigned()),
-            Value::Float(value) => self.fixed64(4, value.to_bits()),
-            Value::Array(values) => self.message(5, |out| {
+            Value::Text(text) => self.bytes(any_value::STRING, text.as_bytes()),
+            Value::Bool(value) => self.varint(any_value::BOOL, u64::from(*value)),
+            Value::Int(value) => self.varint(any_value::INT, value.cast_unsigned()),
+            Value::Float(value) => self.fixed64(any_value::DOUBLE, value.to_bits()),
+            Value::Array(values) => self.message(any_value::ARRAY, |out| {
                 for value in values.iter() {
-                    out.message(1, |out| out.value(value));
+                    out.message(LIST_VALUES, |out| out.value(value));
                 }
             }),
-            Value::Map(attributes) => self.message(6, |out| out.attributes(1, attributes, 0)),
-            Value::Bytes(bytes) => self.bytes(7, bytes),
+            Value::Map(attributes) => self.message(any_value::KVLIST, |out| {
+                out.attributes(LIST_VALUES, attributes, 0)
+            }),
+            Value::Bytes(bytes) => self.bytes(any_value::BYTES, bytes),
         }
     }
 }

@@ -9,11 +9,13 @@ use quorate_span::{Kind, Status, TraceId};
 
 use super::decoded::{DecodedSpans, SpanLimits};
 use super::encode::Writer;
+use super::fields::{event, link, span};
 use super::translate::{
     Translated, Translator, nanoseconds, span_id, status_of, text_of, trace_id, value_of,
 };
 use crate::DecodeError;
 use crate::push::json::{Json, of_request};
+use crate::push::otlp::fields::{RESOURCE_ATTRIBUTES, SCOPE_NAME, SCOPE_VERSION};
 use crate::push::sink::PushError;
 
 /// Reads a response of Jaeger's first API, `{"data":[…]}`, or one trace of it. An invalid span is rejected without
@@ -77,22 +79,27 @@ fn translate(
         "logs",
         "processID",
     ])?;
-    out.span.text(5, &text_of(name)?);
+    out.span.text(span::NAME, &text_of(name)?);
     let process = processes.get(&text_of(process_id)?);
     let process = process.ok_or("its processID is not among the processes of its trace")?;
     let [service, process_tags] = process.get(["serviceName", "tags"])?;
-    out.resource
-        .attribute(1, SERVICE_NAME, &Value::from(&*text_of(service)?));
-    each_tag(process_tags, |key, value| out.resource.attribute(1, key, value))?;
+    out.resource.attribute(
+        RESOURCE_ATTRIBUTES,
+        SERVICE_NAME,
+        &Value::from(&*text_of(service)?),
+    );
+    each_tag(process_tags, |key, value| {
+        out.resource.attribute(RESOURCE_ATTRIBUTES, key, value)
+    })?;
     let trace = trace_id(trace)?;
     let start_ns = nanoseconds(start)?;
-    out.span.bytes(1, &trace.to_bytes());
-    out.span.bytes(2, &span_id(id)?.to_bytes());
-    out.span.time(7, start_ns);
-    out.span.time(8, start_ns + nanoseconds(duration)?);
+    out.span.bytes(span::TRACE_ID, &trace.to_bytes());
+    out.span.bytes(span::SPAN_ID, &span_id(id)?.to_bytes());
+    out.span.time(span::START_TIME, start_ns);
+    out.span.time(span::END_TIME, start_ns + nanoseconds(duration)?);
     write_references(references, trace, &mut out.span)?;
     write_tags(tags, out)?;
-    logs.items(|log| out.span.message(11, |out| write_event(log, out)))
+    logs.items(|log| out.span.message(span::EVENTS, |out| write_event(log, out)))
 }
 
 /// Writes the parent and the links of a span. As in Jaeger, the parent is the first `CHILD_OF` within the trace, or
@@ -110,16 +117,16 @@ fn write_references(references: Json<'_>, own_trace: TraceId, out: &mut Writer) 
             return Ok(());
         }
         predecessor = predecessor.or((trace == own_trace).then_some(span));
-        out.message(13, |out| {
-            out.bytes(1, &trace.to_bytes());
-            out.bytes(2, &span.to_bytes());
+        out.message(span::LINKS, |out| {
+            out.bytes(link::TRACE_ID, &trace.to_bytes());
+            out.bytes(link::SPAN_ID, &span.to_bytes());
             let kind = if is_child { "child_of" } else { "follows_from" };
-            out.attribute(4, "opentracing.ref_type", &kind.into());
+            out.attribute(link::ATTRIBUTES, "opentracing.ref_type", &kind.into());
         });
         Ok(())
     })?;
     if let Some(parent) = parent.or(predecessor) {
-        out.bytes(4, &parent.to_bytes());
+        out.bytes(span::PARENT_ID, &parent.to_bytes());
     }
     Ok(())
 }
@@ -132,29 +139,31 @@ fn write_tags(tags: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
         ("error", Value::Bool(true)) => has_failed = true,
         ("otel.status_code", Value::Text(code)) => status = status_of(code),
         ("otel.status_description", Value::Text(text)) => message = text.to_string(),
-        ("otel.scope.name" | "otel.library.name", Value::Text(name)) => out.scope.text(1, name),
-        ("otel.scope.version" | "otel.library.version", Value::Text(text)) => out.scope.text(2, text),
-        ("w3c.tracestate", Value::Text(state)) => out.span.text(3, state),
+        ("otel.scope.name" | "otel.library.name", Value::Text(name)) => out.scope.text(SCOPE_NAME, name),
+        ("otel.scope.version" | "otel.library.version", Value::Text(text)) => {
+            out.scope.text(SCOPE_VERSION, text)
+        }
+        ("w3c.tracestate", Value::Text(state)) => out.span.text(span::TRACE_STATE, state),
         _ => match value
             .as_text()
             .filter(|_| key == "span.kind")
             .and_then(Kind::from_name)
         {
-            Some(kind) => out.span.number(6, kind as u32),
-            None => out.span.attribute(9, key, value),
+            Some(kind) => out.span.number(span::KIND, kind as u32),
+            None => out.span.attribute(span::ATTRIBUTES, key, value),
         },
     })?;
     let status = if has_failed { Status::Error } else { status };
-    out.span.message(15, |out| out.status(status, &message));
+    out.span.message(span::STATUS, |out| out.status(status, &message));
     Ok(())
 }
 
 fn write_event(log: Json<'_>, out: &mut Writer) -> Result<(), PushError> {
     let [timestamp, fields] = log.get(["timestamp", "fields"])?;
-    out.time(1, nanoseconds(timestamp)?);
+    out.time(event::TIME, nanoseconds(timestamp)?);
     each_tag(fields, |key, value| match (key, value) {
-        ("event", Value::Text(name)) => out.text(2, name),
-        _ => out.attribute(3, key, value),
+        ("event", Value::Text(name)) => out.text(event::NAME, name),
+        _ => out.attribute(event::ATTRIBUTES, key, value),
     })
 }
 

@@ -4,6 +4,7 @@ mod decode;
 mod decoded;
 mod encode;
 mod encode_json;
+mod fields;
 mod format;
 mod jaeger;
 mod translate;

@@ -8,6 +8,8 @@ use quorate_attribute::{Attribute, SERVICE_NAME, Text, Value};
 use super::decoded::SpanLimits;
 use crate::DecodeError;
 use crate::message::{Field, Message};
+use crate::push::otlp::fields::any_value::{ARRAY, BOOL, BYTES, DOUBLE, INT, KVLIST, STRING};
+use crate::push::otlp::fields::{LIST_VALUES, RESOURCE_ATTRIBUTES};
 use crate::texts::{ALLOCATION_BYTES, TRUNCATION_MARK, Texts};
 
 /// How deep arrays and maps are nested at most. A deeper one is replaced by [`TRUNCATION_MARK`].
@@ -115,14 +117,14 @@ impl ValueReader {
         let mut rest = resource;
         let mut sent = 0;
         let mut service = None;
-        while let Some(attribute) = rest.next_of(1)? {
+        while let Some(attribute) = rest.next_of(RESOURCE_ATTRIBUTES)? {
             sent += 1;
             let [key, value] = attribute.parts()?;
             if key.bytes() == SERVICE_NAME.as_bytes() {
                 service = Some(value);
             }
         }
-        let (mut list, _) = self.attributes(resource, 1, sent)?;
+        let (mut list, _) = self.attributes(resource, RESOURCE_ATTRIBUTES, sent)?;
         if let Some(service) = service
             && quorate_attribute::find(&list, SERVICE_NAME).is_none()
         {
@@ -148,19 +150,21 @@ impl ValueReader {
     ) -> Result<Value, DecodeError> {
         let mut last = None;
         while let Some(field) = message.field()? {
-            if field.0 <= 7 {
+            if matches!(field.0, STRING..=BYTES) {
                 last = Some(field);
             }
         }
         Ok(match last {
-            Some((1, Field::Bytes(text))) => Value::Text(self.nested_text(text.bytes(), left_bytes)?),
-            Some((2, Field::Varint(bits))) => Value::Bool(bits != 0),
-            Some((3, Field::Varint(bits))) => Value::Int(bits.cast_signed()),
-            Some((4, Field::Fixed(bits))) => Value::Float(f64::from_bits(bits)),
-            Some((5 | 6, Field::Bytes(_))) if depth == MAX_VALUE_DEPTH => Value::Text(self.truncated()),
-            Some((5, Field::Bytes(items))) => self.array(items, depth + 1, left_bytes)?,
-            Some((6, Field::Bytes(items))) => self.map(items, depth + 1, left_bytes)?,
-            Some((7, Field::Bytes(bytes))) => self.bytes(bytes.bytes(), left_bytes)?,
+            Some((STRING, Field::Bytes(text))) => Value::Text(self.nested_text(text.bytes(), left_bytes)?),
+            Some((BOOL, Field::Varint(bits))) => Value::Bool(bits != 0),
+            Some((INT, Field::Varint(bits))) => Value::Int(bits.cast_signed()),
+            Some((DOUBLE, Field::Fixed(bits))) => Value::Float(f64::from_bits(bits)),
+            Some((ARRAY | KVLIST, Field::Bytes(_))) if depth == MAX_VALUE_DEPTH => {
+                Value::Text(self.truncated())
+            }
+            Some((ARRAY, Field::Bytes(items))) => self.array(items, depth + 1, left_bytes)?,
+            Some((KVLIST, Field::Bytes(items))) => self.map(items, depth + 1, left_bytes)?,
+            Some((BYTES, Field::Bytes(bytes))) => self.bytes(bytes.bytes(), left_bytes)?,
             _ => Value::Empty,
         })
     }
@@ -197,7 +201,7 @@ impl ValueReader {
     ) -> Result<Value, DecodeError> {
         let mut values = Vec::new();
         self.texts.spend(ALLOCATION_BYTES)?;
-        while let Some(item) = items.next_of(1)? {
+        while let Some(item) = items.next_of(LIST_VALUES)? {
             self.texts.spend(size_of::<Value>())?;
             if *left_bytes < ITEM_BYTES {
                 values.push(Value::Text(self.truncated()));
@@ -217,7 +221,7 @@ impl ValueReader {
     ) -> Result<Value, DecodeError> {
         let mut kept = Distinct::default();
         self.texts.spend(ALLOCATION_BYTES)?;
-        while let Some(item) = items.next_of(1)? {
+        while let Some(item) = items.next_of(LIST_VALUES)? {
             self.texts.spend(size_of::<Attribute>())?;
             if *left_bytes < ITEM_BYTES {
                 kept.put(self.truncated(), Value::Empty);

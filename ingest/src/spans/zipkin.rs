@@ -9,10 +9,12 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::decoded::{DecodedSpans, SpanLimits};
 use super::encode::Writer;
+use super::fields::{event, link, span};
 use super::translate::{
     Translated, Translator, nanoseconds, span_id, status_of, text_of, trace_id, value_of,
 };
 use crate::push::json::{Json, of_request};
+use crate::push::otlp::fields::{RESOURCE_ATTRIBUTES, SCOPE_NAME, SCOPE_VERSION};
 use crate::push::sink::PushError;
 use crate::{DecodeError, push};
 
@@ -121,35 +123,38 @@ fn translate(span: Json<'_>, out: &mut Translated) -> Result<(), PushError> {
         let what = "these spans are in Zipkin's version 1; set the sender's encoding to version 2 of JSON";
         return Err(DecodeError::Unreadable(what.into()).into());
     }
-    out.span.text(5, &text_of(name)?);
+    out.span.text(span::NAME, &text_of(name)?);
     let [service] = local.get(["serviceName"])?;
     let [service_tag, service_key] = tags.get([SERVICE_NAME, "otlp.service.name.source"])?;
     let service = text_of(service)?;
     let service_key = service_key.text();
     let service_key = service_key.as_deref().unwrap_or(SERVICE_NAME);
     if !service.is_empty() && (service_tag.is_null() || service_key != SERVICE_NAME) {
-        out.resource.attribute(1, service_key, &Value::from(&*service));
+        out.resource
+            .attribute(RESOURCE_ATTRIBUTES, service_key, &Value::from(&*service));
     }
     let id = span_id(id)?;
-    out.span.bytes(1, &trace_id(trace)?.to_bytes());
-    out.span.bytes(2, &id.to_bytes());
+    out.span.bytes(span::TRACE_ID, &trace_id(trace)?.to_bytes());
+    out.span.bytes(span::SPAN_ID, &id.to_bytes());
     if !text_of(parent)?.is_empty() && span_id(parent)? != id {
-        out.span.bytes(4, &span_id(parent)?.to_bytes());
+        out.span.bytes(span::PARENT_ID, &span_id(parent)?.to_bytes());
     }
     let kind = kind_of(&text_of(kind)?, tags, &mut out.span)?;
-    out.span.number(6, kind as u32);
+    out.span.number(span::KIND, kind as u32);
     let start_ns = nanoseconds(timestamp)?.max(ABSENT_START_NS);
-    out.span.time(7, start_ns);
-    out.span.time(8, start_ns + nanoseconds(duration)?);
+    out.span.time(span::START_TIME, start_ns);
+    out.span.time(span::END_TIME, start_ns + nanoseconds(duration)?);
     if start_ns == ABSENT_START_NS {
-        out.span.attribute(9, START_ABSENT, &Value::Bool(true));
+        out.span
+            .attribute(span::ATTRIBUTES, START_ABSENT, &Value::Bool(true));
     }
     if text_of(shared)? == "true" {
-        out.span.attribute(9, ZIPKIN_SHARED, &Value::Bool(true));
+        out.span
+            .attribute(span::ATTRIBUTES, ZIPKIN_SHARED, &Value::Bool(true));
     }
     let written = write_endpoints(local, remote, &mut out.span)?;
     write_tags(tags, kind, &written, out)?;
-    annotations.items(|annotation| out.span.message(11, |out| write_event(annotation, out)))
+    annotations.items(|annotation| out.span.message(span::EVENTS, |out| write_event(annotation, out)))
 }
 
 /// Returns the kind of a span. An unknown kind is kept as the attribute `zipkin.kind`.
@@ -159,7 +164,7 @@ fn kind_of(sent: &str, tags: Json<'_>, span: &mut Writer) -> Result<Kind, PushEr
         return Ok(kind);
     }
     if !name.is_empty() {
-        span.attribute(9, "zipkin.kind", &Value::from(sent));
+        span.attribute(span::ATTRIBUTES, "zipkin.kind", &Value::from(sent));
         return Ok(Kind::Unspecified);
     }
     // OpenTelemetry's exporters name their scope, and send an internal span without a kind.
@@ -180,7 +185,7 @@ fn write_endpoints(
     let mut written = Vec::new();
     let mut write = |key, value: Value| {
         if value != Value::from("") && value != Value::Int(0) {
-            span.attribute(9, key, &value);
+            span.attribute(span::ATTRIBUTES, key, &value);
             written.push(key);
         }
     };
@@ -225,22 +230,25 @@ fn write_tags(tags: Json<'_>, kind: Kind, written: &[&str], out: &mut Translated
             "otlp.service.name.source" => {}
             "otel.status_code" => status = status_of(&value),
             "otel.status_description" => message = value,
-            "otel.library.name" => out.scope.text(1, &value),
-            "otel.library.version" => out.scope.text(2, &value),
-            "w3c.tracestate" => out.span.text(3, &value),
+            "otel.library.name" => out.scope.text(SCOPE_NAME, &value),
+            "otel.library.version" => out.scope.text(SCOPE_VERSION, &value),
+            "w3c.tracestate" => out.span.text(span::TRACE_STATE, &value),
             "span.kind" if kind == Kind::Unspecified && value == "internal" => {
-                out.span.number(6, Kind::Internal as u32);
+                out.span.number(span::KIND, Kind::Internal as u32);
             }
-            _ if is_of_resource(key) => out.resource.attribute(1, key, &Value::from(&*value)),
+            _ if is_of_resource(key) => {
+                out.resource
+                    .attribute(RESOURCE_ATTRIBUTES, key, &Value::from(&*value))
+            }
             _ => match key.strip_prefix("otlp.link.").and_then(|_| link_of(&value)) {
-                Some(link) => out.span.message(13, |out| write_link(link, out))?,
-                None => out.span.attribute(9, key, &Value::from(&*value)),
+                Some(link) => out.span.message(span::LINKS, |out| write_link(link, out))?,
+                None => out.span.attribute(span::ATTRIBUTES, key, &Value::from(&*value)),
             },
         }
         Ok(())
     })?;
     let status = if has_failed { Status::Error } else { status };
-    out.span.message(15, |out| out.status(status, &message));
+    out.span.message(span::STATUS, |out| out.status(status, &message));
     Ok(())
 }
 
@@ -282,22 +290,22 @@ fn link_of(tag: &str) -> Option<Link<'_>> {
 }
 
 fn write_link((trace_id, span_id, state, attributes): Link<'_>, out: &mut Writer) -> Result<(), PushError> {
-    out.bytes(1, &trace_id.to_bytes());
-    out.bytes(2, &span_id.to_bytes());
-    out.text(3, state);
-    attributes.write(4, out)
+    out.bytes(link::TRACE_ID, &trace_id.to_bytes());
+    out.bytes(link::SPAN_ID, &span_id.to_bytes());
+    out.text(link::TRACE_STATE, state);
+    attributes.write(link::ATTRIBUTES, out)
 }
 
 fn write_event(annotation: Json<'_>, out: &mut Writer) -> Result<(), PushError> {
     let [timestamp, value] = annotation.get(["timestamp", "value"])?;
-    out.time(1, nanoseconds(timestamp)?);
+    out.time(event::TIME, nanoseconds(timestamp)?);
     let value = text_of(value)?;
     let Some((name, attributes)) = event_of_collector(&value).or_else(|| event_of_sdk(&value)) else {
-        out.text(2, &value);
+        out.text(event::NAME, &value);
         return Ok(());
     };
-    out.text(2, &name);
-    attributes.write(3, out)
+    out.text(event::NAME, &name);
+    attributes.write(event::ATTRIBUTES, out)
 }
 
 /// Reads `NAME|{…}|DROPPED`.

@@ -11,10 +11,28 @@ use super::clock::Clock;
 const FULL_BYTES: usize = 1 << 20;
 /// The default of `max_line_bytes` on a node. A longer text is split.
 pub(super) const MAX_LINE_BYTES: usize = 256 << 10;
-/// The protobuf keys of the length-delimited fields 1, 2 and 3.
-const FIRST: u8 = 0x0a;
-const SECOND: u8 = 0x12;
-const THIRD: u8 = 0x1a;
+
+// The protobuf keys of the fields of Loki's `PushRequest`, and of the messages in it.
+const REQUEST_STREAMS: u8 = len_key(1);
+const STREAM_LABELS: u8 = len_key(1);
+const STREAM_ENTRIES: u8 = len_key(2);
+const ENTRY_TIMESTAMP: u8 = len_key(1);
+const ENTRY_LINE: u8 = len_key(2);
+const ENTRY_METADATA: u8 = len_key(3);
+const TIMESTAMP_SECONDS: u8 = varint_key(1);
+const TIMESTAMP_NANOS: u8 = varint_key(2);
+const METADATA_NAME: u8 = len_key(1);
+const METADATA_VALUE: u8 = len_key(2);
+
+/// Returns the key of a length-delimited field, whose wire type is 2.
+const fn len_key(field: u8) -> u8 {
+    (field << 3) | 2
+}
+
+/// Returns the key of a varint field, whose wire type is 0.
+const fn varint_key(field: u8) -> u8 {
+    field << 3
+}
 
 /// A request that is being filled.
 #[derive(Debug, Default)]
@@ -66,13 +84,13 @@ impl Batch {
         let time_bytes = 2 + varint_bytes(seconds) + varint_bytes(nanos);
         let entry_bytes = 2 + time_bytes + 1 + varint_bytes(text.len() as u64) + text.len() + metadata.len();
         let out = self.next_entry(labels);
-        out.push(SECOND);
+        out.push(STREAM_ENTRIES);
         varint::put_u64(out, entry_bytes as u64);
-        out.extend_from_slice(&[FIRST, time_bytes as u8, 0x08]);
+        out.extend_from_slice(&[ENTRY_TIMESTAMP, time_bytes as u8, TIMESTAMP_SECONDS]);
         varint::put_u64(out, seconds);
-        out.push(0x10);
+        out.push(TIMESTAMP_NANOS);
         varint::put_u64(out, nanos);
-        field(out, SECOND, text);
+        field(out, ENTRY_LINE, text);
         out.extend_from_slice(metadata);
     }
 
@@ -81,7 +99,7 @@ impl Batch {
     fn next_entry(&mut self, labels: &[u8]) -> &mut Vec<u8> {
         if self.stream.get(self.labels.clone()) != Some(labels) {
             self.close_stream();
-            field(&mut self.stream, FIRST, labels);
+            field(&mut self.stream, STREAM_LABELS, labels);
             self.labels = self.stream.len() - labels.len()..self.stream.len();
         }
         self.lines += 1;
@@ -90,7 +108,7 @@ impl Batch {
 
     fn close_stream(&mut self) {
         if !self.stream.is_empty() {
-            field(&mut self.closed, FIRST, &self.stream);
+            field(&mut self.closed, REQUEST_STREAMS, &self.stream);
             self.stream.clear();
         }
     }
@@ -136,7 +154,7 @@ impl Batch {
         let middle = entries().count().div_ceil(2);
         for (number, (labels, entry)) in entries().enumerate() {
             let half = &mut halves[usize::from(number >= middle)];
-            field(half.next_entry(labels), SECOND, entry);
+            field(half.next_entry(labels), STREAM_ENTRIES, entry);
         }
         halves
     }
@@ -145,10 +163,10 @@ impl Batch {
 /// Appends a field of structured metadata.
 pub(super) fn metadata(out: &mut Vec<u8>, name: &str, value: &[u8]) {
     let bytes = |part: usize| 1 + varint_bytes(part as u64) + part;
-    out.push(THIRD);
+    out.push(ENTRY_METADATA);
     varint::put_u64(out, (bytes(name.len()) + bytes(value.len())) as u64);
-    field(out, FIRST, name.as_bytes());
-    field(out, SECOND, value);
+    field(out, METADATA_NAME, name.as_bytes());
+    field(out, METADATA_VALUE, value);
 }
 
 /// Formats labels as the string that Loki's push API expects. Labels with an empty value are left out.

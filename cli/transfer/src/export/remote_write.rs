@@ -16,6 +16,18 @@ const REQUEST_BYTES: usize = 1 << 20;
 const RUN_NUMBERS: usize = 5_000;
 const RUN_HISTOGRAMS: usize = 50;
 
+// The field numbers of `WriteRequest`, `TimeSeries`, `Label` and `Sample`.
+const REQUEST_SERIES: u32 = 1;
+const REQUEST_METADATA: u32 = 3;
+const SERIES_LABELS: u32 = 1;
+const SERIES_SAMPLES: u32 = 2;
+const SERIES_EXEMPLARS: u32 = 3;
+const SERIES_HISTOGRAMS: u32 = 4;
+const LABEL_NAME: u32 = 1;
+const LABEL_VALUE: u32 = 2;
+const SAMPLE_VALUE: u32 = 1;
+const SAMPLE_TIMESTAMP: u32 = 2;
+
 /// A `prometheus.WriteRequest` that is being built.
 #[derive(Default)]
 pub(super) struct Body {
@@ -42,34 +54,34 @@ impl Body {
         let mut field = Vec::new();
         for (name, value) in labels.iter() {
             field.clear();
-            push_bytes(&mut field, 1, name.as_bytes());
-            push_bytes(&mut field, 2, value.as_bytes());
-            push_bytes(&mut series, 1, &field);
+            push_bytes(&mut field, LABEL_NAME, name.as_bytes());
+            push_bytes(&mut field, LABEL_VALUE, value.as_bytes());
+            push_bytes(&mut series, SERIES_LABELS, &field);
         }
         match run {
             Some(Run::Numbers(timestamps_ms, values)) => {
                 for (timestamp_ms, value) in timestamps_ms.iter().zip(*values) {
                     field.clear();
-                    encode_key(1, WireType::SixtyFourBit, &mut field);
+                    encode_key(SAMPLE_VALUE, WireType::SixtyFourBit, &mut field);
                     field.extend_from_slice(&value.to_bits().to_le_bytes());
-                    encode_key(2, WireType::Varint, &mut field);
+                    encode_key(SAMPLE_TIMESTAMP, WireType::Varint, &mut field);
                     encode_varint(*timestamp_ms as u64, &mut field);
-                    push_bytes(&mut series, 2, &field);
+                    push_bytes(&mut series, SERIES_SAMPLES, &field);
                 }
                 self.samples += values.len() as u64;
             }
             Some(Run::Histograms(histograms)) => {
                 for histogram in *histograms {
-                    push_bytes(&mut series, 4, &histogram.encode_to_vec());
+                    push_bytes(&mut series, SERIES_HISTOGRAMS, &histogram.encode_to_vec());
                 }
                 self.samples += histograms.len() as u64;
             }
             None => {}
         }
         for exemplar in exemplars {
-            push_bytes(&mut series, 3, &exemplar.encode_to_vec());
+            push_bytes(&mut series, SERIES_EXEMPLARS, &exemplar.encode_to_vec());
         }
-        push_bytes(&mut self.bytes, 1, &series);
+        push_bytes(&mut self.bytes, REQUEST_SERIES, &series);
         if self.samples > samples + 1 {
             self.long_series.push(from..self.bytes.len());
         }
@@ -84,7 +96,7 @@ impl Body {
     }
 
     pub(super) fn push_metadata(&mut self, metadata: &MetricMetadata) {
-        push_bytes(&mut self.bytes, 3, &metadata.encode_to_vec());
+        push_bytes(&mut self.bytes, REQUEST_METADATA, &metadata.encode_to_vec());
     }
 
     /// Whether the request has enough samples or bytes to be sent.

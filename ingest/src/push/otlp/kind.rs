@@ -1,5 +1,7 @@
 //! The types of OpenTelemetry's metrics.
 
+use super::fields::{exponential_point, histogram_point, number_point, summary_point};
+
 /// Stands for a field that doesn't exist. Protobuf numbers fields from 1, so it matches none.
 const NO_FIELD: u32 = 0;
 
@@ -25,16 +27,27 @@ impl Kind {
     }
 
     pub(super) fn fields(self) -> PointFields {
-        let (attributes, flags, exemplars) = match self {
-            Kind::Gauge | Kind::Counter | Kind::UpDownCounter => (7, 8, 5),
-            Kind::Histogram => (9, 10, 8),
-            Kind::Exponential => (1, 10, 11),
-            Kind::Summary => (7, 8, NO_FIELD),
-        };
-        PointFields {
-            attributes,
-            flags,
-            exemplars,
+        match self {
+            Kind::Gauge | Kind::Counter | Kind::UpDownCounter => PointFields {
+                attributes: number_point::ATTRIBUTES,
+                flags: number_point::FLAGS,
+                exemplars: number_point::EXEMPLARS,
+            },
+            Kind::Histogram => PointFields {
+                attributes: histogram_point::ATTRIBUTES,
+                flags: histogram_point::FLAGS,
+                exemplars: histogram_point::EXEMPLARS,
+            },
+            Kind::Exponential => PointFields {
+                attributes: exponential_point::ATTRIBUTES,
+                flags: exponential_point::FLAGS,
+                exemplars: exponential_point::EXEMPLARS,
+            },
+            Kind::Summary => PointFields {
+                attributes: summary_point::ATTRIBUTES,
+                flags: summary_point::FLAGS,
+                exemplars: NO_FIELD,
+            },
         }
     }
 }

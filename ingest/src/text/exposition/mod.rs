@@ -3,6 +3,7 @@
 //! A target exposes mostly the same series each time. So a sample identifies its series by a text that a scraper can
 //! look up, and its labels are parsed only on demand.
 
+mod fields;
 mod protobuf;
 #[cfg(test)]
 mod tests;

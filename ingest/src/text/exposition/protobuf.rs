@@ -1,20 +1,11 @@
-//! Scrape bodies in protobuf. The fields of `io.prometheus.client` that are read:
-//!
-//! ```text
-//! MetricFamily  1 name, 2 help, 3 type, 4 metrics, 5 unit
-//! Metric        1 labels, 2 gauge, 3 counter, 4 summary, 5 untyped, 6 timestamp_ms, 7 histogram
-//! LabelPair     1 name, 2 value
-//! Counter       1 value, 2 exemplar; Gauge and Untyped have only the value
-//! Summary       1 count, 2 sum, 3 quantiles (1 quantile, 2 value)
-//! Histogram     1 count, 2 sum, 3 buckets, 4 count_float, 5 schema, 6 zero_threshold, 7 zero_count,
-//!               8 zero_count_float, 9 to 11 negative spans, deltas and counts, 12 to 14 positive ones, 16 exemplars
-//! Bucket        1 count, 2 upper_bound, 3 exemplar, 4 count_float
-//! BucketSpan    1 offset, 2 length
-//! Exemplar      1 labels, 2 value, 3 timestamp (1 seconds, 2 nanos)
-//! ```
+//! Scrape bodies in protobuf.
 
 use std::borrow::Cow;
 
+use super::fields::{
+    COUNT, COUNT_FLOAT, LABELS, bucket, counter, exemplar, family, histogram, label, metric, quantile, span,
+    summary, timestamp,
+};
 use super::{ExpositionError, ExpositionReader, ExpositionSample, ExpositionValue, show_bound};
 use crate::message::Checked;
 use crate::text::line::{NORMAL_NAN_BITS, TextLabel};
@@ -23,12 +14,12 @@ use crate::{BucketSpan, DecodeError, HistogramRef, WireCount};
 
 /// For each family type, indexed by its number: the type's name, and the field of `Metric` that holds the values.
 const TYPES: [(&str, u32); 6] = [
-    ("counter", 3),
-    ("gauge", 2),
-    ("summary", 4),
-    ("untyped", 5),
-    ("histogram", 7),
-    ("gaugehistogram", 7),
+    ("counter", metric::COUNTER),
+    ("gauge", metric::GAUGE),
+    ("summary", metric::SUMMARY),
+    ("untyped", metric::UNTYPED),
+    ("histogram", metric::HISTOGRAM),
+    ("gaugehistogram", metric::HISTOGRAM),
 ];
 /// The limit on the exemplars of a native histogram. Client libraries keep ten.
 const MAX_EXEMPLARS: usize = 128;
@@ -45,31 +36,31 @@ pub(super) fn read(
     let mut series = String::new();
     while pos < body.len() {
         let family = Checked::delimited(body, &mut pos)?;
-        let name = family.text(1)?;
+        let name = family.text(family::NAME)?;
         if name.is_empty() {
             return Err(family.wrong("a metric without a name").into());
         }
-        let known = usize::try_from(family.integer(3))
+        let known = usize::try_from(family.integer(family::TYPE))
             .ok()
             .and_then(|number| TYPES.get(number));
         let &(kind, field) = known.ok_or_else(|| family.wrong("an unknown type of metric"))?;
         for says in [
             MetadataField::Type(metric_type(kind).unwrap_or_default()),
-            MetadataField::Help(family.text(2)?.into()),
-            MetadataField::Unit(family.text(5)?.into()),
+            MetadataField::Help(family.text(family::HELP)?.into()),
+            MetadataField::Unit(family.text(family::UNIT)?.into()),
         ] {
             reader.description(TextDescription {
                 family: name.into(),
                 says,
             });
         }
-        for message in family.messages(4) {
+        for message in family.messages(family::METRICS) {
             let message = message?;
             let values = message.message(field)?.unwrap_or_default();
             let mut metric = Metric {
                 name,
                 labels: labels(message)?,
-                timestamp_ms: Some(message.integer(6).cast_signed()).filter(|ms| *ms != 0),
+                timestamp_ms: Some(message.integer(metric::TIMESTAMP_MS).cast_signed()).filter(|ms| *ms != 0),
                 series: &mut series,
                 reader,
             };
@@ -77,11 +68,16 @@ pub(super) fn read(
                 "summary" => metric.summary(values)?,
                 "histogram" | "gaugehistogram" => {
                     let is_native = native_histograms && metric.native(values, kind != "histogram")?;
-                    if !is_native || (classic_too && values.message(3)?.is_some()) {
+                    if !is_native || (classic_too && values.message(histogram::BUCKETS)?.is_some()) {
                         metric.classic(values)?;
                     }
                 }
-                _ => metric.float("", None, values.double(1), values.message(2)?)?,
+                _ => metric.float(
+                    "",
+                    None,
+                    values.double(counter::VALUE),
+                    values.message(counter::EXEMPLAR)?,
+                )?,
             }
         }
     }
@@ -102,14 +98,14 @@ type Bound = Option<(&'static str, f64)>;
 
 impl Metric<'_> {
     fn summary(&mut self, summary: Checked<'_>) -> Result<(), ExpositionError> {
-        self.float("_count", None, summary.integer(1) as f64, None)?;
-        self.float("_sum", None, summary.double(2), None)?;
-        for quantile in summary.messages(3) {
+        self.float("_count", None, summary.integer(summary::COUNT) as f64, None)?;
+        self.float("_sum", None, summary.double(summary::SUM), None)?;
+        for quantile in summary.messages(summary::QUANTILES) {
             let quantile = quantile?;
             self.float(
                 "",
-                Some(("quantile", quantile.double(1))),
-                quantile.double(2),
+                Some(("quantile", quantile.double(quantile::QUANTILE))),
+                quantile.double(quantile::VALUE),
                 None,
             )?;
         }
@@ -118,18 +114,23 @@ impl Metric<'_> {
 
     fn classic(&mut self, histogram: Checked<'_>) -> Result<(), ExpositionError> {
         let count = |of: Checked<'_>| {
-            if of.double(4) > 0.0 {
-                of.double(4)
+            if of.double(COUNT_FLOAT) > 0.0 {
+                of.double(COUNT_FLOAT)
             } else {
-                of.integer(1) as f64
+                of.integer(COUNT) as f64
             }
         };
         self.float("_count", None, count(histogram), None)?;
-        self.float("_sum", None, histogram.double(2), None)?;
-        for bucket in histogram.messages(3) {
+        self.float("_sum", None, histogram.double(histogram::SUM), None)?;
+        for bucket in histogram.messages(histogram::BUCKETS) {
             let bucket = bucket?;
-            let bound = bucket.double(2);
-            self.float("_bucket", Some(("le", bound)), count(bucket), bucket.message(3)?)?;
+            let bound = bucket.double(bucket::UPPER_BOUND);
+            self.float(
+                "_bucket",
+                Some(("le", bound)),
+                count(bucket),
+                bucket.message(bucket::EXEMPLAR)?,
+            )?;
             if bound == f64::INFINITY {
                 return Ok(());
             }
@@ -139,14 +140,16 @@ impl Metric<'_> {
 
     /// Reads the native part of a histogram. Returns `false` if it has none.
     fn native(&mut self, histogram: Checked<'_>, is_gauge: bool) -> Result<bool, ExpositionError> {
-        let negative_spans = spans(histogram, 9)?;
-        let positive_spans = spans(histogram, 12)?;
-        let has_zero_bucket =
-            histogram.double(6) > 0.0 || histogram.integer(7) > 0 || histogram.double(8) > 0.0;
+        let negative_spans = spans(histogram, histogram::NEGATIVE_SPANS)?;
+        let positive_spans = spans(histogram, histogram::POSITIVE_SPANS)?;
+        let has_zero_bucket = histogram.double(histogram::ZERO_THRESHOLD) > 0.0
+            || histogram.integer(histogram::ZERO_COUNT) > 0
+            || histogram.double(histogram::ZERO_COUNT_FLOAT) > 0.0;
         if negative_spans.is_empty() && positive_spans.is_empty() && !has_zero_bucket {
             return Ok(false);
         }
-        let is_float = histogram.double(4) > 0.0 || histogram.double(8) > 0.0;
+        let is_float =
+            histogram.double(COUNT_FLOAT) > 0.0 || histogram.double(histogram::ZERO_COUNT_FLOAT) > 0.0;
         let count = |integer, float| {
             if is_float {
                 WireCount::Float(histogram.double(float))
@@ -156,18 +159,18 @@ impl Metric<'_> {
         };
         let value = HistogramRef {
             timestamp_ms: 0,
-            count: count(1, 4),
-            sum: no_marker(histogram.double(2)),
-            schema: histogram.sint32(5),
-            zero_threshold: histogram.double(6),
-            zero_count: count(7, 8),
+            count: count(COUNT, COUNT_FLOAT),
+            sum: no_marker(histogram.double(histogram::SUM)),
+            schema: histogram.sint32(histogram::SCHEMA),
+            zero_threshold: histogram.double(histogram::ZERO_THRESHOLD),
+            zero_count: count(histogram::ZERO_COUNT, histogram::ZERO_COUNT_FLOAT),
             reset_hint: if is_gauge { GAUGE_HINT } else { 0 },
             negative_spans: &negative_spans,
-            negative_deltas: &histogram.sint64s(10)?,
-            negative_counts: &histogram.doubles(11)?,
+            negative_deltas: &histogram.sint64s(histogram::NEGATIVE_DELTAS)?,
+            negative_counts: &histogram.doubles(histogram::NEGATIVE_COUNTS)?,
             positive_spans: &positive_spans,
-            positive_deltas: &histogram.sint64s(13)?,
-            positive_counts: &histogram.doubles(14)?,
+            positive_deltas: &histogram.sint64s(histogram::POSITIVE_DELTAS)?,
+            positive_counts: &histogram.doubles(histogram::POSITIVE_COUNTS)?,
             custom_values: &[],
         };
         self.sample(
@@ -244,20 +247,20 @@ fn push_escaped(out: &mut String, before: &str, text: &str) {
 
 fn labels(of: Checked<'_>) -> Result<Vec<TextLabel<'_>>, DecodeError> {
     let mut labels = Vec::new();
-    for pair in of.messages(1) {
+    for pair in of.messages(LABELS) {
         let pair = pair?;
         if labels.len() >= MAX_TEXT_LABELS {
             return Err(pair.wrong("too many labels"));
         }
-        labels.push((pair.text(1)?.into(), pair.text(2)?.into()));
+        labels.push((pair.text(label::NAME)?.into(), pair.text(label::VALUE)?.into()));
     }
     Ok(labels)
 }
 
 fn spans(histogram: Checked<'_>, field: u32) -> Result<Vec<BucketSpan>, DecodeError> {
     let span = |span: Checked<'_>| BucketSpan {
-        offset: span.sint32(1),
-        length: span.integer(2) as u32,
+        offset: span.sint32(span::OFFSET),
+        length: span.integer(span::LENGTH) as u32,
     };
     histogram
         .messages(field)
@@ -267,13 +270,16 @@ fn spans(histogram: Checked<'_>, field: u32) -> Result<Vec<BucketSpan>, DecodeEr
 
 fn exemplar(message: Checked<'_>) -> Result<TextExemplar<'_>, DecodeError> {
     let millis = |time: Checked<'_>| {
-        let whole = time.integer(1).cast_signed().saturating_mul(1_000);
-        whole.saturating_add(time.integer(2).cast_signed() / 1_000_000)
+        let whole = time
+            .integer(timestamp::SECONDS)
+            .cast_signed()
+            .saturating_mul(1_000);
+        whole.saturating_add(time.integer(timestamp::NANOS).cast_signed() / 1_000_000)
     };
     Ok(TextExemplar {
         labels: labels(message)?,
-        value: message.double(2),
-        timestamp_ms: message.message(3)?.map(millis),
+        value: message.double(exemplar::VALUE),
+        timestamp_ms: message.message(exemplar::TIMESTAMP)?.map(millis),
     })
 }
 
@@ -281,12 +287,12 @@ fn exemplar(message: Checked<'_>) -> Result<TextExemplar<'_>, DecodeError> {
 /// where only their times distinguish them. So exemplars without a time are dropped, and the rest are sorted by time.
 fn native_exemplars(histogram: Checked<'_>) -> Result<Vec<TextExemplar<'_>>, DecodeError> {
     let mut messages: Vec<_> = histogram
-        .messages(16)
+        .messages(histogram::EXEMPLARS)
         .take(MAX_EXEMPLARS)
         .collect::<Result<_, _>>()?;
     if messages.is_empty() {
-        for bucket in histogram.messages(3).take(MAX_EXEMPLARS) {
-            messages.extend(bucket?.message(3)?);
+        for bucket in histogram.messages(histogram::BUCKETS).take(MAX_EXEMPLARS) {
+            messages.extend(bucket?.message(bucket::EXEMPLAR)?);
         }
     }
     let mut exemplars: Vec<_> = messages.into_iter().map(exemplar).collect::<Result<_, _>>()?;

@@ -14,6 +14,15 @@ use crate::values::Values;
 /// The size at which the next request begins. It is far below what nodes accept, and few scrapes need a second request.
 const REQUEST_BYTES: usize = 4 << 20;
 
+// The field numbers of `WriteRequest`, `TimeSeries` and `Sample`.
+const REQUEST_SERIES: u32 = 1;
+const REQUEST_METADATA: u32 = 3;
+const SERIES_SAMPLES: u32 = 2;
+const SERIES_EXEMPLARS: u32 = 3;
+const SERIES_HISTOGRAMS: u32 = 4;
+const SAMPLE_VALUE: u32 = 1;
+const SAMPLE_TIMESTAMP: u32 = 2;
+
 /// Requests, to be stored in their order.
 #[derive(Debug, Default)]
 pub struct Requests {
@@ -61,11 +70,13 @@ impl Requests {
             ExpositionValue::Float(value) => {
                 // The sample is encoded by hand, because the generated message would leave -0 out.
                 self.sample.clear();
-                double::encode(1, &value, &mut self.sample);
-                int64::encode(2, &time_ms, &mut self.sample);
-                put(&mut series, 2, &self.sample);
+                double::encode(SAMPLE_VALUE, &value, &mut self.sample);
+                int64::encode(SAMPLE_TIMESTAMP, &time_ms, &mut self.sample);
+                put(&mut series, SERIES_SAMPLES, &self.sample);
             }
-            ExpositionValue::Histogram(value) => message::encode(4, &histogram(value, time_ms), &mut series),
+            ExpositionValue::Histogram(value) => {
+                message::encode(SERIES_HISTOGRAMS, &histogram(value, time_ms), &mut series)
+            }
         }
         for exemplar in exemplars {
             let labels = exemplar.labels.iter().map(|(name, value)| v1::Label {
@@ -77,9 +88,9 @@ impl Requests {
                 value: exemplar.value,
                 timestamp: exemplar.timestamp_ms.unwrap_or(time_ms),
             };
-            message::encode(3, &exemplar, &mut series);
+            message::encode(SERIES_EXEMPLARS, &exemplar, &mut series);
         }
-        self.add(1, &series, &[]);
+        self.add(REQUEST_SERIES, &series, &[]);
         self.series = series;
     }
 
@@ -88,12 +99,12 @@ impl Requests {
         let mut sample = FloatSample::at(values.time_ms);
         for (labels, value) in values.series.iter().zip(&values.values) {
             sample.0[FloatSample::VALUE].copy_from_slice(&value.to_le_bytes());
-            self.add(1, labels, &sample.0);
+            self.add(REQUEST_SERIES, labels, &sample.0);
         }
     }
 
     pub(crate) fn metadata(&mut self, metadata: &v1::MetricMetadata) {
-        self.add(3, &metadata.encode_to_vec(), &[]);
+        self.add(REQUEST_METADATA, &metadata.encode_to_vec(), &[]);
     }
 
     /// Begins a new request, which is stored only after all earlier ones.
@@ -149,9 +160,9 @@ impl FloatSample {
     fn at(time_ms: i64) -> FloatSample {
         let mut sample = Vec::new();
         let mut field = Vec::new();
-        double::encode(1, &0.0, &mut sample);
-        int64::encode(2, &time_ms, &mut sample);
-        put(&mut field, 2, &sample);
+        double::encode(SAMPLE_VALUE, &0.0, &mut sample);
+        int64::encode(SAMPLE_TIMESTAMP, &time_ms, &mut sample);
+        put(&mut field, SERIES_SAMPLES, &sample);
         FloatSample(field)
     }
 }
