@@ -2,7 +2,7 @@
 
 import { clamp } from './clamp';
 
-export interface Place {
+export interface Position {
   /** The cursor's position on the x axis. The pointer or a mark can put the cursor between two stops. */
   x: number;
   /** The index of the nearest stop. */
@@ -10,7 +10,7 @@ export interface Place {
 }
 
 /** `stops` are in ascending order. */
-export function placeAt(stops: number[], x: number): Place {
+export function positionAt(stops: number[], x: number): Position {
   let [low, high] = [0, Math.max(0, stops.length - 1)];
   while (high - low > 1) {
     const middle = (low + high) >> 1;
@@ -25,7 +25,7 @@ export function placeAt(stops: number[], x: number): Place {
  * of `halts` on its way, also beyond the last stop. A halt within `reach` of the cursor is skipped, because
  * the tooltip already shows it.
  */
-export function moved(from: Place, by: number, stops: number[], halts: number[], reach: number): Place {
+export function moved(from: Position, by: number, stops: number[], halts: number[], reach: number): Position {
   const ahead = (x: number) => Math.sign(by) * (x - from.x);
   const isBefore = ahead(stops[from.stop] ?? from.x) > reach;
   const stop = isBefore ? from.stop : clamp(from.stop + by, 0, Math.max(0, stops.length - 1));
@@ -33,5 +33,5 @@ export function moved(from: Place, by: number, stops: number[], halts: number[],
   const [halt] = halts
     .filter((x) => ahead(x) > reach && (!next || ahead(x) < ahead(next.x) - reach))
     .sort((a, b) => ahead(a) - ahead(b));
-  return halt === undefined ? (next ?? from) : placeAt(stops, halt);
+  return halt === undefined ? (next ?? from) : positionAt(stops, halt);
 }

@@ -4,7 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { clamp } from './clamp';
 import { isDark, variable } from './colours';
-import { moved, type Place, placeAt } from './cursor';
+import { moved, type Position, positionAt } from './cursor';
 import { type Ink, type Mark, marksNear } from './marks';
 import type { Area } from './paint';
 import { Frame, type Picture } from './plot_frame';
@@ -24,7 +24,7 @@ const REACH_PX = 6;
 const NO_MARKS: Mark[] = [];
 const faint: Ink = () => variable('--faint');
 
-export interface Cursor extends Place {
+export interface Cursor extends Position {
   /** The pointer's height from 0 at the bottom to 1. A keyboard has none. */
   share: number | undefined;
 }
@@ -75,7 +75,7 @@ function perPixel(props: PlotProps, { box }: Area): number {
 }
 
 /** The first arrow key goes to the last stop. Further ones cross the chart in about 100 steps, and halt at marks. */
-function afterArrow(direction: number, props: PlotProps, area: Area, cursor: Cursor | undefined): Place {
+function afterArrow(direction: number, props: PlotProps, area: Area, cursor: Cursor | undefined): Position {
   const { picture, span } = props;
   const { stops, isSparse } = picture;
   if (!cursor) return { x: stops.at(-1) ?? rangeOf(props).max, stop: Math.max(0, stops.length - 1) };
@@ -93,11 +93,11 @@ function handleKey(event: KeyboardEvent, live: Live, setCursor: (cursor: Cursor)
   if (event.altKey || event.metaKey || event.target !== event.currentTarget || !frame || !area) return;
   const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
   if (direction) {
-    const place = afterArrow(direction, props, area, cursor);
+    const position = afterArrow(direction, props, area, cursor);
     live.input = 'keys';
-    live.anchor = event.shiftKey && !props.picture.xAxis ? (anchor ?? cursor?.x ?? place.x) : undefined;
-    frame.point(place.x, live.anchor);
-    setCursor({ ...place, share: undefined });
+    live.anchor = event.shiftKey && !props.picture.xAxis ? (anchor ?? cursor?.x ?? position.x) : undefined;
+    frame.point(position.x, live.anchor);
+    setCursor({ ...position, share: undefined });
   } else if (event.key === 'Enter' && cursor && anchor !== undefined && anchor !== cursor.x) {
     frame.point();
     (props.onSelect ?? zoomTo)({ fromMs: Math.min(anchor, cursor.x), toMs: Math.max(anchor, cursor.x) });
@@ -149,8 +149,8 @@ export function Plot(props: PlotProps) {
       onCursor(left, top) {
         const { props, area, input } = live;
         if (!area || !input || left < 0) return setCursor();
-        const place = placeAt(props.picture.stops, rangeOf(props).min + left * perPixel(props, area));
-        setCursor({ ...place, share: input === 'pointer' ? 1 - top / area.box.height : undefined });
+        const position = positionAt(props.picture.stops, rangeOf(props).min + left * perPixel(props, area));
+        setCursor({ ...position, share: input === 'pointer' ? 1 - top / area.box.height : undefined });
       },
       onSelect: (selected) => (live.props.onSelect ?? zoomTo)(selected),
     });

@@ -7,7 +7,7 @@ import { loaderOf } from './load.mjs';
 
 const load = loaderOf('.');
 const { logAxis, timeTicks } = await load('axes');
-const { moved, placeAt } = await load('cursor');
+const { moved, positionAt } = await load('cursor');
 const { marksNear } = await load('marks');
 const { thinned } = await load('paint');
 const { stackedBySign } = await load('stack');
@@ -115,15 +115,19 @@ test('arrow keys halt at marks between stops and beyond them', () => {
   const stops = [100, 200, 300, 400];
   const walk = (x, by, halts) => {
     const visited = [];
-    for (let place = placeAt(stops, x); visited.at(-1) !== place.x; place = moved(place, by, stops, halts, 5))
-      visited.push(place.x);
+    for (
+      let position = positionAt(stops, x);
+      visited.at(-1) !== position.x;
+      position = moved(position, by, stops, halts, 5)
+    )
+      visited.push(position.x);
     return visited;
   };
   assert.deepEqual(walk(400, -1, []), [400, 300, 200, 100]);
   // The cursor doesn't halt at 252 and 203, because those marks are within reach of their neighbours.
   assert.deepEqual(walk(400, -1, [20, 203, 252, 255, 500]), [400, 300, 255, 200, 100, 20]);
   assert.deepEqual(walk(20, 2, [20, 500]), [20, 100, 300, 400, 500]);
-  assert.deepEqual(moved(placeAt([], 9), -1, [], [2], 5), { x: 2, stop: 0 });
+  assert.deepEqual(moved(positionAt([], 9), -1, [], [2], 5), { x: 2, stop: 0 });
 });
 
 test('the marks at the cursor start with the nearest', () => {

@@ -25,7 +25,7 @@ import { useAwaited } from './awaited';
 import type { Context } from './context';
 import { InspectDialog } from './inspect';
 import { Links } from './links';
-import { type Loaded, usePanelData, useSight, type Wanted } from './panel_data';
+import { type Loaded, type PanelRequest, usePanelData, useSight } from './panel_data';
 import { Glyph, Popup } from './parts';
 
 /** Titles and descriptions are cut, because variables can make them much longer than the file. */
@@ -120,7 +120,7 @@ function Content({ queries, ...props }: ContentProps & { queries: Query[] }) {
 interface Plan {
   panel?: Json;
   scope?: Scope;
-  wanted?: Wanted;
+  request?: PanelRequest;
   timeNote?: string;
   error?: string;
 }
@@ -135,7 +135,7 @@ function planOf(json: Json, outer: Scope, { time, sources, round, clockMs }: Con
       hasQueries(panel) ? queriesOf(panel, outer, span, time.zone, width, sources, sampling) : [];
     // A range such as today stays the same while its data grows.
     const untilMs = Math.min(span.toMs, clockMs);
-    const wanted = {
+    const request = {
       queries: adapted(),
       adapted,
       span,
@@ -143,7 +143,7 @@ function planOf(json: Json, outer: Scope, { time, sources, round, clockMs }: Con
       untilMs,
       isHeatmap: panel['type'] === 'heatmap',
     };
-    return { panel, scope, wanted, timeNote: panel['hideTimeOverride'] === true ? '' : timeNote };
+    return { panel, scope, request, timeNote: panel['hideTimeOverride'] === true ? '' : timeNote };
   } catch (error) {
     return { error: messageOf(error) };
   }
@@ -212,7 +212,7 @@ export function PanelView({ id = 0, json, scope, context, missing, handle, menu,
   const copy = JSON.stringify([...scope].filter(([name, binding]) => binding !== context.scope.get(name)));
   const intent = useMemo(() => ({}), [json, context.selection, copy, width]);
   const { data, isCurrent } = usePanelData(
-    missing ? undefined : plan.wanted,
+    missing ? undefined : plan.request,
     intent,
     isInSight,
     context.clockMs,
@@ -229,7 +229,7 @@ export function PanelView({ id = 0, json, scope, context, missing, handle, menu,
   const drawn = useRef(plan);
   const isAnswered = isCurrent || data?.intent === intent;
   if (isAnswered) drawn.current = plan;
-  const queries = (isAnswered ? data : plan.wanted)?.queries ?? [];
+  const queries = (isAnswered ? data : plan.request)?.queries ?? [];
   const { panel, scope: drawnScope } = drawn.current;
   const hasFailed = !!data && data.frames.length === 0 && data.errors.length > 0;
   let [content, hasPicture]: [ComponentChildren, boolean] = [<div class="placeholder" />, false];

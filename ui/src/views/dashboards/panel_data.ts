@@ -38,7 +38,7 @@ export function useSight<E extends HTMLElement>() {
   return [ref, sight] as const;
 }
 
-export interface Wanted extends PanelQueries {
+export interface PanelRequest extends PanelQueries {
   isHeatmap: boolean;
   round: number;
   /** The end of the part of `span` that has passed. */
@@ -61,21 +61,21 @@ export interface Loaded extends PanelData {
  * a query that is slower than the auto-refresh would never finish.
  */
 export function usePanelData(
-  wanted: Wanted | undefined,
+  request: PanelRequest | undefined,
   intent: object,
   isInSight: boolean,
   clockMs: number,
 ) {
-  const key = JSON.stringify(wanted);
+  const key = JSON.stringify(request);
   const [data, setData] = useState<Loaded>();
-  const latest = useRef({ key, wanted, intent, clockMs });
-  const isRunning = isInSight && !!latest.current.wanted && latest.current.key !== data?.key;
-  if (!isRunning || !wanted || latest.current.intent !== intent)
-    latest.current = { key, wanted, intent, clockMs };
+  const latest = useRef({ key, request, intent, clockMs });
+  const isRunning = isInSight && !!latest.current.request && latest.current.key !== data?.key;
+  if (!isRunning || !request || latest.current.intent !== intent)
+    latest.current = { key, request, intent, clockMs };
   const asked = latest.current;
   useLayoutEffect(() => {
-    if (!asked.wanted || !isInSight || asked.key === data?.key) return;
-    const { wanted: panel } = asked;
+    if (!asked.request || !isInSight || asked.key === data?.key) return;
+    const { request: panel } = asked;
     const { span, isHeatmap } = panel;
     const stop = new AbortController();
     const load = async () => {

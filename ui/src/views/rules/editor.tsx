@@ -21,13 +21,13 @@ import { DEFAULT_NAMESPACE, isEditable, originOf, UI_PREFIX } from './origin';
 import { Preview } from './preview';
 import { checkGroup, fetchExisting, fetchGroup, type GroupId, type Language, saveGroup } from './requests';
 
-interface Wanted extends GroupId {
+interface EditorRequest extends GroupId {
   action: string;
   query: string;
 }
 
-async function firstDraft(wanted: Wanted, signal: AbortSignal): Promise<RuleDraft> {
-  const { action, tenant, namespace, name, query, language } = wanted;
+async function firstDraft(request: EditorRequest, signal: AbortSignal): Promise<RuleDraft> {
+  const { action, tenant, namespace, name, query, language } = request;
   const fresh = { url: `./rules${location.search}`, tenant, namespace: DEFAULT_NAMESPACE, base: undefined };
   if (action !== 'edit' && action !== 'copy') {
     const rule = newRule(query, language);
@@ -35,7 +35,7 @@ async function firstDraft(wanted: Wanted, signal: AbortSignal): Promise<RuleDraf
   }
   if (action === 'edit' && !isEditable(namespace))
     throw new Error(`${originOf(namespace)}: change this group at its source, or copy it.`);
-  const stored = await fetchExisting(wanted, signal);
+  const stored = await fetchExisting(request, signal);
   if (action === 'edit') return { ...fresh, namespace, text: stored.text, base: { ...stored, name } };
   const copy = { ...storedYaml(stored.text), name: isEditable(namespace) ? `${name} (copy)` : name };
   return { ...fresh, text: writeYaml(copy) };
@@ -203,13 +203,13 @@ function Editor({ draftKey, first, language, isCopy }: EditorProps) {
   );
 }
 
-function Opened({ wanted, draftKey }: { wanted: Wanted; draftKey: string }) {
+function Opened({ request, draftKey }: { request: EditorRequest; draftKey: string }) {
   const unsaved = useStore(ruleDrafts).get(draftKey);
-  const { data, error } = useRequest('group', (signal) => firstDraft(wanted, signal));
+  const { data, error } = useRequest('group', (signal) => firstDraft(request, signal));
   // A draft stays usable if its group was deleted meanwhile.
   const first = data ?? unsaved;
   if (first)
-    return <Editor language={wanted.language} isCopy={wanted.action === 'copy'} {...{ draftKey, first }} />;
+    return <Editor language={request.language} isCopy={request.action === 'copy'} {...{ draftKey, first }} />;
   return (
     <>
       <h1>Rules</h1>
@@ -221,13 +221,13 @@ function Opened({ wanted, draftKey }: { wanted: Wanted; draftKey: string }) {
 export function RuleEditor() {
   const { params } = useUrlState();
   const param = (name: string) => params.get(name) ?? '';
-  const wanted: Wanted = {
+  const request: EditorRequest = {
     ...{ action: param('action'), query: param('q') },
     ...{ tenant: useShownTenant(), namespace: param('namespace'), name: param('group') },
     language: param('language') === 'logql' ? 'logql' : 'promql',
   };
-  const draftKey = JSON.stringify(wanted);
-  if (useMayChangeRules() !== false) return <Opened key={draftKey} {...{ wanted, draftKey }} />;
+  const draftKey = JSON.stringify(request);
+  if (useMayChangeRules() !== false) return <Opened key={draftKey} {...{ request, draftKey }} />;
   return (
     <>
       <h1>Rules</h1>
