@@ -75,18 +75,21 @@ mod tests {
 
     use super::*;
 
+    fn queue_of_one(name: &'static str) -> FairQueue {
+        FairQueue::new(QueueOptions {
+            max_running: Bound::fixed(1),
+            ..QueueOptions::new(name, name)
+        })
+    }
+
     fn free_permit(queue: &FairQueue) -> Option<Permit> {
         queue.acquire("t", None).now_or_never()?.ok()
     }
 
     #[test]
     fn a_read_of_the_archive_holds_no_permit_for_local_records() {
-        let [local, archive] = ["local", "archive"].map(|name| {
-            FairQueue::new(QueueOptions {
-                max_running: Bound::fixed(1),
-                ..QueueOptions::new(name, name)
-            })
-        });
+        let local = queue_of_one("local");
+        let archive = queue_of_one("archive");
         let begin = || Admission::local(free_permit(&local).unwrap(), &archive, "t");
         let optional = begin();
         assert!(!optional.admit(Need::Wanted) && free_permit(&local).is_none());
@@ -100,5 +103,24 @@ mod tests {
         assert_eq!((hanging.refused(), next.refused()), (None, Some(Need::Required)));
         hanging.end();
         assert!(free_permit(&archive).is_some());
+    }
+
+    #[test]
+    fn an_unrestricted_read_enters_the_archive_and_keeps_its_permit_until_it_ends() {
+        let archive = queue_of_one("archive");
+        let admission = Admission::unrestricted(free_permit(&archive));
+        assert!(!admission.has_read_archive());
+        assert!(admission.admit(Need::Wanted));
+        assert!(admission.has_read_archive());
+        assert!(free_permit(&archive).is_none());
+        admission.end();
+        assert!(free_permit(&archive).is_some());
+    }
+
+    #[test]
+    fn the_read_of_a_rule_enters_the_archive_without_a_permit() {
+        let admission = Admission::unrestricted(None);
+        assert!(admission.admit(Need::Required));
+        assert_eq!(admission.refused(), None);
     }
 }

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 
 use quorate_api::ApiError;
 use quorate_cluster::groups::Replica;
+use quorate_cluster::meta::GroupInfo;
 use quorate_records::{DiskUsage, Store};
 
 use crate::fills::Fill;
@@ -29,16 +30,21 @@ pub(crate) fn max_group_bytes(node: &Node) -> u64 {
     let given = Some(node.config().max_disk_bytes).filter(|bytes| *bytes > 0);
     let mut sharing = node.record_groups();
     sharing.retain(|group| given.is_none() || node.spec.groups.contains(group));
-    let mut held: HashMap<u64, u64> = HashMap::new();
-    if let Some(view) = node.services.view.get() {
-        for info in sharing.iter().filter_map(|group| view.groups.get(group)) {
-            info.replicas
-                .iter()
-                .for_each(|voter| *held.entry(voter.node).or_default() += 1);
-        }
-    }
-    let share_bytes = given.unwrap_or_else(of_disk) / held.into_values().max().unwrap_or(1);
+    let view = node.services.view.get();
+    let groups = sharing
+        .iter()
+        .filter_map(|group| view.as_ref()?.groups.get(group));
+    let share_bytes = share_of(given.unwrap_or_else(of_disk), groups);
     share_bytes.saturating_add(borrowed_bytes(node, share_bytes))
+}
+
+/// Returns the share of each of `groups` with which the node that has the most voters stays within `limit_bytes`.
+fn share_of<'a>(limit_bytes: u64, groups: impl Iterator<Item = &'a GroupInfo>) -> u64 {
+    let mut voters_by_node: HashMap<u64, u64> = HashMap::new();
+    for voter in groups.flat_map(|group| &group.replicas) {
+        *voters_by_node.entry(voter.node).or_default() += 1;
+    }
+    limit_bytes / voters_by_node.into_values().max().unwrap_or(1)
 }
 
 /// Brings a group that this node leads back within its disk space.
@@ -77,4 +83,39 @@ pub(crate) async fn enforce(node: &Node, replica: &Replica, store: &Store) -> Re
         );
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_cluster::meta::ReplicaInfo;
+
+    use super::*;
+
+    fn group_on(nodes: [u64; 3]) -> GroupInfo {
+        let replicas = nodes.map(|node| ReplicaInfo { replica: node, node });
+        GroupInfo::bootstrapped(replicas.into(), nodes[0])
+    }
+
+    /// FUL-3
+    #[test]
+    fn the_node_with_the_most_groups_decides_the_share_of_all() {
+        let even = [group_on([1, 2, 3]), group_on([4, 5, 6])];
+        assert_eq!(share_of(900, even.iter()), 900);
+
+        let uneven = [group_on([1, 2, 3]), group_on([1, 4, 5]), group_on([1, 2, 6])];
+        assert_eq!(share_of(900, uneven.iter()), 300);
+        assert_eq!(share_of(899, uneven.iter()), 299);
+    }
+
+    #[test]
+    fn a_learner_does_not_lower_the_share() {
+        let mut groups = [group_on([1, 2, 3]), group_on([4, 5, 6])];
+        groups[1].learners.push(ReplicaInfo { replica: 7, node: 1 });
+        assert_eq!(share_of(900, groups.iter()), 900);
+    }
+
+    #[test]
+    fn the_share_is_the_whole_limit_while_no_group_is_known() {
+        assert_eq!(share_of(900, std::iter::empty()), 900);
+    }
 }

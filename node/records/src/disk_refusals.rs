@@ -40,14 +40,13 @@ pub(crate) fn admit(node: &Node, replica: &Replica, store: &Store, part: &[u8]) 
         );
         return Err(ApiError::new(ErrorCode::Overloaded, what).retry_after(RETRY_AFTER_MS));
     }
-    // The space of one block is reserved for current records.
     let stats = store.stats();
-    let has_room = stats.disk_bytes + stats.head_bytes + part.len() as u64
-        <= fill.max_bytes - fill.max_bytes / MIN_BLOCKS;
+    let has_room = has_room_for_history(&fill, stats.disk_bytes + stats.head_bytes + part.len() as u64);
     if has_room || mutant!("history_displaces_newer_records") || !is_history(node, store, &fill, part) {
         return Ok(());
     }
-    if is_of_small_tenant(node, store, &fill, part) {
+    let unflushed_bytes = store.head_bytes_of_sender(part) + part.len() as u64;
+    if is_small_tenant(&fill, tenant_of_part(signal, part), unflushed_bytes) {
         return Ok(());
     }
     node.metrics.disk_limit_refusals.inc();
@@ -59,11 +58,15 @@ pub(crate) fn admit(node: &Node, replica: &Replica, store: &Store, part: &[u8]) 
     Err(ApiError::new(ErrorCode::TooLarge, what))
 }
 
-/// Whether the tenant of `part`, including that part, is far smaller than the group's largest tenant.
-fn is_of_small_tenant(node: &Node, store: &Store, fill: &Fill, part: &[u8]) -> bool {
-    let tenant = tenant_of_part(node.spec.signal, part);
+/// Whether a group may grow to `total_bytes` by old records. The space of one block is reserved for current records.
+fn has_room_for_history(fill: &Fill, total_bytes: u64) -> bool {
+    total_bytes <= fill.max_bytes - fill.max_bytes / MIN_BLOCKS
+}
+
+/// Whether a tenant, including its `unflushed_bytes`, is far smaller than the group's largest tenant.
+fn is_small_tenant(fill: &Fill, tenant: Option<&str>, unflushed_bytes: u64) -> bool {
     let flushed_bytes = tenant.and_then(|tenant| fill.bytes_by_tenant.get(tenant).copied());
-    let own_bytes = flushed_bytes.unwrap_or_default() + store.head_bytes_of_sender(part) + part.len() as u64;
+    let own_bytes = flushed_bytes.unwrap_or_default() + unflushed_bytes;
     let largest_bytes = fill.bytes_by_tenant.values().copied().max().unwrap_or_default();
     own_bytes <= largest_bytes / LARGEST_PER_SMALL_BYTE
 }
@@ -73,9 +76,77 @@ fn is_history(node: &Node, store: &Store, fill: &Fill, part: &[u8]) -> bool {
     let Some(oldest_ms) = fill.next_cut_arrival_ms.or_else(|| store.next_cut_arrival_ms()) else {
         return false;
     };
-    let before_ms = oldest_ms.min(store.now_ms().saturating_sub(MIN_HISTORY_AGE_MS));
+    let now_ms = store.now_ms();
     let latest_ns = off_worker(part.len() > LONG_PART_BYTES, || {
         latest_time_of_part(node.spec.signal, part)
     });
-    latest_ns.is_some_and(|latest_ns| (latest_ns / NANOS_PER_MILLI).cast_signed() < before_ms)
+    latest_ns.is_some_and(|latest_ns| is_too_old(latest_ns, oldest_ms, now_ms))
+}
+
+/// Whether a record of `time_ns` may not displace the records that arrived at `arrival_ms`.
+fn is_too_old(time_ns: u64, arrival_ms: i64, now_ms: i64) -> bool {
+    let before_ms = arrival_ms.min(now_ms.saturating_sub(MIN_HISTORY_AGE_MS));
+    (time_ns / NANOS_PER_MILLI).cast_signed() < before_ms
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use super::*;
+
+    const NOW_MS: i64 = 10 * MIN_HISTORY_AGE_MS;
+
+    fn fill() -> Fill {
+        Fill {
+            max_bytes: 8_000,
+            refused: BTreeSet::new(),
+            bytes_by_tenant: BTreeMap::from([("large".to_owned(), 1_600), ("small".to_owned(), 60)]),
+            next_cut_arrival_ms: None,
+        }
+    }
+
+    fn nanoseconds(time_ms: i64) -> u64 {
+        time_ms.cast_unsigned() * NANOS_PER_MILLI
+    }
+
+    /// FUL-3
+    #[test]
+    fn history_may_fill_a_group_except_for_its_last_block() {
+        assert!(has_room_for_history(&fill(), 7_000));
+        assert!(!has_room_for_history(&fill(), 7_001));
+    }
+
+    /// FUL-3
+    #[test]
+    fn a_tenant_is_small_up_to_a_sixteenth_of_the_largest_one() {
+        let is_small = |tenant, unflushed_bytes| is_small_tenant(&fill(), Some(tenant), unflushed_bytes);
+        assert!(is_small("small", 40));
+        assert!(!is_small("small", 41));
+        assert!(is_small("new", 100));
+        assert!(!is_small("new", 101));
+        assert!(!is_small("large", 0));
+    }
+
+    #[test]
+    fn no_tenant_is_small_before_the_first_flush() {
+        let mut unflushed = fill();
+        unflushed.bytes_by_tenant.clear();
+        assert!(!is_small_tenant(&unflushed, Some("new"), 1));
+    }
+
+    /// FUL-3
+    #[test]
+    fn a_record_may_displace_only_those_that_arrived_by_its_time() {
+        let arrival_ms = NOW_MS / 2;
+        assert!(!is_too_old(nanoseconds(arrival_ms), arrival_ms, NOW_MS));
+        assert!(is_too_old(nanoseconds(arrival_ms) - 1, arrival_ms, NOW_MS));
+    }
+
+    #[test]
+    fn a_record_of_the_last_hour_may_displace_even_those_that_have_just_arrived() {
+        let hour_ago_ns = nanoseconds(NOW_MS - MIN_HISTORY_AGE_MS);
+        assert!(!is_too_old(hour_ago_ns, NOW_MS, NOW_MS));
+        assert!(is_too_old(hour_ago_ns - 1, NOW_MS, NOW_MS));
+    }
 }

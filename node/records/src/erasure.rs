@@ -127,12 +127,74 @@ pub(crate) async fn pending(
             .await;
         (holder, response.ok())
     };
+    let responses = join_all(Vec::from_iter(replicas).into_iter().map(ask)).await;
+    Ok(pending_by_node(responses))
+}
+
+/// Combines the responses of replicas, each with the id of its node, into the result of [`pending`].
+fn pending_by_node(responses: Vec<(u64, Option<u64>)>) -> BTreeMap<u64, Option<u64>> {
     let mut nodes = BTreeMap::new();
-    for (holder, count) in join_all(Vec::from_iter(replicas).into_iter().map(ask)).await {
+    for (holder, count) in responses {
         // Every group has every deletion, so take the maximum and not the sum.
         let most = nodes.entry(holder).or_insert(count);
         *most = most.zip(count).map(|(most, count): (u64, u64)| most.max(count));
     }
     nodes.retain(|_, count| *count != Some(0));
-    Ok(nodes)
+    nodes
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use super::*;
+
+    #[test]
+    fn a_node_has_as_many_pending_deletions_as_its_slowest_replica() {
+        let responses = vec![
+            (1, Some(2)),
+            (2, Some(0)),
+            (1, Some(3)),
+            (2, Some(0)),
+            (1, Some(0)),
+        ];
+        assert_eq!(pending_by_node(responses), BTreeMap::from([(1, Some(3))]));
+    }
+
+    #[test]
+    fn a_node_never_counts_as_erased_while_one_of_its_replicas_is_silent() {
+        let responses = vec![(1, None), (1, Some(0)), (2, Some(0)), (2, None)];
+        assert_eq!(pending_by_node(responses), BTreeMap::from([(1, None), (2, None)]));
+    }
+
+    struct Space {
+        removal: Result<bool, io::ErrorKind>,
+        is_released: AtomicBool,
+    }
+
+    impl LogSpace for Space {
+        fn close_segment(&self) {}
+
+        fn remove_closed_segments(&self) -> io::Result<bool> {
+            Ok(self.removal?)
+        }
+
+        fn release(&self) -> io::Result<()> {
+            self.is_released.store(true, Ordering::Relaxed);
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn an_erasure_continues_only_once_the_closed_segments_are_removed() {
+        for removal in [Ok(true), Ok(false), Err(io::ErrorKind::StorageFull)] {
+            let space = Space {
+                removal,
+                is_released: AtomicBool::new(false),
+            };
+            let error = erase(&space, &[]).err().map(|error| error.kind());
+            assert_eq!(error, removal.err());
+            assert_eq!(space.is_released.into_inner(), removal == Ok(true), "{removal:?}");
+        }
+    }
 }

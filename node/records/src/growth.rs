@@ -165,4 +165,17 @@ mod tests {
         assert_eq!(old_bytes, share_bytes);
         assert_eq!(unused_per_borrower(share_bytes, &[share_bytes, 0]), 0);
     }
+
+    #[test]
+    fn only_groups_above_their_share_divide_the_unused_space() {
+        assert_eq!(unused_per_borrower(100, &[101, 100, 40]), 60);
+        assert_eq!(unused_per_borrower(100, &[101, 101, 40]), 30);
+        assert_eq!(unused_per_borrower(100, &[101, 100, 100]), 0);
+    }
+
+    #[test]
+    fn the_unused_space_saturates_instead_of_overflowing() {
+        let share_bytes = u64::MAX - 1;
+        assert_eq!(unused_per_borrower(share_bytes, &[u64::MAX, 0, 0]), u64::MAX);
+    }
 }

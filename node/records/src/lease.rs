@@ -79,3 +79,89 @@ impl Lease {
         Ok(open)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::ErrorCode;
+
+    use super::*;
+    use crate::testing::{MINUTE_MS, NOTE_GROUPS, distrusted_gate, gate_at};
+
+    const NOW_MS: i64 = 1_000 * MINUTE_MS;
+    const LEASE_MS: i64 = LEASE_MINUTES.cast_signed() * MINUTE_MS;
+    /// When the groups that were added at `NOW_MS` begin to take writes.
+    const OPEN_MS: i64 = NOW_MS + (GROUP_SWITCH_MINUTES - OPEN_MINUTES).cast_signed() * MINUTE_MS;
+
+    /// Returns a lease that began when the wall clock read `NOW_MS`, and `age` ago by the monotonic clock.
+    fn lease_of_age(age: Duration) -> Lease {
+        let lease = Lease::default();
+        *lease.confirmed.lock() = Some(Confirmed {
+            at: Instant::now().checked_sub(age).unwrap(),
+            wall_ms: Some(NOW_MS),
+        });
+        lease
+    }
+
+    fn grown_from_two_to_four() -> Placement {
+        Placement::new(&NOTE_GROUPS, 2).grown(4, NOW_MS)
+    }
+
+    fn open_count(lease: &Lease, placement: Placement, gate: &Gate) -> Result<u32, ErrorCode> {
+        let open = lease.open(placement, gate).map_err(|error| error.code)?;
+        Ok(open.count())
+    }
+
+    #[test]
+    fn a_node_has_no_lease_before_the_first_confirmation() {
+        assert!(!Lease::default().holds(&gate_at(NOW_MS)));
+    }
+
+    /// TRC-7
+    #[test]
+    fn a_lease_ends_when_the_wall_clock_has_moved_by_its_length_in_either_direction() {
+        let lease = lease_of_age(Duration::ZERO);
+        for direction in [1, -1] {
+            assert!(lease.holds(&gate_at(NOW_MS + direction * (LEASE_MS - 1))));
+            assert!(!lease.holds(&gate_at(NOW_MS + direction * LEASE_MS)));
+        }
+    }
+
+    /// TRC-7
+    #[test]
+    fn a_lease_ends_by_the_monotonic_clock_if_the_wall_clock_stands_still_or_is_distrusted() {
+        for gate in [gate_at(NOW_MS), distrusted_gate()] {
+            assert!(lease_of_age(LEASE / 2).holds(&gate));
+            assert!(!lease_of_age(LEASE).holds(&gate));
+        }
+    }
+
+    /// TRC-7
+    #[test]
+    fn added_groups_open_shortly_before_their_switch_and_stay_open_if_the_clock_goes_back() {
+        let lease = Lease::default();
+        let count_at = |now_ms| open_count(&lease, grown_from_two_to_four(), &gate_at(now_ms));
+        assert_eq!(count_at(OPEN_MS - 1), Ok(2));
+        assert_eq!(count_at(OPEN_MS), Ok(4));
+        assert_eq!(count_at(NOW_MS), Ok(4));
+
+        let grown_again = grown_from_two_to_four().grown(8, OPEN_MS);
+        assert_eq!(open_count(&lease, grown_again, &gate_at(NOW_MS)), Ok(4));
+    }
+
+    #[test]
+    fn a_distrusted_clock_fails_a_write_only_while_added_groups_are_not_known_to_be_open() {
+        let lease = Lease::default();
+        let gate = distrusted_gate();
+        assert_eq!(open_count(&lease, Placement::new(&NOTE_GROUPS, 2), &gate), Ok(2));
+        assert_eq!(
+            open_count(&lease, grown_from_two_to_four(), &gate),
+            Err(ErrorCode::ClockSkew)
+        );
+
+        assert_eq!(
+            open_count(&lease, grown_from_two_to_four(), &gate_at(OPEN_MS)),
+            Ok(4)
+        );
+        assert_eq!(open_count(&lease, grown_from_two_to_four(), &gate), Ok(4));
+    }
+}

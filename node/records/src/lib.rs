@@ -24,6 +24,8 @@ mod service;
 mod signal;
 mod spec;
 mod submitted;
+#[cfg(test)]
+mod testing;
 mod write;
 
 pub use erasure::NodeLogs;

@@ -131,4 +131,35 @@ mod tests {
         assert_eq!(*encoded(Request::Read(read)), *b"\x01\x01t\x09\x01\x05");
         assert_eq!(postcard::to_vec(&Changed::Committed).unwrap(), [0]);
     }
+
+    #[test]
+    fn the_requests_of_format_level_7_have_their_released_bytes() {
+        let encoded = |request: Request| Call::<u64>::new(request).encode().unwrap();
+        for (purpose, number) in [(Purpose::Restore, 0), (Purpose::DryRun, 1), (Purpose::Write, 2)] {
+            let restore = Restore {
+                tenant: "t".into(),
+                records: Blob(Bytes::from_static(b"r")),
+                purpose,
+            };
+            assert_eq!(*encoded(Request::Restore(restore)), [2, 1, b't', 1, b'r', number]);
+        }
+        assert_eq!(*encoded(Request::PendingErasures("t".into())), *b"\x03\x01t");
+        assert_eq!(*encoded(Request::HasQuorum), *b"\x04");
+    }
+
+    #[test]
+    fn a_response_that_is_cut_short_is_an_error() {
+        let call = Call::<u64>::new(Request::PendingErasures("t".into()));
+        assert_eq!(call.decode_response(Bytes::from_static(b"\x80\x01")), Ok(128));
+        assert!(call.decode_response(Bytes::from_static(b"\x80")).is_err());
+    }
+
+    #[test]
+    fn a_dry_run_stores_nothing_and_only_a_write_is_live() {
+        let dry_run = Purpose::of_restore(true);
+        assert!(!dry_run.stores() && !dry_run.is_live());
+        let restore = Purpose::of_restore(false);
+        assert!(restore.stores() && !restore.is_live());
+        assert!(Purpose::Write.stores() && Purpose::Write.is_live());
+    }
 }

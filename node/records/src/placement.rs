@@ -197,3 +197,103 @@ impl Placement {
         std::iter::once((0, first_id + draw(seed, self.first_count))).chain(later)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::testing::{FIRST_GROUP, MAX_GROUPS, MINUTE_MS, NOTE_GROUPS};
+
+    fn two_groups() -> Placement {
+        Placement::new(&NOTE_GROUPS, 2)
+    }
+
+    fn switch_minutes(placement: &Placement) -> Vec<u64> {
+        placement.switches_ns().map(|ns| ns / MINUTE_NS).collect()
+    }
+
+    /// Stores a placement in new documents, and returns the number of groups that a node reads from them.
+    fn stored_count(placement: &Placement) -> Result<u32, ErrorCode> {
+        let mut documents = Documents::default();
+        documents.change(placement.change(0));
+        let read = Placement::read(&NOTE_GROUPS, &documents).map_err(|error| error.code)?;
+        Ok(read.unwrap().count())
+    }
+
+    #[test]
+    fn a_switch_is_at_the_first_whole_minute_that_leaves_the_full_notice() {
+        for (now_ms, minute) in [(-1, 0), (0, 0), (1, 1), (MINUTE_MS, 1), (MINUTE_MS + 1, 2)] {
+            let grown = two_groups().grown(3, now_ms);
+            assert_eq!(
+                switch_minutes(&grown),
+                [minute + GROUP_SWITCH_MINUTES],
+                "at {now_ms} ms"
+            );
+        }
+    }
+
+    #[test]
+    fn a_switch_never_precedes_an_earlier_one_if_the_clock_goes_back() {
+        let grown = two_groups().grown(3, 100 * MINUTE_MS).grown(4, 0);
+        assert_eq!(switch_minutes(&grown), [100 + GROUP_SWITCH_MINUTES; 2]);
+        assert_eq!(stored_count(&grown), Ok(4));
+    }
+
+    #[test]
+    fn an_added_group_takes_records_from_the_first_nanosecond_of_its_switch() {
+        let grown = two_groups().grown(3, 0);
+        let switch_ns = GROUP_SWITCH_MINUTES * MINUTE_NS;
+        let mut moved = 0;
+        for key in 0..300 {
+            let before = grown.group_of("t", key, switch_ns - 1);
+            let after = grown.group_of("t", key, switch_ns);
+            assert_eq!(before, two_groups().group_of("t", key, switch_ns));
+            if after != before {
+                assert_eq!(after, FIRST_GROUP + 2);
+                assert_eq!(Vec::from_iter(grown.groups_of("t", key)), [before, after]);
+                moved += 1;
+            }
+        }
+        assert!((70..130).contains(&moved), "{moved} of 300 keys have moved");
+    }
+
+    #[test]
+    fn tenants_spread_the_same_key_over_all_groups() {
+        let placement = two_groups();
+        let groups = (0..64).map(|tenant| placement.group_of(&format!("t{tenant}"), 7, 0));
+        let groups = BTreeSet::from_iter(groups);
+        assert_eq!(Vec::from_iter(groups), [FIRST_GROUP, FIRST_GROUP + 1]);
+    }
+
+    #[test]
+    fn a_placement_may_have_all_groups_of_its_signal_and_no_more() {
+        let first = |count| stored_count(&Placement::new(&NOTE_GROUPS, count));
+        assert_eq!(first(0), Err(ErrorCode::Internal));
+        assert_eq!(first(1), Ok(1));
+        assert_eq!(first(MAX_GROUPS), Ok(MAX_GROUPS));
+        assert_eq!(first(MAX_GROUPS + 1), Err(ErrorCode::Internal));
+
+        let grown = |count| stored_count(&two_groups().grown(count, 0));
+        assert_eq!(grown(2), Err(ErrorCode::Internal));
+        assert_eq!(grown(MAX_GROUPS), Ok(MAX_GROUPS));
+        assert_eq!(grown(MAX_GROUPS + 1), Err(ErrorCode::Internal));
+    }
+
+    #[test]
+    fn switches_that_go_back_in_time_are_refused() {
+        let mut placement = two_groups().grown(3, 0).grown(4, 0);
+        placement.switches[1].minute -= 1;
+        assert_eq!(stored_count(&placement), Err(ErrorCode::Internal));
+    }
+
+    #[test]
+    fn of_two_first_writes_only_the_earlier_one_stores_its_placement() {
+        let mut documents = Documents::default();
+        assert!(Placement::read(&NOTE_GROUPS, &documents).unwrap().is_none());
+        documents.change(two_groups().change(0));
+        documents.change(Placement::new(&NOTE_GROUPS, 5).change(0));
+        let stored = Placement::read(&NOTE_GROUPS, &documents).unwrap().unwrap();
+        assert_eq!(stored.count(), 2);
+    }
+}
