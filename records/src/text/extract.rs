@@ -116,7 +116,7 @@ struct Extractor<'a> {
     out: Extracted,
     /// The index of each string's variable, and its dictionary. Until the end, the variable is a code in that
     /// dictionary.
-    places: Vec<(usize, usize)>,
+    string_uses: Vec<(usize, usize)>,
     /// The length of all distinct strings.
     total_bytes: usize,
     template: Vec<u8>,
@@ -156,13 +156,13 @@ impl Extractor<'_> {
 
     /// Adds a row, with strings in place of the values of the chosen fields.
     fn push_with_strings(&mut self, row: &Row<'_>) {
-        let max_places = self.places.len() + MAX_STRINGS_OF_TEXT;
+        let max_uses = self.string_uses.len() + MAX_STRINGS_OF_TEXT;
         let mut done_bytes = 0;
         let mut done_slots = 0;
         self.template.clear();
         each_value(row.template, |name, bytes| {
             if let Some(&dictionary) = self.choice.fields.get(name)
-                && self.places.len() < max_places
+                && self.string_uses.len() < max_uses
                 && let Some(slots) = row.slots_in(&bytes)
                 && (slots.is_empty() || !self.choice.patterns.contains(&row.template[bytes.clone()]))
                 && let Some(code) = self.intern(dictionary, row, bytes.clone(), slots.clone())
@@ -172,7 +172,7 @@ impl Extractor<'_> {
                 self.template.extend_from_slice(&[MARKER, Slot::String.code()]);
                 let variables = &mut self.out.variables;
                 variables.extend_from_slice(&row.variables[done_slots..slots.start]);
-                self.places.push((variables.len(), dictionary));
+                self.string_uses.push((variables.len(), dictionary));
                 variables.push(code.into());
                 done_bytes = bytes.end;
                 done_slots = slots.end;
@@ -191,8 +191,8 @@ impl Extractor<'_> {
             firsts.push(count);
             count += dictionary.len() as u64;
         }
-        for (place, dictionary) in self.places {
-            self.out.variables[place] += firsts[dictionary];
+        for (index, dictionary) in self.string_uses {
+            self.out.variables[index] += firsts[dictionary];
         }
         self.out.dictionaries.retain(|dictionary| dictionary.len() > 0);
         (count > 0).then_some(self.out)
@@ -224,7 +224,7 @@ pub(super) fn extract_strings(texts: Texts<'_>) -> Option<Extracted> {
             dictionaries: choice.fields.iter().map(|_| Interner::default()).collect(),
         },
         choice,
-        places: Vec::new(),
+        string_uses: Vec::new(),
         total_bytes: 0,
         template: Vec::new(),
         string: Vec::new(),

@@ -77,7 +77,7 @@ mod tests {
 
     /// Returns a word of four letters that no other number has.
     fn word(number: usize) -> String {
-        let letter = |place| char::from(b'g' + (number / 17usize.pow(place) % 17) as u8);
+        let letter = |digit| char::from(b'g' + (number / 17usize.pow(digit) % 17) as u8);
         (0..4).map(letter).collect()
     }
 
@@ -187,12 +187,14 @@ mod tests {
         let pieces = encoded(20, text).pieces();
         let mut refused = 0;
         for (column, which) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
-            let places = 0..pieces[column][which].len();
-            for (place, change) in places.flat_map(|place| [1, 6, 0x80, 0xff].map(|change| (place, change))) {
+            let offsets = 0..pieces[column][which].len();
+            for (offset, change) in
+                offsets.flat_map(|offset| [1, 6, 0x80, 0xff].map(|change| (offset, change)))
+            {
                 let mut damaged = pieces.clone();
-                damaged[column][which][place] ^= change;
+                damaged[column][which][offset] ^= change;
                 if change == 0xff {
-                    damaged[column][which].truncate(place);
+                    damaged[column][which].truncate(offset);
                 }
                 let Some((templates, variables)) = decode(damaged, 20) else {
                     refused += 1;

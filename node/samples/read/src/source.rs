@@ -25,7 +25,7 @@ use super::activity::aborted;
 use super::cache::{Changing, ShardLayout};
 use super::fits::{Requester, Stored};
 use super::memory::{Lease, Purpose};
-use super::parts::PushDown;
+use super::parts::{self, PushDown};
 use super::reader::Reader;
 use super::rounds::{SHARDS_AT_A_TIME, read_shards};
 use super::session::{Session, ShardQuery};
@@ -312,7 +312,7 @@ async fn evaluate_in_shards(
     let part = Arc::new(PushDown::new(
         query.clone(),
         request.spec,
-        request.has_join || request.is_absence,
+        parts::version(query, request),
         memory,
     ));
     let ask = async |shard: &u32| {

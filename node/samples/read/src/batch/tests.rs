@@ -49,7 +49,7 @@ pub(crate) fn part(text: &str) -> BatchPart {
 /// Returns a part as its rule asks for it.
 pub(crate) fn pushed(part: &BatchPart) -> PushDown {
     let lease = memory(MAX_BYTES).lease(Purpose::Received, "t", Instant::now());
-    PushDown::new(part.query.clone(), part.spec, false, lease)
+    PushDown::new(part.query.clone(), part.spec, part.version, lease)
 }
 
 fn memory(per_query_bytes: u64) -> Arc<QueryMemory> {

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_api::{ApiError, ParsedQuery};
 use quorate_proto::ErrorCode;
 use quorate_query::ast::functions::FunctionSpec;
-use quorate_query::part::PartSpec;
+use quorate_query::part::{PartRequest, PartSpec};
 
 use crate::memory::Lease;
 
@@ -35,9 +35,9 @@ pub(super) const VERSION_WITH_JOINS: u32 = 5;
 /// The memory that one number of a response takes, together with its step.
 const BYTES_PER_NUMBER: u64 = 12;
 
-/// Returns the oldest version of parts that can evaluate a part of `query`.
-pub(super) fn version(query: &ParsedQuery, is_join_or_absence: bool) -> u32 {
-    if is_join_or_absence {
+/// Returns the oldest version of parts that can evaluate the part of `query` that `request` asks for.
+pub(super) fn version(query: &ParsedQuery, request: &PartRequest<'_>) -> u32 {
+    if request.has_join || request.is_absence {
         VERSION_WITH_JOINS
     } else if query.expr.calls(FunctionSpec::is_extension) {
         VERSION_WITH_EXTENSIONS
@@ -63,11 +63,10 @@ impl PushDown {
     pub(super) fn new(
         query: std::sync::Arc<ParsedQuery>,
         spec: PartSpec,
-        is_join_or_absence: bool,
+        version: u32,
         memory: std::sync::Arc<Lease>,
     ) -> PushDown {
         let room = AtomicU64::new(spec.max_samples);
-        let version = version(&query, is_join_or_absence);
         PushDown {
             query,
             spec,
@@ -151,7 +150,7 @@ mod tests {
         let part = PushDown::new(
             query,
             spec,
-            false,
+            VERSION,
             memory.lease(Purpose::Received, "a", std::time::Instant::now()),
         );
         let mut broken = part.room();

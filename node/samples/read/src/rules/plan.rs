@@ -137,7 +137,7 @@ impl Source for Recorder<'_> {
             part: BatchPart {
                 query: self.rule.query.clone(),
                 spec: request.spec,
-                version: parts::version(&self.rule.query, request.has_join),
+                version: parts::version(&self.rule.query, request),
             },
             shards,
             oldest_ms: self.oldest_ms,
