@@ -10,7 +10,7 @@ use super::split::length_until;
 /// string, so that no word and no id is partly in a string.
 #[inline]
 pub(super) fn is_delimiter(byte: &u8) -> bool {
-    matches!(byte, ..=b' ' | b'"' | b'=')
+    matches!(byte, 0..=b' ' | b'"' | b'=')
 }
 
 /// Returns the offset of the first of two bytes, or the length if neither occurs.

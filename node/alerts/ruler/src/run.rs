@@ -24,8 +24,6 @@ use crate::{leader, no_majority, record};
 
 /// The pause after a failure, before the leader starts again.
 const RETRY: Duration = Duration::from_millis(200);
-/// How long an election may take to be confirmed.
-const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Ruler {
     /// Leads whenever this node's replica is elected. The replica may leave the node, and another one may come.
@@ -117,7 +115,7 @@ impl Ruler {
                 }
                 return;
             };
-            if let Err(error) = log.catch_up(CONFIRM_TIMEOUT).await {
+            if let Err(error) = log.catch_up(leader::CONFIRM_TIMEOUT).await {
                 failures += 1;
                 if failures.is_power_of_two() {
                     tracing::warn!(%error, failures, "no rule is evaluated until a quorum confirms this leader");

@@ -25,6 +25,7 @@ mod worker;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use commit::Committer;
 use parking_lot::Mutex;
@@ -43,6 +44,8 @@ use crate::message::Call;
 use crate::succession::Succession;
 use crate::{Ruler, rows};
 
+/// How long an election may take to be confirmed.
+pub(crate) const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most changes of one tenant that may wait for its worker.
 const MAX_CALLS: usize = 256;
 
