@@ -3,22 +3,22 @@
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use quorate_query::part::{PartAnswer, PartRequest};
-use quorate_query::promqltest::{Memory, Places, TestStorage as _};
+use quorate_query::promqltest::{Memory, Shards, TestStorage as _};
 use quorate_query::{EvalOptions, SelectRequest, SeriesCursor, Source, SourceError, eval_range, parse};
 use quorate_series::{Labels, STALE_NAN_BITS, SampleColumns};
 
-const PLACES: usize = 3;
+const SHARDS: usize = 3;
 const HOSTS: i64 = 20;
 
 /// Simulated shards, with a count of the series that they have sent.
 struct Counted {
-    places: Places,
+    shards: Shards,
     sent: AtomicUsize,
 }
 
 impl Source for Counted {
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
-        let selected = self.places.select(request)?;
+        let selected = self.shards.select(request)?;
         self.sent.fetch_add(selected.len(), Relaxed);
         Ok(selected)
     }
@@ -28,7 +28,7 @@ impl Source for Counted {
     }
 
     fn evaluate(&self, request: &PartRequest<'_>) -> Result<Option<Vec<PartAnswer>>, SourceError> {
-        let Some(mut answers) = self.places.evaluate(request)? else {
+        let Some(mut answers) = self.shards.evaluate(request)? else {
             return Ok(None);
         };
         for answer in &answers {
@@ -61,10 +61,10 @@ fn series_sent(query: &str) -> usize {
     let mut one = Memory::default();
     one.append(&series()).unwrap();
     let mut several = Counted {
-        places: Places::new(PLACES),
+        shards: Shards::new(SHARDS),
         sent: AtomicUsize::new(0),
     };
-    several.places.append(&series()).unwrap();
+    several.shards.append(&series()).unwrap();
     let expr = parse(query).unwrap();
     let outcome = |source: &dyn Source| {
         let times = (0, (HOSTS + 2) * 60_000, 10_000);
@@ -87,7 +87,7 @@ fn a_shard_sends_at_most_one_series() {
         "count_over_time(absent_over_time(x[20s])[1m:5s])",
     ] {
         let sent = series_sent(query);
-        assert!(sent <= PLACES, "{query}: {sent} series");
+        assert!(sent <= SHARDS, "{query}: {sent} series");
     }
 }
 

@@ -114,7 +114,7 @@ fn cluster(address: &str) -> Cluster {
         weight: 1.0,
     };
     let replicas = HOLDERS.map(|node| ReplicaInfo { replica: node, node });
-    let group = |shard| (shard, GroupInfo::founded(replicas.to_vec(), HOLDERS[0]));
+    let group = |shard| (shard, GroupInfo::bootstrapped(replicas.to_vec(), HOLDERS[0]));
     let weights = Vec::from_iter((1..=SHARDS).map(|shard| ShardWeight { shard, weight: 1.0 }));
     Cluster {
         id: "test".into(),
