@@ -119,7 +119,14 @@ fn may_read_alerts(planned: &Planned, rule: &Rule) -> bool {
     if planned.compiled.has_queries() && templates.any(|text| text.contains("ALERTS")) {
         return true;
     }
-    metrics_read(query).is_none_or(|metrics| metrics.iter().any(|metric| ALERT_METRICS.contains(metric)))
+    let mut selectors = query.expr.reads().into_iter();
+    selectors.any(|selector| ALERT_METRICS.iter().any(|metric| may_select(selector, metric)))
+}
+
+/// Whether the matchers of a selector admit the name `metric`.
+fn may_select(selector: &[Matcher], metric: &str) -> bool {
+    let mut names = selector.iter().filter(|matcher| matcher.name() == "__name__");
+    names.all(|matcher| matcher.matches(metric))
 }
 
 /// Returns the approximate memory of the regular expressions that the plan of a group compiles.
@@ -220,6 +227,8 @@ mod tests {
             ("expr: ALERTS", true),
             ("expr: ALERTS_FOR_STATE", true),
             ("expr: '{job=\"x\"}'", true),
+            ("expr: '{__name__=~\"node_.*\"}'", false),
+            ("expr: '{__name__=~\"AL.*\"}'", true),
             ("expr: up, annotations: {text: '{{ query \"a\" }}'}", false),
             ("expr: up, annotations: {text: '{{ query \"ALERTS\" }}'}", true),
         ] {
