@@ -11,7 +11,7 @@ use quorate_query::part::{PartEnd, PartSeries, PartSpec};
 use quorate_query::value::{Annotation, EvalStats};
 use quorate_series::Labels;
 
-use super::{VERSION, VERSION_WITH_EXTENSIONS, VERSION_WITH_JOINS};
+use super::{VERSION, VERSION_WITH_EXTENSIONS, VERSION_WITH_JOINS_AND_ABSENCE};
 use crate::columns::{Packer, Unpacker, pack_histogram, unpack_histogram};
 
 /// A message is closed once it holds this many numbers.
@@ -49,7 +49,7 @@ pub(crate) fn request(query: &ParsedQuery, spec: &PartSpec, version: u32) -> Eva
 pub(crate) fn known_features(request: &EvaluatePartRequest) -> Option<Features> {
     let is_known = matches!(
         request.version,
-        VERSION | VERSION_WITH_EXTENSIONS | VERSION_WITH_JOINS
+        VERSION | VERSION_WITH_EXTENSIONS | VERSION_WITH_JOINS_AND_ABSENCE
     );
     let names: Vec<&str> = request.features.iter().map(String::as_str).collect();
     Features::from_names(&names).ok().filter(|_| is_known)

@@ -30,7 +30,7 @@ pub(super) const VERSION: u32 = 3;
 /// The version of a query that calls Quorate's own functions, which a node that knows only [`VERSION`] can't parse.
 pub(super) const VERSION_WITH_EXTENSIONS: u32 = 4;
 /// The version of a part with a join or with `absent_over_time`. Releases up to 0.7.0 know neither.
-pub(super) const VERSION_WITH_JOINS: u32 = 5;
+pub(super) const VERSION_WITH_JOINS_AND_ABSENCE: u32 = 5;
 
 /// The memory that one number of a response takes, together with its step.
 const BYTES_PER_NUMBER: u64 = 12;
@@ -38,7 +38,7 @@ const BYTES_PER_NUMBER: u64 = 12;
 /// Returns the oldest version of parts that can evaluate the part of `query` that `request` asks for.
 pub(super) fn version(query: &ParsedQuery, request: &PartRequest<'_>) -> u32 {
     if request.has_join || request.is_absence {
-        VERSION_WITH_JOINS
+        VERSION_WITH_JOINS_AND_ABSENCE
     } else if query.expr.calls(FunctionSpec::is_extension) {
         VERSION_WITH_EXTENSIONS
     } else {
