@@ -17411,7 +17411,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/LokiBuildInfo"
+                $ref: "#/components/schemas/BuildInfo"
           description: Get the version of Loki's API
         "401":
           $ref: "#/components/responses/Json401"
@@ -20911,7 +20911,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/LokiBuildInfo"
+                $ref: "#/components/schemas/BuildInfo"
           description: Get the version of Loki's API
         "401":
           $ref: "#/components/responses/Json401"
@@ -23209,9 +23209,7 @@ paths:
           content:
             application/json:
               schema:
-                additionalProperties:
-                  type: string
-                type: object
+                $ref: "#/components/schemas/BuildInfo"
           description: Get the version of Tempo's API
         "401":
           $ref: "#/components/responses/Json401"
@@ -24877,6 +24875,31 @@ components:
       - reason
       - message
       type: object
+    BuildInfo:
+      description: The version of an API. Clients choose features by it.
+      properties:
+        branch:
+          type: string
+        buildDate:
+          type: string
+        buildUser:
+          type: string
+        goVersion:
+          type: string
+        revision:
+          description: The release of Quorate.
+          type: string
+        version:
+          description: The release of the system whose API this is.
+          type: string
+      required:
+      - version
+      - revision
+      - branch
+      - buildUser
+      - buildDate
+      - goVersion
+      type: object
     BulkItem:
       description: What has become of an item. `filter_path` may leave out any field.
       properties:
@@ -25761,30 +25784,6 @@ components:
       - streams
       - position
       - hasMore
-      type: object
-    LokiBuildInfo:
-      properties:
-        branch:
-          type: string
-        buildDate:
-          type: string
-        buildUser:
-          type: string
-        goVersion:
-          type: string
-        revision:
-          description: The release of Quorate.
-          type: string
-        version:
-          description: The release of Loki whose API this is.
-          type: string
-      required:
-      - version
-      - revision
-      - branch
-      - buildUser
-      - buildDate
-      - goVersion
       type: object
     LokiCategories:
       properties:
