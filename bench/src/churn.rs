@@ -112,10 +112,10 @@ impl Churn {
     }
 
     /// Returns by how many scrapes the lifetimes of the pods in this slot are shifted forward.
-    fn lead(&self, place: usize) -> u32 {
+    fn lead(&self, slot: usize) -> u32 {
         match self.targets {
             Targets::One => 0,
-            Targets::EachPod => (place * self.life_scrapes as usize / self.pods) as u32,
+            Targets::EachPod => (slot * self.life_scrapes as usize / self.pods) as u32,
         }
     }
 }
@@ -124,7 +124,7 @@ impl Player {
     /// Creates a player that has sent no scrape yet.
     pub fn new(churn: Churn) -> Player {
         let shapes = shapes();
-        let pods = (0..churn.pods).map(|place| Pod::new(&churn, &shapes, place, 0));
+        let pods = (0..churn.pods).map(|slot| Pod::new(&churn, &shapes, slot, 0));
         Player {
             churn,
             pods: pods.collect(),
@@ -146,8 +146,8 @@ impl Player {
             let scrapes = self.next_scrape..until.min(self.next_scrape + self.churn.scrapes_per_request);
             for first in (0..self.churn.pods).step_by(PODS_PER_REQUEST) {
                 body.clear();
-                for place in first..self.churn.pods.min(first + PODS_PER_REQUEST) {
-                    self.put_place(place, scrapes.clone(), &mut body);
+                for slot in first..self.churn.pods.min(first + PODS_PER_REQUEST) {
+                    self.put_slot(slot, scrapes.clone(), &mut body);
                 }
                 let request = encoder.compress_vec(&body)?;
                 for server in servers {
@@ -161,17 +161,17 @@ impl Player {
     }
 
     /// Appends the samples of the pods that occupy this slot during these scrapes.
-    fn put_place(&mut self, place: usize, mut scrapes: Range<u32>, body: &mut Vec<u8>) {
+    fn put_slot(&mut self, slot: usize, mut scrapes: Range<u32>, body: &mut Vec<u8>) {
         let churn = &self.churn;
-        let pod = &mut self.pods[place];
+        let pod = &mut self.pods[slot];
         while !scrapes.is_empty() {
-            let generation = (scrapes.start + churn.lead(place)) / churn.life_scrapes;
+            let generation = (scrapes.start + churn.lead(slot)) / churn.life_scrapes;
             if generation != pod.generation {
-                *pod = Pod::new(churn, &self.shapes, place, generation);
+                *pod = Pod::new(churn, &self.shapes, slot, generation);
             }
             let end = scrapes
                 .end
-                .min((generation + 1) * churn.life_scrapes - churn.lead(place));
+                .min((generation + 1) * churn.life_scrapes - churn.lead(slot));
             for ((shape, labels), total) in self.shapes.iter().zip(&pod.labels).zip(&mut pod.totals) {
                 let samples = (scrapes.start..end).map(|scrape| {
                     let value = shape.values.next(total, pod.errors_per_scrape, &mut pod.random);
@@ -217,14 +217,14 @@ impl Values {
 }
 
 impl Pod {
-    fn new(churn: &Churn, shapes: &[Shape], place: usize, generation: u32) -> Pod {
-        let number = u64::from(generation) * churn.pods as u64 + place as u64;
+    fn new(churn: &Churn, shapes: &[Shape], slot: usize, generation: u32) -> Pod {
+        let number = u64::from(generation) * churn.pods as u64 + slot as u64;
         let mut random = Random::new(number);
-        let service = place / REPLICAS;
+        let service = slot / REPLICAS;
         let name = format!(
             "service-{service}-{:010x}-{}",
             random.bits() >> 24,
-            place % REPLICAS
+            slot % REPLICAS
         );
         let (instance, job) = match churn.targets {
             Targets::One => ("node-0:10250".to_owned(), "kubelet".to_owned()),
@@ -331,9 +331,9 @@ mod tests {
             });
             let mut series = BTreeSet::new();
             for scrape in 0..60 {
-                for place in 0..10 {
-                    player.put_place(place, scrape..scrape + 1, &mut Vec::new());
-                    series.extend(player.pods[place].labels.iter().cloned());
+                for slot in 0..10 {
+                    player.put_slot(slot, scrape..scrape + 1, &mut Vec::new());
+                    series.extend(player.pods[slot].labels.iter().cloned());
                 }
             }
             assert_eq!(series.len(), pods_in_all * SERIES_PER_POD, "{targets:?}");

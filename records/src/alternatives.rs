@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use crate::block::RowGroup;
 use crate::error::Result;
-use crate::field::{Filter, Place};
+use crate::field::{FieldLocation, Filter};
 use crate::index::lookup_of;
 use crate::scan::{Scanner, Source};
 
@@ -36,7 +36,7 @@ impl Scanner {
             Filter::Any(filters) => Filter::any(each(filters)?),
             Filter::Not(inner) => Filter::Not(Box::new(simplify(inner)?)),
             Filter::Test(field, _)
-                if field.place == Place::Text && !self.may_have(filter, block, row_group)? =>
+                if field.location == FieldLocation::Text && !self.may_have(filter, block, row_group)? =>
             {
                 Filter::Any(Vec::new())
             }
@@ -65,6 +65,6 @@ fn tests_any_attribute(filter: &Filter) -> bool {
     match filter {
         Filter::All(filters) | Filter::Any(filters) => filters.iter().any(tests_any_attribute),
         Filter::Not(inner) => tests_any_attribute(inner),
-        Filter::Test(field, _) => field.place == Place::AnyAttribute,
+        Filter::Test(field, _) => field.location == FieldLocation::AnyAttribute,
     }
 }

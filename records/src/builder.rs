@@ -369,16 +369,16 @@ impl TableBuilder {
         for run in self.runs() {
             let rows = numbers.len()..numbers.len() + run.len();
             let ids = || self.ids[0][rows.clone()].iter().copied();
-            let places: Option<HashMap<u64, usize>> =
+            let row_by_id: Option<HashMap<u64, usize>> =
                 (run.len() > SHORT_RUN).then(|| ids().zip(0..).collect());
-            for (place, reference) in references[rows.clone()].iter().enumerate() {
-                let target = match &places {
-                    Some(places) => places.get(reference).copied(),
+            for (own_row, reference) in references[rows.clone()].iter().enumerate() {
+                let target = match &row_by_id {
+                    Some(row_by_id) => row_by_id.get(reference).copied(),
                     None => ids().position(|id| id == *reference),
                 };
                 numbers.push(match target {
                     _ if *reference == 0 => NO_REFERENCE,
-                    Some(target) if target != place => 1 + zigzag(place as i64 - target as i64) as i64,
+                    Some(target) if target != own_row => 1 + zigzag(own_row as i64 - target as i64) as i64,
                     _ => {
                         others.extend(reference.to_be_bytes());
                         OTHER_REFERENCE

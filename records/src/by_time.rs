@@ -118,14 +118,14 @@ impl ByTime<'_> {
 
     /// Returns the indexes in `pending` that `is_wanted` chooses, in the order in which they will be visited.
     fn upcoming(&self, is_wanted: impl Fn(&Pending) -> bool) -> Vec<usize> {
-        let place = |(_, place): &(u64, u64)| (place ^ self.flip) as usize;
+        let pending_index = |(_, pending_index): &(u64, u64)| (pending_index ^ self.flip) as usize;
         let mut turns = Vec::from_iter(
             self.order
                 .iter()
-                .filter(|turn| self.pending[place(turn)].as_ref().is_some_and(&is_wanted)),
+                .filter(|turn| self.pending[pending_index(turn)].as_ref().is_some_and(&is_wanted)),
         );
         turns.sort_unstable();
-        turns.into_iter().rev().map(place).collect()
+        turns.into_iter().rev().map(pending_index).collect()
     }
 
     /// Finds the row groups of a block. If the block is archived, the next archived blocks are opened along with it.
@@ -136,8 +136,8 @@ impl ByTime<'_> {
         if view.is_archived(block) {
             let next =
                 self.upcoming(|pending| matches!(pending, Pending::Block(next) if view.is_archived(*next)));
-            for place in next.into_iter().take(self.archived_at_once - 1) {
-                if let Some(Pending::Block(next)) = self.pending[place].take() {
+            for pending_index in next.into_iter().take(self.archived_at_once - 1) {
+                if let Some(Pending::Block(next)) = self.pending[pending_index].take() {
                     blocks.push(next);
                 }
             }
@@ -160,17 +160,23 @@ impl ByTime<'_> {
         }
         let next =
             self.upcoming(|pending| matches!(pending, Pending::Source(next) if scanner.must_request(next)));
-        let next = next.into_iter().filter_map(|place| match &self.pending[place] {
-            Some(Pending::Source(source)) => Some(source),
-            _ => None,
-        });
+        let next = next
+            .into_iter()
+            .filter_map(|pending_index| match &self.pending[pending_index] {
+                Some(Pending::Source(source)) => Some(source),
+                _ => None,
+            });
         scanner.read_ahead([first].into_iter().chain(next))
     }
 
     /// Opens one block, or reads one part or row group. Returns `None` if it only opened a block, or could rule out the
     /// part or row group. That doesn't mean that the iteration has ended, which `next_ns` tells.
     pub fn step(&mut self) -> Result<Option<Found>> {
-        let Some(number) = self.order.pop().map(|(_, place)| (place ^ self.flip) as usize) else {
+        let Some(number) = self
+            .order
+            .pop()
+            .map(|(_, pending_index)| (pending_index ^ self.flip) as usize)
+        else {
             return Ok(None);
         };
         let scanner = &self.reader.scanner;

@@ -7,7 +7,7 @@ use crate::dictionary::Dictionary;
 use crate::error::{Result, StoreError};
 use crate::extent::Extent;
 use crate::field::{
-    Field, Filter, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SERVICE, duration_value, with_digits,
+    Field, FieldLocation, Filter, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SERVICE, duration_value, with_digits,
 };
 use crate::index::lookup_of;
 use crate::keys::Lookup;
@@ -50,7 +50,7 @@ impl Reader {
     /// Prepares a scan of the records that start in the window and match.
     pub fn scan<'a>(&'a self, filter: &'a Filter, window: Window) -> Result<Scan<'a>> {
         let (sources, mut matching) = self.sources_in(filter, window)?;
-        matching.order_by_key(|place| sources[*place].extent().start_ns.min);
+        matching.order_by_key(|source_index| sources[*source_index].extent().start_ns.min);
         Ok(Scan {
             sources,
             matching,
@@ -79,10 +79,10 @@ impl Reader {
             let indexed = scanner.sources_with(numbers, tenant, &lookup, |extent| {
                 extent.may_match(filter, window)
             })?;
-            let mut indexed = indexed.iter().map(Source::place).peekable();
+            let mut indexed = indexed.iter().map(Source::position).peekable();
             let is_in_window = |extent: &Extent| extent.start_ns.overlaps(window);
             for source in scanner.sources_with(numbers, tenant, &Lookup::All(Vec::new()), is_in_window)? {
-                matching.extend(indexed.next_if_eq(&source.place()).map(|_| sources.len()));
+                matching.extend(indexed.next_if_eq(&source.position()).map(|_| sources.len()));
                 sources.push(source);
             }
         }
@@ -113,15 +113,19 @@ impl Scan<'_> {
     ) -> Result<()> {
         let scanner = &self.reader.scanner;
         let mut held_bytes = size_of_val(&self.sources[..]);
-        for (done, &place) in self.matching.iter().enumerate() {
+        for (done, &source_index) in self.matching.iter().enumerate() {
             StoreError::unless(&|| self.reader.must_stop(held_bytes))?;
-            scanner.read_ahead(self.matching[done..].iter().map(|place| &self.sources[*place]))?;
+            scanner.read_ahead(
+                self.matching[done..]
+                    .iter()
+                    .map(|source_index| &self.sources[*source_index]),
+            )?;
             let Some((table, mut selection)) =
-                scanner.select(&self.sources[place], self.filter, self.window)?
+                scanner.select(&self.sources[source_index], self.filter, self.window)?
             else {
                 continue;
             };
-            held_bytes = narrow(place, &mut selection)?;
+            held_bytes = narrow(source_index, &mut selection)?;
             let rows: Vec<usize> = selected(&selection).collect();
             if !rows.is_empty() {
                 visit(&Matches { table: &table, rows })?;
@@ -155,15 +159,15 @@ impl Matches<'_> {
                 codes: (0..rows.len() as u32).collect(),
             })
         };
-        match field.place {
-            Place::Property(property) => {
+        match field.location {
+            FieldLocation::Property(property) => {
                 let items = table.property(property)?;
                 let codes = rows.iter().map(|row| items.codes[*row]);
                 table.intact(of_items(items, codes, |item| {
                     first_value(table.signal, property, item, field)
                 }))
             }
-            Place::Attribute => {
+            FieldLocation::Attribute => {
                 let Some(attribute) = table.find_attribute(&field.key) else {
                     let values = vec![None];
                     let codes = vec![0; rows.len()];
@@ -177,11 +181,11 @@ impl Matches<'_> {
                 let decode = |item: &[u8]| whole(item, |reader| values::value(reader, 0)).map(Some);
                 table.intact(of_items(items, rows.iter().map(|row| codes[*row]), decode))
             }
-            Place::AnyAttribute => unreachable!("only filters have this field"),
-            Place::Duration => each(&|row| Ok(owned(duration_value(table.durations()?[row])))),
-            Place::Text => each(&|row| Ok(Some(table.texts()?.get(row, &mut Vec::new()).into()))),
-            Place::RunKey => each(&|row| Ok(with_digits(&table.run_key(row)?.to_be_bytes(), owned))),
-            Place::Id(number) => {
+            FieldLocation::AnyAttribute => unreachable!("only filters have this field"),
+            FieldLocation::Duration => each(&|row| Ok(owned(duration_value(table.durations()?[row])))),
+            FieldLocation::Text => each(&|row| Ok(Some(table.texts()?.get(row, &mut Vec::new()).into()))),
+            FieldLocation::RunKey => each(&|row| Ok(with_digits(&table.run_key(row)?.to_be_bytes(), owned))),
+            FieldLocation::Id(number) => {
                 let ids = table.ids(number)?;
                 let has = is_id(table, number);
                 each(&|row| Ok(with_digits(&ids[row].to_be_bytes(), owned).filter(|_| has(ids[row]))))

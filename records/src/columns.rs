@@ -56,8 +56,8 @@ impl Encoded {
         pack: impl Fn(&mut Packer, (usize, usize), &[u8]) -> Vec<u8>,
     ) -> (Vec<u8>, Vec<u8>) {
         let mut pages = Vec::new();
-        let list = self.list(|place, piece| {
-            let page = (piece.len() > MAX_INLINE_BYTES).then(|| pack(packer, place, piece))?;
+        let list = self.list(|piece_index, piece| {
+            let page = (piece.len() > MAX_INLINE_BYTES).then(|| pack(packer, piece_index, piece))?;
             pages.extend_from_slice(&page);
             Some(page.len())
         });

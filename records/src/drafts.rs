@@ -245,9 +245,9 @@ impl Drafter<'_> {
             .iter()
             .map(|row_group| Source::RowGroup(number, all[*row_group as usize].clone()));
         let sources = Vec::from_iter(sources.filter(|source| !scanner.mask(source).deletions.is_empty()));
-        for (place, source) in sources.iter().enumerate() {
+        for (source_index, source) in sources.iter().enumerate() {
             StoreError::unless(self.stop)?;
-            scanner.read_ahead(&sources[place..])?;
+            scanner.read_ahead(&sources[source_index..])?;
             let table = scanner.table(source)?;
             let mut selection = vec![true; table.rows];
             scanner
@@ -269,7 +269,7 @@ impl Drafter<'_> {
         let mut copy = directory.create()?;
         while !chunks.is_done() {
             StoreError::unless(self.stop)?;
-            let offset = chunks.place.offset;
+            let offset = chunks.progress.offset;
             if offset.is_multiple_of(DOWNLOAD_BYTES) {
                 let end = item.block.bytes().min(offset + DOWNLOAD_BYTES);
                 access.prefetch(chunks.file.frames_of(offset..end))?;

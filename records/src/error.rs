@@ -17,28 +17,28 @@ pub enum StoreError {
         cause: io::Error,
     },
     /// Bytes are missing, or are not those that were written.
-    #[error("{place} is damaged: {problem}")]
+    #[error("{location} is damaged: {problem}")]
     Damaged {
         /// The file or message.
-        place: String,
+        location: String,
         /// What is wrong with the file or message.
         problem: &'static str,
     },
     /// An intact file has a format that this program doesn't know.
-    #[error("{place} has version {version}, which this program lacks; run a newer one")]
+    #[error("{location} has version {version}, which this program lacks; run a newer one")]
     UnknownFormat {
         /// The file or message.
-        place: String,
+        location: String,
         /// The version of the format.
         version: u8,
     },
     /// An intact file or message belongs to a store of another signal.
     #[error(
-        "{place} holds records of signal {signal}, not {expected}; it belongs to a group of another kind"
+        "{location} holds records of signal {signal}, not {expected}; it belongs to a group of another kind"
     )]
     OtherSignal {
         /// The file or message.
-        place: String,
+        location: String,
         /// The id of the signal that the file or message belongs to.
         signal: u8,
         /// The name of the records that this store holds.
@@ -61,9 +61,9 @@ impl StoreError {
         matches!(self, StoreError::Damaged { .. })
     }
 
-    pub(crate) fn damaged(place: impl ToString, problem: &'static str) -> StoreError {
-        let place = place.to_string();
-        StoreError::Damaged { place, problem }
+    pub(crate) fn damaged(location: impl ToString, problem: &'static str) -> StoreError {
+        let location = location.to_string();
+        StoreError::Damaged { location, problem }
     }
 
     pub(crate) fn io(path: &Path) -> impl Fn(io::Error) -> StoreError + '_ {

@@ -6,7 +6,7 @@ use quorate_attribute::{Comparison, Test, Text, Window};
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 
 use crate::error::Result;
-use crate::field::{Field, Filter, Place, STREAM, duration_value};
+use crate::field::{Field, FieldLocation, Filter, STREAM, duration_value};
 use crate::page::list;
 use crate::streams::service_of;
 use crate::table::Table;
@@ -119,7 +119,7 @@ impl Extent {
             Filter::Any(filters) => filters.iter().any(|filter| self.durations_may_match(filter)),
             Filter::Test(
                 Field {
-                    place: Place::Duration,
+                    location: FieldLocation::Duration,
                     ..
                 },
                 test @ Test::Compare(comparison, _),

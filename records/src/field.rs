@@ -21,14 +21,14 @@ pub const ATTRIBUTE: u8 = 34;
 pub const STREAM: usize = 0;
 
 /// The fields that every signal has.
-pub(crate) const COMMON: [(u8, Place); 7] = [
-    (SERVICE, Place::Property(STREAM)),
-    (DURATION, Place::Duration),
-    (SCOPE_NAME, Place::Property(STREAM)),
-    (SCOPE_VERSION, Place::Property(STREAM)),
-    (RESOURCE_ATTRIBUTE, Place::Property(STREAM)),
-    (SCOPE_ATTRIBUTE, Place::Property(STREAM)),
-    (ATTRIBUTE, Place::Attribute),
+pub(crate) const COMMON: [(u8, FieldLocation); 7] = [
+    (SERVICE, FieldLocation::Property(STREAM)),
+    (DURATION, FieldLocation::Duration),
+    (SCOPE_NAME, FieldLocation::Property(STREAM)),
+    (SCOPE_VERSION, FieldLocation::Property(STREAM)),
+    (RESOURCE_ATTRIBUTE, FieldLocation::Property(STREAM)),
+    (SCOPE_ATTRIBUTE, FieldLocation::Property(STREAM)),
+    (ATTRIBUTE, FieldLocation::Attribute),
 ];
 
 /// A condition on a record.
@@ -39,7 +39,7 @@ pub const EVERY_RECORD: Filter = Filter::All(Vec::new());
 
 /// Where the values of a field are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum FieldLocation {
     /// In the items of the property with this number.
     Property(usize),
     /// In the column with the field's key.
@@ -61,7 +61,7 @@ pub enum Place {
 pub struct Field {
     pub(crate) number: u8,
     pub(crate) key: Text,
-    pub(crate) place: Place,
+    pub(crate) location: FieldLocation,
 }
 
 impl Field {
@@ -70,7 +70,7 @@ impl Field {
         Field {
             number: ATTRIBUTE,
             key: "".into(),
-            place: Place::AnyAttribute,
+            location: FieldLocation::AnyAttribute,
         }
     }
 

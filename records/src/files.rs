@@ -208,18 +208,18 @@ impl Directory {
 
     /// Remembers `error` if it is the first one that means damage.
     pub(crate) fn note(&self, error: &StoreError) {
-        if let StoreError::Damaged { place, problem } = error
+        if let StoreError::Damaged { location, problem } = error
             && !mutant!("span_damage_forgotten")
         {
             let mut findings = self.damage.lock();
-            findings.first.get_or_insert_with(|| (place.clone(), problem));
+            findings.first.get_or_insert_with(|| (location.clone(), problem));
             findings.count += 1;
         }
     }
 
     pub(crate) fn damage(&self) -> Option<StoreError> {
         let noted = self.damage.lock().first.clone();
-        noted.map(|(place, problem)| StoreError::Damaged { place, problem })
+        noted.map(|(location, problem)| StoreError::Damaged { location, problem })
     }
 
     /// Returns how often damage was noted since the store was opened.
@@ -467,7 +467,7 @@ impl OpenFile {
                 small_from,
             },
             file: self,
-            place: ReadProgress::default(),
+            progress: ReadProgress::default(),
         }
     }
 
@@ -484,7 +484,7 @@ impl OpenFile {
 /// Reads a file from its beginning. The last chunk is returned only if the whole file is intact.
 pub(crate) struct Chunks {
     pub(crate) file: OpenFile,
-    pub(crate) place: ReadProgress,
+    pub(crate) progress: ReadProgress,
     chunking: Chunking,
 }
 
@@ -497,20 +497,20 @@ pub(crate) struct ReadProgress {
 
 impl Chunks {
     pub(crate) fn is_done(&self) -> bool {
-        self.place.offset == self.file.id.bytes
+        self.progress.offset == self.file.id.bytes
     }
 
     pub(crate) fn next(&mut self) -> Result<Vec<u8>> {
-        let left = self.file.id.bytes - self.place.offset;
+        let left = self.file.id.bytes - self.progress.offset;
         let chunk = self.file.read(
-            self.place.offset,
-            (self.chunking.end_of(self.place.offset) - self.place.offset) as usize,
+            self.progress.offset,
+            (self.chunking.end_of(self.progress.offset) - self.progress.offset) as usize,
         )?;
-        self.place.hasher.update(&chunk);
-        if chunk.len() as u64 == left && self.place.hasher.digest128() != self.file.id.hash {
+        self.progress.hasher.update(&chunk);
+        if chunk.len() as u64 == left && self.progress.hasher.digest128() != self.file.id.hash {
             return Err(self.file.damaged("its content doesn't have the hash in its name"));
         }
-        self.place.offset += chunk.len() as u64;
+        self.progress.offset += chunk.len() as u64;
         Ok(chunk)
     }
 }

@@ -99,12 +99,12 @@ impl Store {
             let mut from = 0;
             let mut records = 0;
             let mut bytes = 0;
-            for (place, part) in parts.iter().enumerate() {
+            for (index, part) in parts.iter().enumerate() {
                 records += part.extent.records;
                 bytes += part.decoded_bytes;
-                if records >= max_records || bytes >= self.sort_bytes() || place + 1 == parts.len() {
-                    self.write_row_groups(&mut writer, tenant, &parts[from..=place], masks)?;
-                    from = place + 1;
+                if records >= max_records || bytes >= self.sort_bytes() || index + 1 == parts.len() {
+                    self.write_row_groups(&mut writer, tenant, &parts[from..=index], masks)?;
+                    from = index + 1;
                     records = 0;
                     bytes = 0;
                 }

@@ -13,7 +13,7 @@ use quorate_packing::ints::{self, IntsEncoder};
 use quorate_series::varint::{Reader, put_u64};
 
 use crate::error::{Result, StoreError};
-use crate::field::{ATTRIBUTE, FieldRef, Filter, Place, STREAM};
+use crate::field::{ATTRIBUTE, FieldLocation, FieldRef, Filter, STREAM};
 use crate::files::{NewFile, OpenFile};
 use crate::keys::{FieldKeys, HASH_BITS, Lookup, run_keys};
 use crate::page::{CHECKSUM_BYTES, seal, unseal, whole};
@@ -65,11 +65,13 @@ pub(crate) fn lookup_of(signal: &Signal, filter: &Filter) -> Lookup {
     match filter {
         Filter::All(filters) => Lookup::All(each(filters)),
         Filter::Any(filters) => Lookup::Any(each(filters)),
-        Filter::Test(field, test) => match (field.place, test) {
-            (Place::Property(STREAM) | Place::Attribute, _) => FieldKeys::of(field.borrowed()).lookup(test),
-            (Place::Property(_), _) => signal.items.lookup(field.borrowed(), test),
-            (Place::Text, _) => text::lookup(test),
-            (Place::RunKey, Test::Compare(Comparison::Equal, Value::Text(digits))) => {
+        Filter::Test(field, test) => match (field.location, test) {
+            (FieldLocation::Property(STREAM) | FieldLocation::Attribute, _) => {
+                FieldKeys::of(field.borrowed()).lookup(test)
+            }
+            (FieldLocation::Property(_), _) => signal.items.lookup(field.borrowed(), test),
+            (FieldLocation::Text, _) => text::lookup(test),
+            (FieldLocation::RunKey, Test::Compare(Comparison::Equal, Value::Text(digits))) => {
                 u128::from_str_radix(digits, 16).map_or(Lookup::Any(Vec::new()), lookup_of_run)
             }
             _ => Lookup::All(Vec::new()),

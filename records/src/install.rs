@@ -41,8 +41,8 @@ fn refused(reason: &str) -> StoreError {
 /// state.
 fn of_snapshot(error: StoreError) -> StoreError {
     match error {
-        StoreError::Damaged { place, problem } => {
-            StoreError::Snapshot(format!("{place} is damaged: {problem}"))
+        StoreError::Damaged { location, problem } => {
+            StoreError::Snapshot(format!("{location} is damaged: {problem}"))
         }
         other => other,
     }
@@ -135,8 +135,8 @@ impl Install {
     }
 
     fn write_file(&mut self, reader: &mut Reader<'_>) -> Result<()> {
-        let place = FileId::read(reader).zip(reader.varint());
-        let (id, offset) = place.ok_or_else(|| refused("a chunk is malformed"))?;
+        let location = FileId::read(reader).zip(reader.varint());
+        let (id, offset) = location.ok_or_else(|| refused("a chunk is malformed"))?;
         let mut file = match self.writing.take() {
             None if offset == 0 => self.store.directory.create()?,
             Some((begun, file)) if begun == id && file.bytes == offset => file,

@@ -14,13 +14,13 @@ impl KeyFilter {
         let words = words.min(1 << (max_bytes / size_of::<u64>()).max(1).ilog2());
         let mut filter = KeyFilter(vec![0; words].into());
         for key in keys {
-            let (word, bits) = filter.place(*key);
+            let (word, bits) = filter.word_and_bits(*key);
             filter.0[word] |= bits;
         }
         filter
     }
 
-    fn place(&self, key: u32) -> (usize, u64) {
+    fn word_and_bits(&self, key: u32) -> (usize, u64) {
         let bit = |number: u32| 1 << (key >> (HASH_BITS - 6 * number) & 63);
         (key as usize & (self.0.len() - 1), bit(1) | bit(2))
     }
@@ -29,7 +29,7 @@ impl KeyFilter {
     pub(crate) fn may_have(&self, lookup: &Lookup) -> bool {
         match lookup {
             Lookup::Key(key) => {
-                let (word, bits) = self.place(*key);
+                let (word, bits) = self.word_and_bits(*key);
                 self.0[word] & bits == bits
             }
             Lookup::All(lookups) => lookups.iter().all(|lookup| self.may_have(lookup)),

@@ -12,7 +12,7 @@ use crate::by_time::Found;
 use crate::error::{Result, StoreError};
 use crate::extent::Services;
 use crate::field::{
-    ATTRIBUTE, EVERY_RECORD, Field, FieldRef, Filter, Place, RESOURCE_ATTRIBUTE, SERVICE, STREAM,
+    ATTRIBUTE, EVERY_RECORD, Field, FieldLocation, FieldRef, Filter, RESOURCE_ATTRIBUTE, SERVICE, STREAM,
 };
 use crate::prefetch::MAX_BLOCKS_AT_ONCE;
 use crate::reader::Reader;
@@ -100,7 +100,7 @@ fn service() -> Field {
     Field {
         number: SERVICE,
         key: Text::default(),
-        place: Place::Property(STREAM),
+        location: FieldLocation::Property(STREAM),
     }
 }
 
@@ -115,7 +115,7 @@ impl Reader {
     ) -> Result<(Vec<(u8, Text)>, bool), StoreError> {
         let signal = self.scanner.signal;
         let with_attributes = signal.fields.iter().filter_map(|field| match *field {
-            (RESOURCE_ATTRIBUTE.., Place::Property(property)) => Some(property),
+            (RESOURCE_ATTRIBUTE.., FieldLocation::Property(property)) => Some(property),
             _ => None,
         });
         self.list(filter, window, limit, |table, selection, found| {
@@ -137,7 +137,7 @@ impl Reader {
                     let field = Field {
                         number: ATTRIBUTE,
                         key: key.into(),
-                        place: Place::Attribute,
+                        location: FieldLocation::Attribute,
                     };
                     visit_values(table, &field, selection, |value| {
                         found.add_key(field.borrowed(), value)
@@ -257,12 +257,12 @@ impl Reader {
     ) -> Result<()> {
         let read = |filter: &Filter, found: &mut Listing<Value>, is_one: bool| {
             let sources = sources(filter)?;
-            for (place, source) in sources.iter().enumerate().rev() {
+            for (source_index, source) in sources.iter().enumerate().rev() {
                 if self.has_ended(found) {
                     break;
                 }
                 if !is_one {
-                    self.scanner.read_ahead(sources[..=place].iter().rev())?;
+                    self.scanner.read_ahead(sources[..=source_index].iter().rev())?;
                 }
                 if let Some((table, selection)) = self.scanner.select(source, filter, window)? {
                     visit_values(&table, &service(), &selection, |value| found.add_value(value))?;

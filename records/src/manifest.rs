@@ -158,8 +158,8 @@ pub(crate) struct Decoded {
 }
 
 impl Decoded {
-    pub(crate) fn new(signal: &Signal, bytes: &[u8], place: impl Display) -> Result<Decoded> {
-        let decoded = whole(signal.content(MANIFEST, bytes, &place)?, |reader| {
+    pub(crate) fn new(signal: &Signal, bytes: &[u8], location: impl Display) -> Result<Decoded> {
+        let decoded = whole(signal.content(MANIFEST, bytes, &location)?, |reader| {
             let mut decoded = Decoded {
                 progress: Progress {
                     position: option(reader, |reader| {
@@ -184,7 +184,7 @@ impl Decoded {
             }
             Some(decoded)
         });
-        decoded.ok_or_else(|| StoreError::damaged(place, "it is malformed"))
+        decoded.ok_or_else(|| StoreError::damaged(location, "it is malformed"))
     }
 
     pub(crate) fn files(&self) -> impl Iterator<Item = FileId> {

@@ -51,9 +51,9 @@ pub fn encode_message(table: TableBuilder) -> Vec<u8> {
 
 /// The reverse of [`encode_message`].
 pub fn decode_message(signal: &'static Signal, bytes: &[u8]) -> Result<Table> {
-    let place = "a message with records";
-    let list = unpack(signal.content(MESSAGE, bytes, place)?);
-    let list = list.ok_or_else(|| StoreError::damaged(place, "it can't be unpacked"))?;
+    let location = "a message with records";
+    let list = unpack(signal.content(MESSAGE, bytes, location)?);
+    let list = list.ok_or_else(|| StoreError::damaged(location, "it can't be unpacked"))?;
     Table::in_memory(signal, &list, Some(Arrival::default()))
 }
 

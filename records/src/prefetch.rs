@@ -152,30 +152,32 @@ impl Scanner {
         let mut found = vec![None; blocks.len()];
         loop {
             let mut wanted: Vec<(usize, u32)> = Vec::new();
-            for (place, row_groups) in found.iter_mut().enumerate().filter(|(_, found)| found.is_none()) {
+            for (position, row_groups) in found.iter_mut().enumerate().filter(|(_, found)| found.is_none()) {
                 let mut keys = Vec::new();
-                *row_groups = match evaluate(lookup, &known[place], &mut keys) {
+                *row_groups = match evaluate(lookup, &known[position], &mut keys) {
                     Outcome::Undecided => None,
-                    Outcome::Every => Some(Vec::from_iter(0..blocks[place].block.summary.index.row_groups)),
+                    Outcome::Every => {
+                        Some(Vec::from_iter(0..blocks[position].block.summary.index.row_groups))
+                    }
                     Outcome::Only(row_groups) => Some(row_groups),
                 };
                 // After sorting, neighbouring keys are often in the same frame.
                 keys.sort_unstable();
                 keys.dedup();
-                wanted.extend(keys.into_iter().map(|key| (place, key)));
+                wanted.extend(keys.into_iter().map(|key| (position, key)));
             }
             if wanted.is_empty() {
                 break;
             }
             let keys = || {
-                let wanted = wanted.iter().map(|(place, key)| (&blocks[*place], *key));
+                let wanted = wanted.iter().map(|(position, key)| (&blocks[*position], *key));
                 wanted.map(|(open, key)| (open, open.block.summary.index, key))
             };
             self.prefetch(keys().map(|(open, index, key)| (open, index.pointer_of_key(key))))?;
             let buckets = keys().map(|(open, index, key)| Ok((open, index.bucket_of_key(&open.file, key)?)));
             self.prefetch(buckets.collect::<Result<Vec<_>>>()?.into_iter())?;
-            for ((open, index, key), (place, _)) in keys().zip(&wanted) {
-                known[*place]
+            for ((open, index, key), (position, _)) in keys().zip(&wanted) {
+                known[*position]
                     .row_groups
                     .insert(key, index.row_groups_with(&open.file, key)?);
             }

@@ -144,7 +144,7 @@ impl Reader {
                 extent.distance_ns(around) == 0
             })?,
         );
-        sources.order_by_key(Source::place);
+        sources.order_by_key(Source::position);
         Ok(sources)
     }
 

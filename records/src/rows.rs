@@ -69,20 +69,20 @@ impl<'a> Rows<'a> {
     /// Assembles the rows in `range`. With `only`, attributes with other keys are not read.
     pub fn new(table: &'a Table, only: Option<&[&str]>, range: Range<usize>) -> Result<Rows<'a>> {
         let mut attributes = Vec::new();
-        let mut places = vec![None; table.attributes()];
-        for (number, place) in places.iter_mut().enumerate() {
+        let mut indexes = vec![None; table.attributes()];
+        for (number, index) in indexes.iter_mut().enumerate() {
             let key = table.key(number);
             if only.is_none_or(|keys| keys.contains(&key)) {
-                *place = Some(attributes.len() as u32);
+                *index = Some(attributes.len() as u32);
                 attributes.push((key, table.attribute(number)?));
             }
         }
         let shapes = table.shapes()?;
         let shape_codes = &table.shape_column()?.codes;
-        let places_of = |shape: usize| {
+        let indexes_of = |shape: usize| {
             shapes[shape]
                 .iter()
-                .filter_map(|attribute| places[*attribute as usize])
+                .filter_map(|attribute| indexes[*attribute as usize])
         };
         // How many values each attribute has in these rows.
         let count_values = |rows: &[u32]| {
@@ -90,7 +90,7 @@ impl<'a> Rows<'a> {
             let mut counts = vec![0usize; attributes.len()];
             rows.iter().for_each(|shape| uses[*shape as usize] += 1);
             for (shape, uses) in uses.into_iter().enumerate().filter(|(_, uses)| *uses > 0) {
-                places_of(shape).for_each(|place| counts[place as usize] += uses);
+                indexes_of(shape).for_each(|index| counts[index as usize] += uses);
             }
             counts
         };
@@ -101,9 +101,9 @@ impl<'a> Rows<'a> {
         let mut cell_starts = Vec::with_capacity(range.len() + 1);
         for shape in &shape_codes[range.clone()] {
             cell_starts.push(cells.len());
-            for place in places_of(*shape as usize) {
-                let next = &mut next[place as usize];
-                cells.push((place, attributes[place as usize].1.codes[*next]));
+            for index in indexes_of(*shape as usize) {
+                let next = &mut next[index as usize];
+                cells.push((index, attributes[index as usize].1.codes[*next]));
                 *next += 1;
             }
         }

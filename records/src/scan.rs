@@ -155,7 +155,7 @@ impl Source {
     }
 
     /// Returns the number of a row group's block and its offset in that block, or `None` for a part.
-    pub(crate) fn place(&self) -> Option<(usize, u64)> {
+    pub(crate) fn position(&self) -> Option<(usize, u64)> {
         match self {
             Source::Part(_) => None,
             Source::RowGroup(number, row_group) => Some((*number, row_group.offset)),
@@ -196,7 +196,7 @@ impl<K: PartialEq, V> Cache<K, V> {
     pub(crate) fn get(&self, key: K, capacity: usize, load: impl FnOnce() -> Result<V>) -> Result<Arc<V>> {
         let mut entries = self.0.borrow_mut();
         let found = entries.iter().position(|(other, _)| *other == key);
-        let value = match found.and_then(|place| entries.remove(place)) {
+        let value = match found.and_then(|index| entries.remove(index)) {
             Some((_, value)) => value,
             None => Arc::new(load()?),
         };
@@ -303,8 +303,8 @@ impl Scanner {
                 row_groups.filter(|row_group| is_wanted(&row_group.tenant, &row_group.extent, first_index));
             let sources =
                 Vec::from_iter(row_groups.map(|row_group| Source::RowGroup(number, row_group.clone())));
-            for (place, source) in sources.iter().enumerate() {
-                self.read_ahead(&sources[place..])?;
+            for (index, source) in sources.iter().enumerate() {
+                self.read_ahead(&sources[index..])?;
                 visit(source.clone())?;
             }
         }

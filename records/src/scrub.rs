@@ -14,7 +14,7 @@ use crate::store::Store;
 pub struct Scrub {
     /// The files that are left. The last one is being read.
     files: Vec<FileId>,
-    place: ReadProgress,
+    progress: ReadProgress,
     /// How often damage had been noted when the scrub began.
     earlier_findings: u64,
 }
@@ -38,7 +38,7 @@ impl Store {
         let manifest = self.state.lock().manifest.clone();
         Scrub {
             files: manifest.files().map(|file| file.id).collect(),
-            place: ReadProgress::default(),
+            progress: ReadProgress::default(),
             earlier_findings: self.directory.damage_count(),
         }
     }
@@ -59,14 +59,14 @@ impl Store {
         // A file that was replaced meanwhile is skipped, because its successor has just been written.
         if let Some(file) = manifest.files().find(|file| file.id == id) {
             let mut chunks = file.open()?.chunks();
-            chunks.place = std::mem::take(&mut scrub.place);
+            chunks.progress = std::mem::take(&mut scrub.progress);
             bytes = chunks.next()?.len() as u64;
             if !chunks.is_done() {
-                scrub.place = chunks.place;
+                scrub.progress = chunks.progress;
                 return Ok(Some(bytes));
             }
         }
-        scrub.place = ReadProgress::default();
+        scrub.progress = ReadProgress::default();
         scrub.files.pop();
         Ok(Some(bytes))
     }

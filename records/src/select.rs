@@ -4,7 +4,7 @@ use quorate_attribute::{Comparison, Test, Value, ValueRef, Window};
 
 use crate::error::Result;
 use crate::field::{
-    Field, FieldRef, Filter, Place, RESOURCE_ATTRIBUTE, SERVICE, STREAM, duration_value, with_digits,
+    Field, FieldLocation, FieldRef, Filter, RESOURCE_ATTRIBUTE, SERVICE, STREAM, duration_value, with_digits,
 };
 use crate::signal::IdColumn;
 use crate::streams::service_of;
@@ -64,47 +64,47 @@ pub fn keep<T>(selection: &mut [bool], column: &[T], mut holds: impl FnMut(&T) -
 }
 
 fn keep_passing(table: &Table, field: &Field, test: &Test, selection: &mut [bool]) -> Result<()> {
-    match field.place {
-        Place::Property(property) if field.number == SERVICE => {
+    match field.location {
+        FieldLocation::Property(property) if field.number == SERVICE => {
             let column = table.property(property)?;
             let passes = |item| Some(test.passes(ValueRef::Text(service_of(item)?)));
             let passing: Vec<bool> = table.intact(column.items().map(passes).collect())?;
             keep(selection, &column.codes, |code| passing[*code as usize]);
         }
-        Place::Property(property) => {
+        FieldLocation::Property(property) => {
             let wanted = field.borrowed();
             let passing = passing_items(table, property, |field| field == wanted, test)?;
             keep(selection, &table.property(property)?.codes, |code| {
                 passing[*code as usize]
             });
         }
-        Place::Attribute => {
+        FieldLocation::Attribute => {
             let mut rows = vec![false; table.rows];
             if let Some(attribute) = table.find_attribute(&field.key) {
                 select_passing(table, attribute, test, &mut rows)?;
             }
             keep(selection, &rows, |passes| *passes);
         }
-        Place::AnyAttribute => {
+        FieldLocation::AnyAttribute => {
             let rows = any_attribute_passes(table, test)?;
             keep(selection, &rows, |passes| *passes);
         }
-        Place::Duration => keep(selection, table.durations()?, |ns| {
+        FieldLocation::Duration => keep(selection, table.durations()?, |ns| {
             test.passes(duration_value(*ns))
         }),
-        Place::RunKey => {
+        FieldLocation::RunKey => {
             for run in table.runs()? {
                 if !with_digits(&run.key.to_be_bytes(), |id| test.passes(id)) {
                     selection[run.rows.clone()].fill(false);
                 }
             }
         }
-        Place::Id(number) => {
+        FieldLocation::Id(number) => {
             let passes = id_test(test);
             let has = is_id(table, number);
             keep(selection, table.ids(number)?, |id| has(*id) && passes(id));
         }
-        Place::Text => text::keep_passing(table.templates()?, || table.texts(), test, selection)?,
+        FieldLocation::Text => text::keep_passing(table.templates()?, || table.texts(), test, selection)?,
     }
     Ok(())
 }
@@ -178,8 +178,8 @@ pub(crate) fn visit_values(
     selection: &[bool],
     mut visit: impl FnMut(ValueRef<'_>),
 ) -> Result<()> {
-    match field.place {
-        Place::Property(property) => {
+    match field.location {
+        FieldLocation::Property(property) => {
             let column = table.property(property)?;
             let wanted = field.borrowed();
             for code in distinct(
@@ -193,7 +193,7 @@ pub(crate) fn visit_values(
                 }))?;
             }
         }
-        Place::Attribute => {
+        FieldLocation::Attribute => {
             let Some(attribute) = table.find_attribute(&field.key) else {
                 return Ok(());
             };
@@ -204,25 +204,25 @@ pub(crate) fn visit_values(
                 table.intact(walk_attribute(column.get(code), &mut visit))?;
             }
         }
-        Place::AnyAttribute => unreachable!("only filters have this field"),
-        Place::Duration => {
+        FieldLocation::AnyAttribute => unreachable!("only filters have this field"),
+        FieldLocation::Duration => {
             let durations = table.durations()?;
             selected(selection).for_each(|row| visit(duration_value(durations[row])));
         }
-        Place::RunKey => {
+        FieldLocation::RunKey => {
             let runs = table
                 .runs()?
                 .iter()
                 .filter(|run| selection[run.rows.clone()].contains(&true));
             runs.for_each(|run| with_digits(&run.key.to_be_bytes(), &mut visit));
         }
-        Place::Id(number) => {
+        FieldLocation::Id(number) => {
             let ids = table.ids(number)?;
             let has = is_id(table, number);
             let ids = selected(selection).map(|row| ids[row]).filter(|id| has(*id));
             ids.for_each(|id| with_digits(&id.to_be_bytes(), &mut visit));
         }
-        Place::Text => {
+        FieldLocation::Text => {
             let texts = table.texts()?;
             let mut buffer = Vec::new();
             selected(selection).for_each(|row| visit(ValueRef::Text(texts.get(row, &mut buffer))));

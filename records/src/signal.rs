@@ -5,7 +5,7 @@ use std::fmt::Display;
 use quorate_attribute::{Test, Value, ValueRef};
 
 use crate::error::{Result, StoreError};
-use crate::field::{COMMON, Field, FieldRef, Place, STREAM, VisitField};
+use crate::field::{COMMON, Field, FieldLocation, FieldRef, STREAM, VisitField};
 use crate::keys::{FieldKeys, Lookup};
 use crate::page::unseal;
 use crate::streams::walk_stream;
@@ -33,8 +33,8 @@ pub struct Signal {
     /// The order of the runs in a block. The records within a run are ordered by their start, and then by their
     /// arrival.
     pub order: Order,
-    /// The number and the `Place` of each field besides [those of every signal](crate::field).
-    pub fields: &'static [(u8, Place)],
+    /// The number and the `FieldLocation` of each field besides [those of every signal](crate::field).
+    pub fields: &'static [(u8, FieldLocation)],
     /// Reads and indexes the items of the signal's properties.
     pub items: &'static dyn Items,
 }
@@ -86,14 +86,14 @@ pub trait Items: Sync {
 impl Signal {
     /// Returns the signal's field with this number, if it has one. `key` is empty unless the field is an attribute.
     pub fn field(&self, number: u8, key: &str) -> Option<Field> {
-        let &(_, place) = COMMON
+        let &(_, location) = COMMON
             .iter()
             .chain(self.fields)
             .find(|(other, _)| *other == number)?;
         Some(Field {
             number,
             key: key.into(),
-            place,
+            location,
         })
     }
 
@@ -167,20 +167,20 @@ impl Signal {
         &self,
         magic: &[u8; 4],
         bytes: &'a [u8],
-        place: impl Display,
+        location: impl Display,
     ) -> Result<&'a [u8]> {
         match unseal(bytes).and_then(|content| content.strip_prefix(magic)) {
             Some([VERSION, signal, content @ ..]) if *signal == self.id => Ok(content),
             Some(&[VERSION, signal, ..]) => Err(StoreError::OtherSignal {
-                place: place.to_string(),
+                location: location.to_string(),
                 signal,
                 expected: self.records,
             }),
             Some(&[version, _, ..]) => Err(StoreError::UnknownFormat {
-                place: place.to_string(),
+                location: location.to_string(),
                 version,
             }),
-            _ => Err(StoreError::damaged(place, "its checksum or header is wrong")),
+            _ => Err(StoreError::damaged(location, "its checksum or header is wrong")),
         }
     }
 }

@@ -39,7 +39,7 @@ pub(crate) fn file_chunk(signal: &Signal, chunks: &mut Chunks) -> Result<Vec<u8>
     let mut out = signal.header(CHUNK);
     out.push(FILE);
     chunks.file.id.put(&mut out);
-    put_u64(&mut out, chunks.place.offset);
+    put_u64(&mut out, chunks.progress.offset);
     out.extend(chunks.next()?);
     Ok(seal(out))
 }

@@ -105,8 +105,8 @@ impl BlockWriter {
             keys.dedup();
             self.pairs.extend(keys.into_iter().map(|key| (key, number)));
         }
-        let (mut bytes, pages) = encoded.pages(&mut self.packer, |packer, place, piece| match &texts {
-            Some(texts) => pack_beside_texts(packer, signal, texts, place, piece),
+        let (mut bytes, pages) = encoded.pages(&mut self.packer, |packer, piece_index, piece| match &texts {
+            Some(texts) => pack_beside_texts(packer, signal, texts, piece_index, piece),
             None => packer.pack(piece),
         });
         let list_bytes = bytes.len();

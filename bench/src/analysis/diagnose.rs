@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::queries::{self, HOUR_S, MINUTE_S};
-use super::ranking::{Diagnosis, Truth, place_or_none};
+use super::ranking::{Diagnosis, Truth, rank_or_none};
 use super::report::{self, mebibytes, row};
 use crate::fleet::SERIES_PER_HOST;
 use crate::load::LoadOptions;
@@ -216,7 +216,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
             .iter()
             .zip(&before)
             .map(|(peak, before)| peak.saturating_sub(*before));
-        let place = diagnosis.places(TRUTH).own;
+        let rank = diagnosis.ranks(TRUTH).own;
         rows.push(row![
             format!("diagnosis {}", turn + 1),
             format!("{took_s:.2}"),
@@ -224,10 +224,10 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
             format!("{:.0}", mebibytes(peaks.iter().copied().max().unwrap_or(0))),
             format!("{:.0}", mebibytes(growth.max().unwrap_or(0))),
             diagnosis.compared,
-            place_or_none(place),
+            rank_or_none(rank),
         ]);
         seconds.push(took_s);
-        found += i64::from(place.is_some_and(|place| place <= 3));
+        found += i64::from(rank.is_some_and(|rank| rank <= 3));
         if turn == 0 {
             diagnosis.show(TRUTH.culprit);
         }

@@ -198,7 +198,7 @@ fn try_case(args: &Args, folder: &Path, number: usize, targets: &[String]) -> Re
             diagnosis.show(&format!("{}, past {past}", folder.display()));
         }
         trials.push(Trial {
-            places: diagnosis.places(truth),
+            ranks: diagnosis.ranks(truth),
             series: series.len(),
             culprit_series: series
                 .keys()
@@ -241,9 +241,9 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
         rows.push(row![
             name,
             trials.len(),
-            percent(ranking::share(trials, 3, |places| places.own)),
-            percent(ranking::share(trials, 3, |places| places.folded)),
-            percent(ranking::share(trials, 3, |places| places.service)),
+            percent(ranking::share(trials, 3, |ranks| ranks.own)),
+            percent(ranking::share(trials, 3, |ranks| ranks.folded)),
+            percent(ranking::share(trials, 3, |ranks| ranks.service)),
         ]);
     }
     report::print(&rows);

@@ -39,7 +39,7 @@ pub(super) struct Pattern {
 impl Logs {
     /// Finds the pattern of `service` that contains `words`, and returns two ranks, counted from 1. The first is the
     /// pattern's own rank. The second also accepts a pattern that lists it as similar.
-    pub(super) fn places(&self, service: &str, words: &str) -> (Option<usize>, Option<usize>) {
+    pub(super) fn ranks(&self, service: &str, words: &str) -> (Option<usize>, Option<usize>) {
         let is_it = |one: &Pattern| one.service == service && one.pattern.contains(words);
         let has_it = |one: &Pattern| is_it(one) || one.similar.iter().any(is_it);
         let own = self.patterns.iter().position(is_it);
@@ -49,8 +49,8 @@ impl Logs {
 
     pub(super) fn show(&self, name: &str, warnings: &[String]) {
         println!("{name}: {warnings:?}");
-        for (one, place) in self.patterns.iter().zip(1..=6) {
-            println!("  {place}. {} × {}: {:?}", one.after, one.service, one.pattern);
+        for (one, rank) in self.patterns.iter().zip(1..=6) {
+            println!("  {rank}. {} × {}: {:?}", one.after, one.service, one.pattern);
             for one in &one.similar {
                 println!("       {} × {}: {:?}", one.after, one.service, one.pattern);
             }
@@ -78,7 +78,7 @@ pub(super) struct Truth<'t> {
 
 /// The culprit's rank, counted from 1, for three ways to read a diagnosis.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Places {
+pub(super) struct Ranks {
     /// The first line whose own series is the culprit's. The bar applies to this one.
     pub(super) own: Option<usize>,
     /// The first line that is the culprit's or lists one of its series as similar.
@@ -105,7 +105,7 @@ impl Diagnosis {
         })
     }
 
-    pub(super) fn places(&self, truth: Truth<'_>) -> Places {
+    pub(super) fn ranks(&self, truth: Truth<'_>) -> Ranks {
         let matcher = format!("{}={:?}", truth.label, truth.culprit);
         let is_own = |line: &Line| {
             line.metric
@@ -124,7 +124,7 @@ impl Diagnosis {
             }
         }
         let from_one = |index: Option<usize>| index.map(|index| index + 1);
-        Places {
+        Ranks {
             own: from_one(self.changes.iter().position(is_own)),
             folded: from_one(
                 self.changes
@@ -147,14 +147,14 @@ impl Diagnosis {
     }
 }
 
-pub(super) fn place_or_none(place: Option<usize>) -> String {
-    place.map_or("none".to_owned(), |place| place.to_string())
+pub(super) fn rank_or_none(rank: Option<usize>) -> String {
+    rank.map_or("none".to_owned(), |rank| rank.to_string())
 }
 
 /// One diagnosis of one fault.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Trial {
-    pub(super) places: Places,
+    pub(super) ranks: Ranks,
     /// The series of the tenant, and how many of them are the culprit's.
     pub(super) series: usize,
     pub(super) culprit_series: usize,
@@ -171,8 +171,8 @@ impl Trial {
 }
 
 /// The share of trials with the culprit among the first `top`.
-pub(super) fn share(trials: &[Trial], top: usize, place: fn(&Places) -> Option<usize>) -> f64 {
-    let is_hit = |trial: &&Trial| place(&trial.places).is_some_and(|place| place <= top);
+pub(super) fn share(trials: &[Trial], top: usize, rank: fn(&Ranks) -> Option<usize>) -> f64 {
+    let is_hit = |trial: &&Trial| rank(&trial.ranks).is_some_and(|rank| rank <= top);
     trials.iter().filter(is_hit).count() as f64 / trials.len() as f64
 }
 
@@ -190,17 +190,17 @@ pub(super) fn summarize(trials: &[Trial]) {
             "first 5"
         ],
         rates("lines, by their own series", &|top| {
-            share(trials, top, |places| places.own)
+            share(trials, top, |ranks| ranks.own)
         }),
         rates("lines, with their similar series", &|top| {
-            share(trials, top, |places| places.folded)
+            share(trials, top, |ranks| ranks.folded)
         }),
         rates("services other than the alerting one", &|top| {
-            share(trials, top, |places| places.service)
+            share(trials, top, |ranks| ranks.service)
         }),
         rates("series drawn at random", &chance),
     ]);
-    let hits = share(trials, 3, |places| places.own);
+    let hits = share(trials, 3, |ranks| ranks.own);
     let bar = format!("at least {}", percent(MIN_IN_FIRST_THREE));
     report::print_bars(&[(
         "the culprit among the first three lines",
@@ -215,7 +215,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_way_of_reading_has_its_own_place() {
+    fn each_way_of_reading_has_its_own_rank() {
         let line = |job: &str, similar: &str| Line {
             metric: [
                 ("job".to_owned(), job.to_owned()),
@@ -236,29 +236,29 @@ mod tests {
             changes,
             ..Diagnosis::default()
         };
-        let places = |culprit| {
-            diagnosis.places(Truth {
+        let ranks = |culprit| {
+            diagnosis.ranks(Truth {
                 label: "job",
                 culprit,
                 alerting: "web",
             })
         };
         assert_eq!(
-            places("db"),
-            Places {
+            ranks("db"),
+            Ranks {
                 own: Some(4),
                 folded: Some(3),
                 service: Some(2)
             }
         );
-        assert_eq!(places("web").service, Some(1));
-        assert_eq!(places("cache"), Places::default());
+        assert_eq!(ranks("web").service, Some(1));
+        assert_eq!(ranks("cache"), Ranks::default());
         let trials = ["db", "web", "api", "cache"].map(|culprit| Trial {
-            places: places(culprit),
+            ranks: ranks(culprit),
             ..Trial::default()
         });
         assert_eq!(
-            [1, 3, 4].map(|top| share(&trials, top, |places| places.own)),
+            [1, 3, 4].map(|top| share(&trials, top, |ranks| ranks.own)),
             [0.25, 0.5, 0.75]
         );
     }

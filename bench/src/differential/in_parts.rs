@@ -16,7 +16,7 @@ use crate::random::Random;
 const QUERIES: u64 = 4_000;
 /// Queries of one seed, and of one set of series.
 const QUERIES_PER_SEED: u64 = 500;
-const PLACES: usize = 5;
+const SHARDS: usize = 5;
 /// The difference that results may have, relative to the larger one or to 1, because sums are added in another order.
 const TOLERANCE: f64 = 1e-12;
 
@@ -158,10 +158,10 @@ fn random_queries_come_to_the_same_in_parts() {
     let mut differences = Vec::new();
     for seed in 0..queries.div_ceil(QUERIES_PER_SEED) {
         let mut one = Memory::default();
-        let mut places = Shards::new(PLACES);
+        let mut shards = Shards::new(SHARDS);
         let series = series(seed);
         one.append(&series).unwrap();
-        places.append(&series).unwrap();
+        shards.append(&series).unwrap();
         let mut random = Random::new(seed ^ 0x9a27);
         let mut generator = Generator::new(seed, 2_407);
         for nth in 0..QUERIES_PER_SEED {
@@ -198,7 +198,7 @@ fn random_queries_come_to_the_same_in_parts() {
                 ),
             };
             let one = evaluate(one.source());
-            let parts = evaluate(places.source());
+            let parts = evaluate(shards.source());
             answered += u64::from(one.is_ok());
             if let Some(what) = difference(&query, &one, &parts) {
                 differences.push(format!(

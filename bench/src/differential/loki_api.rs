@@ -165,11 +165,11 @@ fn list(value: &Value) -> &[Value] {
 fn samples(json: &Value, is_sorted: bool) -> Result<Answer> {
     let mut answer = Answer::of(json)?;
     if let (Answer::Values(all), true) = (&mut answer, is_sorted) {
-        for (place, series) in (0..).zip(list(&json["data"]["result"])) {
+        for (position, series) in (0..).zip(list(&json["data"]["result"])) {
             let value = series["value"][1].as_str().context("no value")?.parse()?;
             all.entry("the order".to_owned())
                 .or_default()
-                .insert(place, value);
+                .insert(position, value);
         }
     }
     Ok(answer)

@@ -47,13 +47,13 @@ const ENTRY_BYTES: usize = 512 << 10;
 const ENTRIES_IN_FLIGHT: usize = 2;
 const QUEUED_PARTS: usize = 256;
 
-/// Returns the salt of the part at index `place` of a request. Equal parts with the same salt are stored once. Records
+/// Returns the salt of the part at index `index` of a request. Equal parts with the same salt are stored once. Records
 /// with ids need no salt.
-fn salt<S: GroupSignal>(fingerprint: u64, place: u64) -> u64 {
+fn salt<S: GroupSignal>(fingerprint: u64, index: u64) -> u64 {
     if S::SPEC.signal.hides_copies || mutant!("line_salt_ignored") {
         return 0;
     }
-    fingerprint.wrapping_add(place)
+    fingerprint.wrapping_add(index)
 }
 
 pub(crate) struct Writer {
@@ -94,10 +94,10 @@ impl Writer {
         let placement = self.placement(caller.deadline).await?;
         let parts = off_worker_at_low_priority(memory_bytes >= LONG_REQUEST_BYTES, || {
             let parts = split::<S>(&placement, &caller.tenant, records).into_iter();
-            let encoded = parts.zip(0..).map(|((group, records), place)| {
+            let encoded = parts.zip(0..).map(|((group, records), index)| {
                 (
                     group,
-                    encode_part(&caller.tenant, S::table(&records), salt::<S>(fingerprint, place)),
+                    encode_part(&caller.tenant, S::table(&records), salt::<S>(fingerprint, index)),
                 )
             });
             encoded.collect::<Vec<_>>()

@@ -1,4 +1,4 @@
-//! Pages of lines. Lines are ordered by their [`Place`] and then by their arrival, which is the same on every replica, before
+//! Pages of lines. Lines are ordered by their [`LinePosition`] and then by their arrival, which is the same on every replica, before
 //! and after flushes and compactions. So a [`Cursor`] loses and repeats no line, wherever the next page is read.
 
 use std::collections::BTreeMap;
@@ -21,24 +21,24 @@ const FIRST_ROWS: usize = 128;
 /// until the visitor returns false.
 pub type Stages<'a> = dyn FnMut(&LineBatch, &mut dyn FnMut(usize, Entry) -> bool) + 'a;
 
-/// A cursor stores individual hashes for this many of the last lines at its `Place`.
+/// A cursor stores individual hashes for this many of the last lines at its `LinePosition`.
 const KNOWN_LINES: usize = 16;
 
 /// The position of a line among the lines of a tenant. Lines with the same stream and time are in the same group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct LinePosition {
     /// The time of the line, in Unix nanoseconds.
     pub time_ns: u64,
     /// The key of the line's stream.
     pub stream: u64,
     /// The index of the log entry that wrote the line.
     pub index: u64,
-    /// A hash of the stored line. It is not part of the order: lines that differ only in it are at the same `Place`.
+    /// A hash of the stored line. It is not part of the order: lines that differ only in it are at the same `LinePosition`.
     hash: u32,
 }
 
-impl Place {
-    /// Returns the key by which places are ordered.
+impl LinePosition {
+    /// Returns the key by which positions are ordered.
     pub fn key(self) -> [u64; 3] {
         [self.time_ns, self.stream, self.index]
     }
@@ -47,11 +47,11 @@ impl Place {
 /// The end of a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor {
-    place: [u64; 3],
+    position: [u64; 3],
     returned: Returned,
 }
 
-/// The lines at one `Place` that earlier pages have returned. A count alone wouldn't do, because some of them may be
+/// The lines at one `LinePosition` that earlier pages have returned. A count alone wouldn't do, because some of them may be
 /// deleted before the next page.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Returned {
@@ -72,7 +72,7 @@ impl Returned {
         }
     }
 
-    /// Returns whether the next line at the `Place`, which has `hash`, was already returned. If so, the line is removed
+    /// Returns whether the next line at the `LinePosition`, which has `hash`, was already returned. If so, the line is removed
     /// from this set.
     fn take(&mut self, hash: u32) -> bool {
         if let (count @ 1.., sum) = self.earlier {
@@ -85,7 +85,7 @@ impl Returned {
     }
 }
 
-/// Returns a hash of everything by which a deletion can distinguish the lines at one `Place`.
+/// Returns a hash of everything by which a deletion can distinguish the lines at one `LinePosition`.
 fn line_hash(batch: &LineBatch, row: usize) -> u32 {
     let own = batch
         .metadata_of(row)
@@ -115,14 +115,14 @@ pub struct PageRequest {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
     /// The lines, in the order of the request.
-    pub lines: Vec<(Place, Entry)>,
+    pub lines: Vec<(LinePosition, Entry)>,
     /// Whether more lines may follow. If so, the page is not empty.
     pub is_cut: bool,
     /// Whether a deletion has made it impossible to tell where the previous page ended. If so, this page is wrong.
     pub has_lost_cursor: bool,
 }
 
-/// The sort key of a line: the key of its `Place`, the number of its table, and its row. Ranks ascend in the order of
+/// The sort key of a line: the key of its `LinePosition`, the number of its table, and its row. Ranks ascend in the order of
 /// the page, whichever its direction.
 type Rank = [u64; 5];
 
@@ -135,18 +135,18 @@ impl PageRequest {
         }
     }
 
-    fn rank(&self, place: [u64; 3]) -> [u64; 3] {
-        place.map(|number| number ^ self.flip())
+    fn rank(&self, position: [u64; 3]) -> [u64; 3] {
+        position.map(|number| number ^ self.flip())
     }
 
     /// The cursor after a page of this request, if more lines may follow.
     pub fn next(&self, page: &Page) -> Option<Cursor> {
-        let place = page.lines.last().filter(|_| page.is_cut)?.0.key();
-        let here = page.lines.iter().skip_while(|(other, _)| other.key() != place);
-        let before = self.after.filter(|after| after.place == place);
+        let position = page.lines.last().filter(|_| page.is_cut)?.0.key();
+        let here = page.lines.iter().skip_while(|(other, _)| other.key() != position);
+        let before = self.after.filter(|after| after.position == position);
         let mut returned = before.map(|after| after.returned).unwrap_or_default();
         here.for_each(|(line, _)| returned.push(line.hash));
-        Some(Cursor { place, returned })
+        Some(Cursor { position, returned })
     }
 }
 
@@ -160,12 +160,13 @@ pub fn merge_pages(request: &PageRequest, pages: Vec<Page>) -> Page {
         .min();
     let has_lost_cursor = pages.iter().any(|page| page.has_lost_cursor);
     let mut lines: Vec<_> = pages.into_iter().flat_map(|page| page.lines).collect();
-    lines.sort_by_key(|(place, _)| request.rank(place.key()));
+    lines.sort_by_key(|(position, _)| request.rank(position.key()));
     let mut bytes = 0;
-    let fitting = lines.iter().take(request.limit).take_while(|(place, entry)| {
+    let fitting = lines.iter().take(request.limit).take_while(|(position, entry)| {
         let is_first = bytes == 0;
         bytes += entry.memory_bytes();
-        last.is_none_or(|last| request.rank(place.key()) <= last) && (is_first || bytes <= request.max_bytes)
+        last.is_none_or(|last| request.rank(position.key()) <= last)
+            && (is_first || bytes <= request.max_bytes)
     });
     let count = fitting.count();
     let is_cut = last.is_some() || count < lines.len();
@@ -184,7 +185,7 @@ struct First<'a> {
     bytes: usize,
     /// No line with this rank or a higher one fits into the page.
     end: Option<Rank>,
-    /// The lines at the cursor's `Place` that still have to be skipped. They are added in their order.
+    /// The lines at the cursor's `LinePosition` that still have to be skipped. They are added in their order.
     skipped: Returned,
 }
 
@@ -201,7 +202,7 @@ impl First<'_> {
         let is_at_cursor = self
             .request
             .after
-            .is_some_and(|after| self.request.rank(after.place) == rank[..3]);
+            .is_some_and(|after| self.request.rank(after.position) == rank[..3]);
         if is_at_cursor && (self.skipped.take(hash) || mutant!("line_cursor_skips_ties")) {
             return true;
         }
@@ -227,7 +228,7 @@ impl First<'_> {
         let starts = table.starts()?;
         let arrivals = table.arrivals()?;
         let flip = request.flip();
-        let from = request.after.map(|after| request.rank(after.place));
+        let from = request.after.map(|after| request.rank(after.position));
         let mut ranks = Vec::new();
         for run in table.runs()? {
             for row in run.rows.clone().filter(|row| found.selection[*row]) {
@@ -251,13 +252,13 @@ impl First<'_> {
 
     fn finish(self) -> Page {
         let flip = self.request.flip();
-        // Only one group has lines at the cursor's `Place`. The others skip nothing, which doesn't mean that the cursor
+        // Only one group has lines at the cursor's `LinePosition`. The others skip nothing, which doesn't mean that the cursor
         // is lost.
         let before = self.request.after.map(|after| after.returned.earlier);
         let line = |(rank, (hash, entry)): (Rank, (u32, Entry))| {
             let [time_ns, stream, index, ..] = rank.map(|number| number ^ flip);
             (
-                Place {
+                LinePosition {
                     time_ns,
                     stream,
                     index,
@@ -287,8 +288,8 @@ pub(crate) fn read_page(
     let flip = request.flip();
     let mut streams = StreamCache::default();
     match (request.after, request.direction) {
-        (Some(after), Direction::Forward) => window.start_ns = window.start_ns.max(after.place[0]),
-        (Some(after), Direction::Backward) => window.end_ns = window.end_ns.min(after.place[0]),
+        (Some(after), Direction::Forward) => window.start_ns = window.start_ns.max(after.position[0]),
+        (Some(after), Direction::Backward) => window.end_ns = window.end_ns.min(after.position[0]),
         (None, _) => {}
     }
     let mut first = First {

@@ -130,10 +130,10 @@ pub fn visit_tenant(
         )?;
         let mut streams = HashMap::new();
         request.after = request.next(&page);
-        for (place, entry) in page.lines {
+        for (position, entry) in page.lines {
             if together
                 .last()
-                .is_some_and(|last| (last.time_ns, last.stream.key()) != (place.time_ns, place.stream))
+                .is_some_and(|last| (last.time_ns, last.stream.key()) != (position.time_ns, position.stream))
             {
                 give(std::mem::take(&mut together))?;
             }
@@ -198,13 +198,13 @@ pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64,
     let sent = decode_message(&LINES, message)?;
     let mut cache = StreamCache::default();
     let mut entries = Vec::new();
-    let mut places = HashSet::new();
+    let mut streams_and_times = HashSet::new();
     let starts = sent.starts()?;
     each_entry(&sent, &Vec::from_iter(0..sent.rows), &mut cache, |entry| {
         entries.push(entry)
     })?;
     for run in sent.runs()? {
-        places.extend(run.rows.clone().map(|row| (run.key, starts[row])));
+        streams_and_times.extend(run.rows.clone().map(|row| (run.key, starts[row])));
     }
     let mut stored: HashMap<&Entry, u64> = entries.iter().map(|entry| (entry, 0)).collect();
     let reader = store.reader(tenant, Arc::new(|| false));
@@ -215,7 +215,7 @@ pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64,
             let mut rows = Vec::new();
             for &row in &matches.rows {
                 rows.extend(
-                    places
+                    streams_and_times
                         .contains(&(table.run_key(row)?, table.starts()?[row]))
                         .then_some(row),
                 );

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_attribute::{Attribute, Stream, Test, Value};
 use quorate_line::{Label, Line, LineField, LineFilter, LineStream};
 use quorate_records::field::{
-    ATTRIBUTE, Field, Filter, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, VisitField,
+    ATTRIBUTE, Field, FieldLocation, Filter, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, VisitField,
 };
 use quorate_records::{Items, Numbers, Order, Signal, TableBuilder, decode_stream};
 
@@ -22,7 +22,7 @@ pub static LINES: Signal = Signal {
     has_text: true,
     hides_copies: false,
     order: Order::RunKey,
-    fields: &[(TEXT, Place::Text)],
+    fields: &[(TEXT, FieldLocation::Text)],
     items: &NoProperties,
 };
 

@@ -91,14 +91,14 @@ fn a_malformed_part_is_refused_or_never_fails_reads_and_flushes() {
     let part = part();
     let mut refused = 0;
     let content = &part[..part.len() - 4];
-    for (number, (place, change)) in (0..content.len())
-        .flat_map(|place| [(place, 1), (place, 0x80)])
+    for (number, (offset, change)) in (0..content.len())
+        .flat_map(|offset| [(offset, 1), (offset, 0x80)])
         .enumerate()
     {
         let mut damaged = content.to_vec();
         // Change the fingerprint, so that the part isn't dropped as a duplicate.
         damaged[6..14].copy_from_slice(&(number as u64).to_le_bytes());
-        damaged[place] ^= change;
+        damaged[offset] ^= change;
         damaged.extend(crc32c::crc32c(&damaged).to_le_bytes());
         refused +=
             usize::from(replica.apply(&Command::Write(vec![damaged.into()])) == [PartOutcome::Malformed]);
@@ -127,9 +127,9 @@ fn damage_each_byte(replica: &Replica) {
     let expected = replica.find(&contains("größe"));
     let bytes = std::fs::read(&path).unwrap();
     let mut errors = 0;
-    for place in 0..bytes.len() {
+    for offset in 0..bytes.len() {
         let mut damaged = bytes.clone();
-        damaged[place] ^= 0x10;
+        damaged[offset] ^= 0x10;
         std::fs::write(&path, damaged).unwrap();
         match replica.lines().page(
             &contains("größe"),

@@ -135,7 +135,7 @@ fn ids_words_and_their_substrings_are_found_without_reading_other_tables() {
 #[test]
 fn a_row_group_with_too_many_grams_is_still_searched() {
     let word = |number: u32| -> String {
-        let letter = |place| char::from(b'g' + (number / 17u32.pow(place) % 17) as u8);
+        let letter = |offset| char::from(b'g' + (number / 17u32.pow(offset) % 17) as u8);
         (0..4).map(letter).chain([' ']).collect()
     };
     let replica = Replica::new(10);

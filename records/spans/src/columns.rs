@@ -26,8 +26,8 @@ impl Reader {
         let fields = Vec::from_iter(fields.iter().map(stored_field));
         let scan = self.0.scan(&filter, window)?;
         let mut copies = Copies::new(self, &scan.sources);
-        let mut keep_final = |place, selection: &mut [bool]| {
-            copies.keep_final(place, selection)?;
+        let mut keep_final = |index, selection: &mut [bool]| {
+            copies.keep_final(index, selection)?;
             Ok(copies.memory_bytes())
         };
         scan.run_narrowed(&mut keep_final, &mut |matches| {

@@ -47,7 +47,7 @@ pub(crate) struct Copies<'a> {
 impl<'a> Copies<'a> {
     pub(crate) fn new(reader: &'a Reader, sources: &'a [Source]) -> Copies<'a> {
         let mut unread: Vec<usize> = (0..sources.len()).collect();
-        unread.order_by_key(|place| std::cmp::Reverse(sources[*place].extent().start_ns.min));
+        unread.order_by_key(|index| std::cmp::Reverse(sources[*index].extent().start_ns.min));
         Copies {
             reader,
             sources,
@@ -65,17 +65,17 @@ impl<'a> Copies<'a> {
         maps + size_of_val(self.sources) + self.superseded_rows * size_of::<u32>()
     }
 
-    /// Deselects the rows of the source at index `place` that are not final copies. Must be called for the sources in
+    /// Deselects the rows of the source at index `index` that are not final copies. Must be called for the sources in
     /// ascending order of their first start.
-    pub(crate) fn keep_final(&mut self, place: usize, selection: &mut [bool]) -> Result<()> {
-        let starts = self.sources[place].extent().start_ns;
+    pub(crate) fn keep_final(&mut self, index: usize, selection: &mut [bool]) -> Result<()> {
+        let starts = self.sources[index].extent().start_ns;
         if self.traces.len() + self.finals.len() >= self.forget_at {
             self.traces.retain(|_, (last_ns, _)| *last_ns >= starts.min);
             self.finals.retain(|key, _| key.1 >= starts.min);
             self.forget_at = MIN_FORGOTTEN.max(2 * (self.traces.len() + self.finals.len()));
         }
         self.read_through(starts)?;
-        for row in self.superseded.remove(&(place as u32)).unwrap_or_default() {
+        for row in self.superseded.remove(&(index as u32)).unwrap_or_default() {
             selection[row as usize] = false;
             self.superseded_rows -= 1;
         }
@@ -86,33 +86,33 @@ impl<'a> Copies<'a> {
     fn read_through(&mut self, starts: Bounds<u64>) -> Result<()> {
         let sources = self.sources;
         let scanner = &self.reader.scanner;
-        let bounds = |place: usize| sources[place].extent().start_ns;
+        let bounds = |index: usize| sources[index].extent().start_ns;
         // The runs of earlier sources whose traces turn out to be shared.
         let mut shared: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
-        while let Some(place) = self.unread.pop_if(|place| bounds(*place).min <= starts.max) {
-            if bounds(place).max < starts.min {
+        while let Some(index) = self.unread.pop_if(|index| bounds(*index).min <= starts.max) {
+            if bounds(index).max < starts.min {
                 continue;
             }
             StoreError::unless(&|| self.reader.must_stop(self.memory_bytes()))?;
             let unread = self.unread.iter().rev();
-            scanner.read_ahead([&place].into_iter().chain(unread).map(|place| &sources[*place]))?;
-            let table = scanner.table(&sources[place])?;
+            scanner.read_ahead([&index].into_iter().chain(unread).map(|index| &sources[*index]))?;
+            let table = scanner.table(&sources[index])?;
             let mut own = Vec::new();
             for (number, run) in table.runs()?.iter().enumerate() {
                 // A run is plain if it is in a row group and has no copies within itself. Its spans are compared only
                 // if the trace turns up in another source. The runs of a part are always compared, because its rows are
                 // not sorted, and most of its traces continue in other parts.
                 let is_plain =
-                    matches!(sources[place], Source::RowGroup(..)) && !has_copies(&table, &run.rows)?;
-                let only = is_plain.then_some((place as u32, number as u32));
+                    matches!(sources[index], Source::RowGroup(..)) && !has_copies(&table, &run.rows)?;
+                let only = is_plain.then_some((index as u32, number as u32));
                 match self.traces.entry(run.key) {
                     Entry::Vacant(entry) => {
-                        entry.insert((bounds(place).max, only));
+                        entry.insert((bounds(index).max, only));
                         own.extend(only.is_none().then_some(number));
                     }
                     Entry::Occupied(entry) => {
                         let (last_ns, earlier) = entry.into_mut();
-                        *last_ns = bounds(place).max.max(*last_ns);
+                        *last_ns = bounds(index).max.max(*last_ns);
                         if let Some((source, run)) = earlier.take() {
                             shared.entry(source).or_default().push(run as usize);
                         }
@@ -120,23 +120,23 @@ impl<'a> Copies<'a> {
                     }
                 }
             }
-            self.compare(place, &table, &own)?;
+            self.compare(index, &table, &own)?;
         }
-        for (place, runs) in shared {
+        for (index, runs) in shared {
             StoreError::unless(&|| self.reader.must_stop(self.memory_bytes()))?;
-            self.compare(place as usize, &*scanner.table(&sources[place as usize])?, &runs)?;
+            self.compare(index as usize, &*scanner.table(&sources[index as usize])?, &runs)?;
         }
         Ok(())
     }
 
     /// Compares the visible rows of some runs with the copies that are known.
-    fn compare(&mut self, place: usize, table: &Table, runs: &[usize]) -> Result<()> {
+    fn compare(&mut self, index: usize, table: &Table, runs: &[usize]) -> Result<()> {
         if runs.is_empty() {
             return Ok(());
         }
         let mut visible = vec![true; table.rows];
         let all = table.runs()?;
-        let mask = self.reader.scanner.mask(&self.sources[place]);
+        let mask = self.reader.scanner.mask(&self.sources[index]);
         mask.keep_visible(table, &mut visible)?;
         let starts = table.starts()?;
         let durations = table.durations()?;
@@ -147,7 +147,7 @@ impl<'a> Copies<'a> {
                 let key = (run.key, starts[row], ids[row], kinds.of_row(row).first().copied());
                 let mut copy = Row {
                     duration_ns: durations[row],
-                    source: place as u32,
+                    source: index as u32,
                     row: row as u32,
                 };
                 let Err(mut known) = self.finals.try_insert(key, copy) else {

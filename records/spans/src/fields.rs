@@ -3,7 +3,7 @@
 use quorate_attribute::{Attribute, Value, ValueRef, find};
 use quorate_fault::mutant;
 use quorate_records::field::{
-    self, ATTRIBUTE, DURATION, FieldRef, Place, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SCOPE_NAME,
+    self, ATTRIBUTE, DURATION, FieldLocation, FieldRef, RESOURCE_ATTRIBUTE, SCOPE_ATTRIBUTE, SCOPE_NAME,
     SCOPE_VERSION, SERVICE, VisitField, with_digits,
 };
 use quorate_records::page::{rest, whole};
@@ -51,18 +51,18 @@ pub static SPANS: Signal = Signal {
     hides_copies: true,
     order: Order::Start,
     fields: &[
-        (NAME, Place::Property(property::NAME)),
-        (KIND, Place::Property(property::KIND)),
-        (STATUS, Place::Property(property::STATUS)),
-        (STATUS_MESSAGE, Place::Property(property::STATUS)),
-        (TRACE_ID, Place::RunKey),
-        (SPAN_ID, Place::Id(SPAN_IDS)),
-        (PARENT_ID, Place::Id(PARENT_IDS)),
-        (EVENT_NAME, Place::Property(property::EVENTS)),
-        (LINK_TRACE_ID, Place::Property(property::LINKS)),
-        (LINK_SPAN_ID, Place::Property(property::LINKS)),
-        (EVENT_ATTRIBUTE, Place::Property(property::EVENTS)),
-        (LINK_ATTRIBUTE, Place::Property(property::LINKS)),
+        (NAME, FieldLocation::Property(property::NAME)),
+        (KIND, FieldLocation::Property(property::KIND)),
+        (STATUS, FieldLocation::Property(property::STATUS)),
+        (STATUS_MESSAGE, FieldLocation::Property(property::STATUS)),
+        (TRACE_ID, FieldLocation::RunKey),
+        (SPAN_ID, FieldLocation::Id(SPAN_IDS)),
+        (PARENT_ID, FieldLocation::Id(PARENT_IDS)),
+        (EVENT_NAME, FieldLocation::Property(property::EVENTS)),
+        (LINK_TRACE_ID, FieldLocation::Property(property::LINKS)),
+        (LINK_SPAN_ID, FieldLocation::Property(property::LINKS)),
+        (EVENT_ATTRIBUTE, FieldLocation::Property(property::EVENTS)),
+        (LINK_ATTRIBUTE, FieldLocation::Property(property::LINKS)),
     ],
     items: &SpanItems,
 };

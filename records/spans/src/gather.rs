@@ -37,7 +37,7 @@ pub struct Outlines {
 }
 
 /// The index of each trace among the requested ones, by trace id.
-type Places = HashMap<u128, usize>;
+type TraceIndexes = HashMap<u128, usize>;
 
 /// The rows of the requested traces in one part or row group.
 struct Pieces {
@@ -65,7 +65,7 @@ impl Reader {
         filters: &[Filter],
         counts_children: bool,
     ) -> Result<Outlines, StoreError> {
-        let places: Places = ids.iter().map(|id| id.0).zip(0..).collect();
+        let indexes: TraceIndexes = ids.iter().map(|id| id.0).zip(0..).collect();
         let filters = Vec::from_iter(filters.iter().map(stored_filter));
         let mut outlines = Outlines {
             times: vec![None; ids.len()],
@@ -73,12 +73,12 @@ impl Reader {
             counts: vec![0; ids.len() * filters.len()],
         };
         let bytes =
-            places.allocation_size() + size_of_val(&outlines.times[..]) + size_of_val(&outlines.counts[..]);
+            indexes.allocation_size() + size_of_val(&outlines.times[..]) + size_of_val(&outlines.counts[..]);
         let sources = self.sources_of(ids, around)?;
         for (done, source) in sources.iter().enumerate() {
             StoreError::unless(&|| self.must_stop(bytes))?;
             self.scanner.read_ahead(&sources[done..])?;
-            if let Some(pieces) = self.pieces(source, &places)? {
+            if let Some(pieces) = self.pieces(source, &indexes)? {
                 outlines.add(&pieces, &filters, counts_children)?;
             }
         }
@@ -94,15 +94,15 @@ impl Reader {
         limits: TraceLimits<'_>,
         visit: &mut impl FnMut(usize, &[Span], u64) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
-        let places: Places = ids.iter().map(|id| id.0).zip(0..).collect();
+        let indexes: TraceIndexes = ids.iter().map(|id| id.0).zip(0..).collect();
         let mut sources = Vec::new();
         let mut unread_runs = vec![0u32; ids.len()];
         let candidates = self.sources_of(ids, around)?;
         for (done, source) in candidates.iter().enumerate() {
-            StoreError::unless(&|| self.must_stop(places.allocation_size()))?;
+            StoreError::unless(&|| self.must_stop(indexes.allocation_size()))?;
             self.scanner.read_ahead(&candidates[done..])?;
-            if let Some(pieces) = self.pieces(source, &places)? {
-                pieces.runs.iter().for_each(|(place, _)| unread_runs[*place] += 1);
+            if let Some(pieces) = self.pieces(source, &indexes)? {
+                pieces.runs.iter().for_each(|(index, _)| unread_runs[*index] += 1);
                 sources.push(source);
             }
         }
@@ -111,40 +111,40 @@ impl Reader {
         // The traces that didn't fit into memory together with the others. They are read one by one afterwards.
         let mut deferred = BTreeSet::new();
         for source in sources {
-            let Some(pieces) = self.pieces(source, &places)? else {
+            let Some(pieces) = self.pieces(source, &indexes)? else {
                 continue;
             };
             let mut decoder = SpanDecoder::new(&pieces.table, limits.only, &pieces.selection)?;
-            for (place, rows) in &pieces.runs {
-                if deferred.contains(place) {
+            for (index, rows) in &pieces.runs {
+                if deferred.contains(index) {
                     continue;
                 }
-                let mut trace = partials.remove(place).unwrap_or_default();
+                let mut trace = partials.remove(index).unwrap_or_default();
                 held_bytes -= trace.bytes;
                 for row in rows.clone().filter(|row| pieces.selection[*row]) {
                     trace.push(decoder.span(row)?);
                     if trace.spans.len() > limits.max_spans || held_bytes + trace.bytes > limits.max_bytes {
-                        deferred.insert(*place);
+                        deferred.insert(*index);
                         break;
                     }
                 }
-                unread_runs[*place] -= 1;
-                if deferred.contains(place) {
+                unread_runs[*index] -= 1;
+                if deferred.contains(index) {
                     continue;
                 }
-                if unread_runs[*place] > 0 {
+                if unread_runs[*index] > 0 {
                     held_bytes += trace.bytes;
-                    partials.insert(*place, trace);
+                    partials.insert(*index, trace);
                 } else if !trace.spans.is_empty() {
-                    visit(*place, &trace.finish(), 0)?;
+                    visit(*index, &trace.finish(), 0)?;
                 }
             }
-            StoreError::unless(&|| self.must_stop(places.allocation_size() + held_bytes))?;
+            StoreError::unless(&|| self.must_stop(indexes.allocation_size() + held_bytes))?;
         }
-        for place in deferred {
+        for index in deferred {
             let (spans, omitted) =
-                self.trace_with(ids[place], limits.max_spans, limits.max_bytes, limits.only)?;
-            visit(place, &spans, omitted)?;
+                self.trace_with(ids[index], limits.max_spans, limits.max_bytes, limits.only)?;
+            visit(index, &spans, omitted)?;
         }
         Ok(())
     }
@@ -153,11 +153,11 @@ impl Reader {
         self.sources_of_runs(&Vec::from_iter(ids.iter().map(|id| id.0)), around)
     }
 
-    /// Returns a source's rows of the traces in `places`, or `None` if none of these rows is visible.
-    fn pieces(&self, source: &Source, places: &Places) -> Result<Option<Pieces>> {
+    /// Returns a source's rows of the traces in `indexes`, or `None` if none of these rows is visible.
+    fn pieces(&self, source: &Source, indexes: &TraceIndexes) -> Result<Option<Pieces>> {
         let table = self.scanner.table(source)?;
         let runs = table.runs()?.iter();
-        let runs = Vec::from_iter(runs.filter_map(|run| Some((*places.get(&run.key)?, run.rows.clone()))));
+        let runs = Vec::from_iter(runs.filter_map(|run| Some((*indexes.get(&run.key)?, run.rows.clone()))));
         if runs.is_empty() {
             return Ok(None);
         }
@@ -183,33 +183,33 @@ impl Outlines {
         let visible = |rows: &Range<usize>| rows.clone().filter(|row| selection[*row]);
         let starts = table.starts()?;
         let durations = table.durations()?;
-        for (place, rows) in runs {
+        for (index, rows) in runs {
             let (mut start_ns, mut end_ns) =
-                self.times[*place].map_or((u64::MAX, 0), |so_far| (so_far.start_ns, so_far.end_ns));
+                self.times[*index].map_or((u64::MAX, 0), |so_far| (so_far.start_ns, so_far.end_ns));
             for row in visible(rows) {
                 start_ns = start_ns.min(starts[row]);
                 end_ns = end_ns.max(starts[row].saturating_add(durations[row]));
             }
-            self.times[*place] = (start_ns <= end_ns).then_some(Window { start_ns, end_ns });
+            self.times[*index] = (start_ns <= end_ns).then_some(Window { start_ns, end_ns });
         }
         for (number, filter) in filters.iter().enumerate() {
             let mut matching = selection.clone();
             keep_matching(table, filter, &mut matching)?;
-            for (place, rows) in runs {
-                let count = &mut self.counts[place * filters.len() + number];
+            for (index, rows) in runs {
+                let count = &mut self.counts[index * filters.len() + number];
                 *count = count.saturating_add(matching[rows.clone()].iter().filter(|is| **is).count() as u32);
             }
         }
         if counts_children {
             let all = table.ids(PARENT_IDS)?;
             let mut parents = Vec::new();
-            for (place, rows) in runs {
+            for (index, rows) in runs {
                 parents.clear();
                 parents.extend(visible(rows).map(|row| all[row]).filter(|id| *id != 0));
                 parents.sort_unstable();
                 let most = parents.chunk_by(|one, next| one == next).map(<[_]>::len).max();
-                self.max_children[*place] =
-                    self.max_children[*place].saturating_add(most.unwrap_or(0) as u32);
+                self.max_children[*index] =
+                    self.max_children[*index].saturating_add(most.unwrap_or(0) as u32);
             }
         }
         Ok(())

@@ -45,17 +45,17 @@ impl Spans<'_> {
     /// copy counts as missing if it is longer than all other copies.
     pub fn missing<'a>(&self, tenant: &str, spans: &'a [Span]) -> Result<Vec<&'a Span>, StoreError> {
         let reader = self.store.reader(tenant, Arc::new(|| false));
-        let mut places = HashMap::with_capacity(spans.len());
-        for (place, span) in spans.iter().enumerate() {
+        let mut indexes = HashMap::with_capacity(spans.len());
+        for (index, span) in spans.iter().enumerate() {
             let key = (
                 span.trace_id.0,
                 span.span_id.0,
                 span.start_ns,
                 Some(span.kind as u8),
             );
-            let longest = places.entry(key).or_insert(place);
+            let longest = indexes.entry(key).or_insert(index);
             if span.duration_ns > spans[*longest].duration_ns {
-                *longest = place;
+                *longest = index;
             }
         }
         // Row groups are sorted by trace, so this order finds most of them in the cache.
@@ -75,11 +75,11 @@ impl Spans<'_> {
                     starts[row],
                     kinds.of_row(row).first().copied(),
                 );
-                if places
+                if indexes
                     .get(&key)
-                    .is_some_and(|place| spans[*place].duration_ns <= durations[row])
+                    .is_some_and(|index| spans[*index].duration_ns <= durations[row])
                 {
-                    places.remove(&key);
+                    indexes.remove(&key);
                 }
             }
             Ok::<(), StoreError>(())
@@ -103,8 +103,8 @@ impl Spans<'_> {
                 }
             }
         }
-        let mut places: Vec<usize> = places.into_values().collect();
-        places.sort_unstable();
-        Ok(places.into_iter().map(|place| &spans[place]).collect())
+        let mut indexes: Vec<usize> = indexes.into_values().collect();
+        indexes.sort_unstable();
+        Ok(indexes.into_iter().map(|index| &spans[index]).collect())
     }
 }

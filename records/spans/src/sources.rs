@@ -88,8 +88,8 @@ pub(crate) fn each_source_of_trace(
     if needs_archive(reader, id, &sources, far)? {
         sources.splice(0..0, reader.archived_sources_of_runs(&[id.0], Window::ALL)?);
     }
-    for (place, source) in sources.iter().enumerate() {
-        reader.scanner.read_ahead(&sources[place..])?;
+    for (index, source) in sources.iter().enumerate() {
+        reader.scanner.read_ahead(&sources[index..])?;
         visit(source)?;
     }
     Ok(())

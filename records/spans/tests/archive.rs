@@ -620,9 +620,9 @@ fn formats_of_the_archive_are_those_of_the_golden_files_and_no_damage_fails_appl
         golden::check(&format!("entry-{name}"), &entry);
         assert!(describe_entry(&SPANS, &entry).is_some());
         // The test repairs the checksum, so that the damage reaches the decoders.
-        for place in 0..entry.len() - 4 {
+        for offset in 0..entry.len() - 4 {
             let mut damaged = entry[..entry.len() - 4].to_vec();
-            damaged[place] ^= 0x41;
+            damaged[offset] ^= 0x41;
             damaged.extend(crc32c::crc32c(&damaged).to_le_bytes());
             group.commit(&damaged);
         }

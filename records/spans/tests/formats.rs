@@ -300,9 +300,9 @@ fn malformed_entries_and_parts_never_fail_apply_reads_or_flushes() {
     let store: Arc<Store> = Store::open(&SPANS, &replica.dir.path().join("x"), small()).unwrap();
     let mut index: u64 = 0;
     for entry in commands().map(|command| encode_entry(&SPANS, 1, &command)) {
-        for place in 0..entry.len() {
+        for offset in 0..entry.len() {
             index += 2;
-            let damaged = changed(&entry, place, 0x41);
+            let damaged = changed(&entry, offset, 0x41);
             assert_eq!(
                 store.apply(at(index), &damaged).unwrap(),
                 [PartOutcome::Malformed]

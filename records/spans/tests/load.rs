@@ -66,8 +66,8 @@ impl Load {
         let trace_id =
             TraceId(u128::from(self.random.below(u64::MAX)) << 64 | u128::from(self.random.below(u64::MAX)));
         let mut spans: Vec<Span> = Vec::new();
-        for place in 0..15 {
-            let parent = (place > 0).then(|| &spans[self.random.below(place) as usize]);
+        for index in 0..15 {
+            let parent = (index > 0).then(|| &spans[self.random.below(index) as usize]);
             let pod = self.random.below(200);
             let operation = self.random.below(8);
             let is_failed = self.random.below(100) == 0;

@@ -244,13 +244,13 @@ impl Model {
         all.sort_by_key(|span| (key(span), Reverse(span.duration_ns)));
         let mut expected = Vec::new();
         let mut omitted = 0;
-        for (place, mut copies) in all
+        for (index, mut copies) in all
             .chunk_by(|one, next| key(one) == key(next))
             .map(<[_]>::to_vec)
             .enumerate()
         {
             omitted += copies.len() as u64;
-            copies.retain(|span| place < limit || span.status == Status::Error);
+            copies.retain(|span| index < limit || span.status == Status::Error);
             omitted -= copies.len() as u64;
             expected.extend(copies.first().copied().cloned());
         }
@@ -336,30 +336,30 @@ impl Model {
         };
         let reader = reader(store, tenant);
         let mut found = vec![(Vec::new(), 0); ids.len()];
-        let visited = reader.traces(&ids, around, limits, &mut |place, spans, omitted| {
-            assert!(found[place].0.is_empty() && !spans.is_empty());
-            found[place] = (spans.to_vec(), omitted);
+        let visited = reader.traces(&ids, around, limits, &mut |index, spans, omitted| {
+            assert!(found[index].0.is_empty() && !spans.is_empty());
+            found[index] = (spans.to_vec(), omitted);
             Ok(())
         });
         visited.unwrap();
         let outlines = reader.outlines(&ids, around, &filters, true).unwrap();
-        for (place, id) in ids.iter().enumerate() {
+        for (index, id) in ids.iter().enumerate() {
             let alone = reader.trace_with(*id, limits.max_spans, limits.max_bytes, limits.only);
-            assert_eq!(found[place], alone.unwrap());
+            assert_eq!(found[index], alone.unwrap());
             let spans = || self.of(tenant, *id).map(|stored| &stored.span);
             let times = spans()
                 .map(|span| span.start_ns)
                 .min()
                 .zip(spans().map(Span::end_ns).max());
             assert_eq!(
-                outlines.times[place].map(|times| (times.start_ns, times.end_ns)),
+                outlines.times[index].map(|times| (times.start_ns, times.end_ns)),
                 times
             );
             let counts = filters
                 .iter()
                 .map(|filter| spans().filter(|span| filter.matches(span)).count() as u32);
             assert_eq!(
-                outlines.counts[place * filters.len()..][..filters.len()],
+                outlines.counts[index * filters.len()..][..filters.len()],
                 Vec::from_iter(counts)
             );
             let children = |parent: &Span| {
@@ -367,7 +367,7 @@ impl Model {
                     .filter(|span| span.parent_id == Some(parent.span_id))
                     .count()
             };
-            assert!(spans().all(|span| children(span) <= outlines.max_children[place] as usize));
+            assert!(spans().all(|span| children(span) <= outlines.max_children[index] as usize));
         }
     }
 

@@ -29,8 +29,8 @@ fn literal_pieces(part: &[u8]) -> Vec<&[u8]> {
     let is_sure = |at: usize| {
         is_literal[at] || is_separator(&part[at]) && (is_other(at.checked_sub(1)) || is_other(Some(at + 1)))
     };
-    let mut places = 0..;
-    let pieces = part.split(|_| !places.next().is_some_and(is_sure));
+    let mut offsets = 0..;
+    let pieces = part.split(|_| !offsets.next().is_some_and(is_sure));
     pieces.filter(|piece| !piece.is_empty()).collect()
 }
 

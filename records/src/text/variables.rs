@@ -92,9 +92,9 @@ impl Layout {
         let mut next: Vec<usize> = self.starts.iter().map(|(_, start)| *start).collect();
         for (row, code) in templates.dictionary.codes.iter().enumerate() {
             for column in &self.columns[templates.slot_numbers(*code)] {
-                let place = &mut next[*column as usize];
-                visit(row, *column as usize, *place);
-                *place += 1;
+                let index = &mut next[*column as usize];
+                visit(row, *column as usize, *index);
+                *index += 1;
             }
         }
     }
@@ -137,10 +137,10 @@ impl Variables {
         let mut values = vec![0; layout.variables];
         let mut errors = vec![0; layout.variables];
         let mut next = 0;
-        layout.each(templates, |row, column, place| {
-            values[place] = self.values[next];
+        layout.each(templates, |row, column, index| {
+            values[index] = self.values[next];
             if let slot @ Slot::Clock { .. } = layout.starts[column].0 {
-                errors[place] = values[place].wrapping_sub(slot.predicted(times_ns[row]));
+                errors[index] = values[index].wrapping_sub(slot.predicted(times_ns[row]));
             }
             next += 1;
         });
@@ -186,8 +186,8 @@ impl Variables {
             let first = values.len();
             let of_slots = &layout.columns[templates.slot_numbers(*code)];
             values.extend(of_slots.iter().map(|column| {
-                let place = &mut next[*column as usize];
-                columns[std::mem::replace(place, place.wrapping_add(1))]
+                let index = &mut next[*column as usize];
+                columns[std::mem::replace(index, index.wrapping_add(1))]
             }));
             for (at, slot) in
                 &predicted[predicted_starts[*code as usize]..predicted_starts[*code as usize + 1]]

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use super::causes::{JUDGED, PRACTICE};
 use super::{Injection, run_all};
-use crate::analysis::ranking::place_or_none;
+use crate::analysis::ranking::rank_or_none;
 use crate::analysis::report::{self, row};
 
 /// To meet the bar, the cause must be among this many top patterns in four of five faults.
@@ -35,7 +35,7 @@ pub(in crate::analysis) fn run(args: &Args, directory: &Path) -> Result<()> {
         "alert",
         "lines",
         "listed",
-        "its place",
+        "its rank",
         "with similar"
     ]];
     let mut found = 0;
@@ -49,8 +49,8 @@ pub(in crate::analysis) fn run(args: &Args, directory: &Path) -> Result<()> {
         if args.run.verbose {
             logs.show(cause.name, &fired.diagnosis.warnings);
         }
-        let (own, folded) = logs.places(cause.culprit, cause.words);
-        found += usize::from(own.is_some_and(|place| place <= FIRST));
+        let (own, folded) = logs.ranks(cause.culprit, cause.words);
+        found += usize::from(own.is_some_and(|rank| rank <= FIRST));
         rows.push(row![
             cause.name,
             cause.culprit,
@@ -58,8 +58,8 @@ pub(in crate::analysis) fn run(args: &Args, directory: &Path) -> Result<()> {
             fired.alert,
             logs.compared,
             logs.patterns.len(),
-            place_or_none(own),
-            place_or_none(folded)
+            rank_or_none(own),
+            rank_or_none(folded)
         ]);
     }
     report::print(&rows);

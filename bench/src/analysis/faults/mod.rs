@@ -225,7 +225,7 @@ impl Experiment {
         self.run_for(args.delay_seconds)?;
         let diagnosis = Diagnosis::ask_or_miss(&self.tenant, &[("alert", &alert)])?;
         let mut trial = Trial {
-            places: diagnosis.places(Truth {
+            ranks: diagnosis.ranks(Truth {
                 label: "job",
                 culprit,
                 alerting: "frontend",
@@ -304,8 +304,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
         if args.verbose {
             fired.diagnosis.show(name);
         }
-        let places = fired.trial.places;
-        let [own, folded, service] = [places.own, places.folded, places.service].map(ranking::place_or_none);
+        let ranks = fired.trial.ranks;
+        let [own, folded, service] = [ranks.own, ranks.folded, ranks.service].map(ranking::rank_or_none);
         rows.push(row![
             name,
             culprit,

@@ -139,7 +139,7 @@ fn parse(question: &Question, body: &str) -> Result<Answer> {
         .as_array()
         .context("the response has no list")?
         .iter();
-    let series = |(value, place): (&Value, u32)| (value.to_string(), [(0, f64::from(place))].into());
+    let series = |(value, position): (&Value, u32)| (value.to_string(), [(0, f64::from(position))].into());
     Ok(Answer::Values(values.zip(1..).map(series).collect()))
 }
 

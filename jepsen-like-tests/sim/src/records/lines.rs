@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_attribute::{Test, Window};
 use quorate_line::{Direction, Entry, Line, LineField, LineFilter, LineStream, SERVICE_NAME};
-use quorate_line_store::{LINES, Lines, PageRequest, Place, line_table, stored_filter, unchanged};
+use quorate_line_store::{LINES, LinePosition, Lines, PageRequest, line_table, stored_filter, unchanged};
 use quorate_records::field::Filter as StoredFilter;
 use quorate_records::{Result, Signal, Store, TableBuilder};
 
@@ -49,7 +49,7 @@ fn pages(
     filter: &LineFilter,
     window: Window,
     limit: usize,
-) -> Result<Vec<(Place, Entry)>> {
+) -> Result<Vec<(LinePosition, Entry)>> {
     let is_even = store.applied().is_some_and(|at| at.index.is_multiple_of(2));
     let mut request = PageRequest {
         window,

@@ -54,7 +54,7 @@ impl Queue {
         self.bytes += alert.bytes();
         match self.alerts.entry(alert.labels.clone()) {
             Entry::Occupied(mut older) => self.bytes -= older.insert(alert).bytes(),
-            Entry::Vacant(place) => self.order.push_back(place.insert(alert).labels.clone()),
+            Entry::Vacant(vacant) => self.order.push_back(vacant.insert(alert).labels.clone()),
         }
         let mut dropped = 0;
         while (self.len() > self.max_alerts || self.bytes > MAX_BYTES) && self.pop().is_some() {

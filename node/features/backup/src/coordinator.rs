@@ -106,7 +106,7 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
         ),
         finished_ms: node.now_ms(),
         level: node.services.view.known()?.level,
-        cluster: node.services.founding.clone(),
+        cluster: node.services.instance.clone(),
         reason: order.reason.clone(),
         groups,
     };

@@ -257,7 +257,8 @@ impl Document for Quiet {
 pub(crate) struct Seeds {
     /// The cluster id and origin that a node must have to open the seeded groups. An origin from a later recovery also
     /// qualifies.
-    pub(crate) founding: String,
+    #[serde(rename = "founding")]
+    pub(crate) instance: String,
     /// Whether the backups are in `store.url`, and not in `restore_from`. It is false after a recovery without `store.url`.
     pub(crate) is_in_own_store: bool,
     /// Until this time, samples that pass their retention are hidden but not deleted.
@@ -338,7 +339,7 @@ pub(crate) mod tests {
             hidden_until_ms: Some(2),
         });
         check(Seeds {
-            founding: "c/1".into(),
+            instance: "c/1".into(),
             is_in_own_store: true,
             held_until_ms: 1,
             groups: BTreeMap::from([(1, Some(BackupId(2))), (3, None)]),

@@ -25,7 +25,7 @@ pub struct NodeServices {
     /// The open replicas of shards.
     pub shards: Arc<Shards>,
     /// The cluster's id and origin, as [`instance_name`](quorate_cluster::instance_name) joins them.
-    pub founding: String,
+    pub instance: String,
     /// Says whether this is a second cluster, which must not write to the store of the first.
     pub gate: Arc<Gate>,
     /// What the replicas read their archived data with.

@@ -110,7 +110,7 @@ mod tests {
     fn unavailable(has_responded: bool) -> StoreError {
         StoreError::Unavailable {
             action: "write",
-            place: "s3://b".into(),
+            location: "s3://b".into(),
             detail: "503".into(),
             has_responded,
         }

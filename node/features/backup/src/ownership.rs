@@ -25,9 +25,9 @@ pub(crate) struct Claimant {
 
 impl Claimant {
     pub(crate) fn of(node: &Node) -> Result<Claimant, ApiError> {
-        let instance = node.services.founding.clone();
+        let instance = node.services.instance.clone();
         let seeds = Seeds::read(&node.context.documents.local())?;
-        let had_no_store = seeds.is_some_and(|seeds| seeds.founding == instance && !seeds.is_in_own_store);
+        let had_no_store = seeds.is_some_and(|seeds| seeds.instance == instance && !seeds.is_in_own_store);
         Ok(Claimant {
             instance,
             inherits: !had_no_store || mutant!("old_directory_inherits_store"),

@@ -112,7 +112,7 @@ impl Pinned {
         Ok(Pinned::Shard {
             shard: open.storage().clone(),
             snapshot: Arc::new(open.storage().snapshot().map_err(failed)?),
-            source: xxh3_64_with_seed(services.founding.as_bytes(), replica.replica()),
+            source: xxh3_64_with_seed(services.instance.as_bytes(), replica.replica()),
         })
     }
 

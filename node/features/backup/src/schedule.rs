@@ -285,7 +285,7 @@ async fn remove_old(
         return Ok(Vec::new());
     };
     let config = node.context.config.clone();
-    let own = node.services.founding.clone();
+    let own = node.services.instance.clone();
     let now_ms = node.now_ms();
     let thinning = background::run(async move {
         let store = BackupStore::open(&config.store, &url).await?;

@@ -9,7 +9,7 @@ use quorate_api::limits::{MAX_SPANS_PER_SECOND, SPAN_RETENTION};
 use quorate_attribute::{Comparison, Stream, Test, Value, ValueRef, Window};
 use quorate_cluster::level;
 use quorate_record_groups::{GroupSignal, SignalConfig, SignalSpec, read_error};
-use quorate_records::field::{EVERY_RECORD, Field, FieldRef, Filter, Place, SERVICE, VisitField};
+use quorate_records::field::{EVERY_RECORD, Field, FieldLocation, FieldRef, Filter, SERVICE, VisitField};
 use quorate_records::select::selected;
 use quorate_records::{
     FieldKeys, Items, Lookup, Numbers, Order, Reader, Result, RowDecoder, Signal, Store, Table, TableBuilder,
@@ -30,7 +30,7 @@ static NOTES: Signal = Signal {
     has_text: false,
     hides_copies: false,
     order: Order::RunKey,
-    fields: &[(BODY_FIELD, Place::Property(BODY_PROPERTY))],
+    fields: &[(BODY_FIELD, FieldLocation::Property(BODY_PROPERTY))],
     items: &Words,
 };
 

@@ -128,7 +128,7 @@ fn serve(node: &Node, gate: &Arc<Gate>, tasks: &mut JoinSet<()>) -> Served {
         view: view.clone(),
         replicas: replicas.clone(),
         shards: Arc::default(),
-        founding: "testbed".into(),
+        instance: "testbed".into(),
         archive: quorate_backup::archive_reader(&context.config, gate.clone()),
         gate: gate.clone(),
     };

@@ -304,7 +304,7 @@ impl LineApi for Logs {
             let has_more = groups.iter().any(|group| group.page.is_cut);
             let position = position(&groups, &tails);
             let mut lines: Vec<_> = groups.into_iter().flat_map(|group| group.page.lines).collect();
-            lines.order_by_key(|(place, _)| place.key());
+            lines.order_by_key(|(line_position, _)| line_position.key());
             Ok(Arrived {
                 entries: lines.into_iter().map(|(_, entry)| entry).collect(),
                 position,

@@ -111,7 +111,7 @@ pub(super) fn cursor(
 fn unpack(unpacker: &mut Unpacker, series: &ShardSeries) -> Result<SampleColumns, String> {
     let samples = series.samples as usize;
     if series.histogram_at.len() != series.histograms.len() {
-        return Err("histograms without a place".to_owned());
+        return Err("histograms without a position".to_owned());
     }
     let mut histograms: Vec<(usize, _)> = Vec::with_capacity(series.histograms.len());
     for (at, packed) in series.histogram_at.iter().zip(&series.histograms) {

@@ -160,7 +160,7 @@ impl Groups {
             view: self.view.clone(),
             replicas: self.replicas.clone(),
             shards: self.shards.clone(),
-            founding: self.instance.clone(),
+            instance: self.instance.clone(),
             archive: self.archive.clone(),
             gate: self.gate.clone(),
         }

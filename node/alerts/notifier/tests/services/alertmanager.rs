@@ -252,7 +252,7 @@ impl Tally {
         self.note(way, Some(&pair.ours), Some(&pair.theirs));
     }
 
-    fn note(&mut self, place: &str, ours: Option<&Json>, theirs: Option<&Json>) {
+    fn note(&mut self, pointer: &str, ours: Option<&Json>, theirs: Option<&Json>) {
         match (ours, theirs) {
             _ if ours == theirs => {}
             (Some(Json::Object(ours)), Some(Json::Object(theirs))) => {
@@ -260,12 +260,12 @@ impl Tally {
                     .keys()
                     .chain(theirs.keys().filter(|key| !ours.contains_key(*key)))
                 {
-                    self.note(&format!("{place}/{key}"), ours.get(key), theirs.get(key));
+                    self.note(&format!("{pointer}/{key}"), ours.get(key), theirs.get(key));
                 }
             }
             (Some(Json::Array(ours)), Some(Json::Array(theirs))) if ours.len() == theirs.len() => {
                 for (ours, theirs) in ours.iter().zip(theirs) {
-                    self.note(&format!("{place}/*"), Some(ours), Some(theirs));
+                    self.note(&format!("{pointer}/*"), Some(ours), Some(theirs));
                 }
             }
             _ => {
@@ -287,7 +287,7 @@ impl Tally {
                     near(&ours),
                     near(&theirs)
                 );
-                self.unknown.entry(place.to_owned()).or_insert((0, example)).0 += 1;
+                self.unknown.entry(pointer.to_owned()).or_insert((0, example)).0 += 1;
             }
         }
     }
@@ -303,7 +303,7 @@ impl Tally {
         let unknown = self
             .unknown
             .iter()
-            .map(|(place, (count, example))| format!("{place}, {count} times:\n{example}\n"));
+            .map(|(pointer, (count, example))| format!("{pointer}, {count} times:\n{example}\n"));
         assert!(
             self.unknown.is_empty(),
             "requests differ:\n{}",

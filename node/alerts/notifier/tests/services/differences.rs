@@ -130,24 +130,24 @@ pub(crate) const DIFFERENCES: &[Difference] = &[
 ];
 
 impl Pair {
-    /// Treats the two texts at the JSON pointer `place` as equal if Alertmanager's has reached `limit`, and ours is
+    /// Treats the two texts at the JSON pointer `pointer` as equal if Alertmanager's has reached `limit`, and ours is
     /// within `limit` and marked as shortened.
-    fn shortened(&mut self, place: &str, size: fn(&str) -> usize, limit: usize) {
-        let Some(ours) = self.ours.pointer(place).and_then(Json::as_str) else {
+    fn shortened(&mut self, pointer: &str, size: fn(&str) -> usize, limit: usize) {
+        let Some(ours) = self.ours.pointer(pointer).and_then(Json::as_str) else {
             return;
         };
         let is_marked = ["…", "more alert", "more alerts"]
             .iter()
             .any(|end| ours.ends_with(end));
-        change(&mut self.theirs, place, |theirs| {
+        change(&mut self.theirs, pointer, |theirs| {
             let is_accepted = size(theirs) >= limit && size(ours) <= limit && is_marked;
             if is_accepted { ours } else { theirs }.to_owned()
         });
     }
 }
 
-fn change(request: &mut Json, place: &str, change: impl Fn(&str) -> String) {
-    if let Some(Json::String(text)) = request.pointer_mut(place) {
+fn change(request: &mut Json, pointer: &str, change: impl Fn(&str) -> String) {
+    if let Some(Json::String(text)) = request.pointer_mut(pointer) {
         *text = change(text);
     }
 }

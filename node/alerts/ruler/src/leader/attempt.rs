@@ -121,8 +121,8 @@ async fn with_permits<T>([first, second]: &[Arc<Semaphore>; 2], work: impl Futur
 
 impl Sending {
     async fn attempt(&self, leadership: &Leadership, confirmed: Instant) -> Option<Outcome> {
-        let (receiver, place) = &self.ticket.place;
-        let integration = self.config.integrations(receiver).get(*place as usize)?;
+        let (receiver, position) = &self.ticket.integration_id;
+        let integration = self.config.integrations(receiver).get(*position as usize)?;
         let interval_ms = self.config.routes.get(self.notification.route)?.group_interval_ms;
         let usual = Duration::from_millis(interval_ms.unsigned_abs()).clamp(ATTEMPT.0, ATTEMPT.1);
         let timeout = integration.timeout().unwrap_or(usual);

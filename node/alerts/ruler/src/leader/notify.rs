@@ -20,7 +20,7 @@ fn ticket(notifications: &Notifications, id: String, attempts: u32) -> Option<Qu
     let labels = first.map(|alert| &alert.labels);
     let labels = labels.or_else(|| Some(&notifications.groups.get(&intent.group)?.labels))?;
     Some(QueuedNotification {
-        place: (intent.group.receiver.clone(), intent.integration),
+        integration_id: (intent.group.receiver.clone(), intent.integration),
         topic: labels.get("alertname").unwrap_or_default().to_owned(),
         id,
         attempts,
@@ -147,12 +147,18 @@ impl Worker {
             };
             is_up = state != IntentState::Open;
             if attempts.is_power_of_two() {
-                tracing::warn!(receiver = &*old.place.0, attempts, why, "a notification waits");
+                tracing::warn!(
+                    receiver = &*old.integration_id.0,
+                    attempts,
+                    why,
+                    "a notification waits"
+                );
             }
             notifications.failed(id, state, may_have_arrived, &why, context);
         });
         let pause_ms = i64::try_from(pause.as_millis()).unwrap_or_default();
-        self.outbox.ended(&old.place, is_up, now_ms + pause_ms, now_ms);
+        self.outbox
+            .ended(&old.integration_id, is_up, now_ms + pause_ms, now_ms);
         if let Some(ticket) = ticket(&self.tenant.notifications, old.id, attempts) {
             self.outbox.push_later(ticket, now_ms);
         }

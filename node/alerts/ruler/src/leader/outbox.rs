@@ -26,7 +26,7 @@ pub(super) type IntegrationId = (Arc<str>, u32);
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct QueuedNotification {
     pub(super) id: String,
-    pub(super) place: IntegrationId,
+    pub(super) integration_id: IntegrationId,
     /// The `alertname` of the notification's first alert, or of its group if the alerts aren't in memory.
     pub(super) topic: String,
     /// How many attempts have been made.
@@ -124,7 +124,7 @@ impl Outbox {
     }
 
     pub(super) fn push(&mut self, ticket: QueuedNotification) {
-        let queue = self.queues.entry(ticket.place.clone()).or_default();
+        let queue = self.queues.entry(ticket.integration_id.clone()).or_default();
         queue
             .by_topic
             .entry(ticket.topic.clone())
@@ -201,9 +201,15 @@ impl Outbox {
 
     /// Records the end of an attempt. `is_up` says whether the receiver works, and `pause_until_ms` is the time before
     /// which it wants no further attempt.
-    pub(super) fn ended(&mut self, place: &IntegrationId, is_up: bool, pause_until_ms: i64, now_ms: i64) {
+    pub(super) fn ended(
+        &mut self,
+        integration_id: &IntegrationId,
+        is_up: bool,
+        pause_until_ms: i64,
+        now_ms: i64,
+    ) {
         self.running -= 1;
-        let Some(queue) = self.queues.get_mut(place) else {
+        let Some(queue) = self.queues.get_mut(integration_id) else {
             return;
         };
         queue.running -= 1;
@@ -242,7 +248,7 @@ mod tests {
         for number in 0..count {
             outbox.push(QueuedNotification {
                 id: number.to_string(),
-                place: (receiver.into(), 0),
+                integration_id: (receiver.into(), 0),
                 topic: topic.to_owned(),
                 attempts: 0,
             });
@@ -286,14 +292,14 @@ mod tests {
     #[test]
     fn a_receiver_that_is_down_is_tried_slowly_until_it_answers() {
         let mut outbox = Outbox::new(Vec::new());
-        let place = ("a".into(), 0);
+        let integration_id = ("a".into(), 0);
         push(&mut outbox, "a", "Storm", 1_000);
         for _ in due(&mut outbox, 0) {
-            outbox.ended(&place, false, 0, 0);
+            outbox.ended(&integration_id, false, 0, 0);
         }
         assert_eq!(outbox.next_ms(), Some(DOWN_PAUSE_MS));
         assert_eq!(due(&mut outbox, DOWN_PAUSE_MS).len(), 1);
-        outbox.ended(&place, true, 0, DOWN_PAUSE_MS);
+        outbox.ended(&integration_id, true, 0, DOWN_PAUSE_MS);
         assert_eq!(due(&mut outbox, DOWN_PAUSE_MS).len(), MAX_OF_QUEUE);
     }
 }

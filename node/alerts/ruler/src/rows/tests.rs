@@ -163,7 +163,7 @@ fn kinds_are_the_numbers_in_keys() {
     }
 }
 
-fn first_place<T>(value: T) -> ByIntegration<T> {
+fn for_first_integration<T>(value: T) -> ByIntegration<T> {
     let mut values = ByIntegration::default();
     values.insert(0, value);
     values
@@ -180,10 +180,10 @@ fn notified_tenant() -> Tenant {
         labels: Labels::empty(),
         next_flush_ms: 1,
         was_flushed: true,
-        notified: first_place(LogEntry::default()),
+        notified: for_first_integration(LogEntry::default()),
         leaving: [5].into(),
         quiet: BTreeMap::new(),
-        details: first_place(details),
+        details: for_first_integration(details),
     };
     tenant.notifications.groups.put(group_id(), group);
     let intent = Intent {

@@ -75,7 +75,7 @@ pub(super) fn check_firing(run: &mut AdviceRun<'_>, rules: &Rules) {
     for (parsed, alerts, since_ms) in found.into_iter().take(run.params.limit) {
         let action = format!(
             "# Fix the cause, or change the threshold in {}. This shows what fires:\n{}",
-            parsed.place,
+            parsed.location,
             run.query_command(&parsed.expr.to_string())
         );
         let plural = if alerts == 1 { "" } else { "s" };
@@ -178,20 +178,20 @@ async fn ever_holds(run: &AdviceRun<'_>, parsed: &ParsedRule) -> Result<bool, Ap
 
 fn never_firing(run: &AdviceRun<'_>, parsed: &ParsedRule, missing: &[String]) -> Advice {
     let history = run.history();
-    let place = &parsed.place;
+    let location = &parsed.location;
     // The rule may be newer than the history, so nothing is known of what it did then.
     let mut evidence = format!("Its expression holds at none of {STEPS} steps in the last {history}.");
     let action = if missing.is_empty() {
         let first = parsed.expr.selectors().next();
         let shown = first.map_or_else(|| parsed.expr.to_string(), ToString::to_string);
         format!(
-            "# That is right for a rare failure. Otherwise check its labels and threshold in {place} against the data:\n{}",
+            "# That is right for a rare failure. Otherwise check its labels and threshold in {location} against the data:\n{}",
             run.query_command(&shown)
         )
     } else {
         evidence += &format!(" There was no series of {}.", missing.join(" or "));
         format!(
-            "# Unless the metric appears only in a failure, correct its name in {place}. These metrics exist:\n{}",
+            "# Unless the metric appears only in a failure, correct its name in {location}. These metrics exist:\n{}",
             run.command("labels __name__")
         )
     };

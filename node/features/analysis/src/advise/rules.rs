@@ -14,7 +14,7 @@ use super::run::{AdviceRun, Cycle, quoted};
 
 pub(super) struct ParsedRule {
     /// The rule's group and namespace, phrased for a message.
-    pub place: String,
+    pub location: String,
     pub rule: Rule,
     pub expr: Expr,
     pub interval_ms: i64,
@@ -25,7 +25,7 @@ pub(super) struct ParsedRule {
 pub(super) struct Recording {
     pub metric: String,
     /// The rule's group and namespace, phrased for a message.
-    pub place: String,
+    pub location: String,
     /// The times at which the rule writes samples. `None` before its first evaluation.
     pub cycle: Option<Cycle>,
 }
@@ -67,7 +67,7 @@ impl Rules {
 
 impl ParsedRule {
     pub(super) fn in_words(&self) -> String {
-        format!("the rule {} in {}", quoted(&self.rule.name), self.place)
+        format!("the rule {} in {}", quoted(&self.rule.name), self.location)
     }
 
     /// Returns what the rule's expression and templates may read. A template builds its queries only when the alert
@@ -84,7 +84,7 @@ impl ParsedRule {
     #[cfg(test)]
     pub(super) fn of(rule: Rule) -> ParsedRule {
         ParsedRule {
-            place: String::new(),
+            location: String::new(),
             expr: parse_with(&rule.expr, Features::ALL).unwrap(),
             rule,
             interval_ms: 60_000,
@@ -93,7 +93,7 @@ impl ParsedRule {
     }
 }
 
-fn place_of(loaded: &LoadedGroup) -> String {
+fn location_of(loaded: &LoadedGroup) -> String {
     let group = quoted(&loaded.group.name);
     match loaded.namespace.strip_prefix(KUBERNETES_PREFIX) {
         Some(object) => format!("the group {group} of the PrometheusRule {}", quoted(object)),
@@ -119,7 +119,7 @@ fn recordings(run: &AdviceRun<'_>, loaded: &LoadedGroup) -> Vec<Recording> {
         .filter(|rule| rule.kind == RuleKind::Recording);
     let recording = |rule: &Rule| Recording {
         metric: rule.name.clone(),
-        place: place_of(loaded),
+        location: location_of(loaded),
         cycle: (loaded.last_tick_ms != 0).then_some(cycle),
     };
     rules.map(recording).collect()
@@ -132,18 +132,18 @@ fn parse(groups: Vec<LoadedGroup>) -> Result<Vec<ParsedRule>, ApiError> {
         .into_iter()
         .filter(|loaded| loaded.group.language == Language::PromQl)
     {
-        let place = place_of(&loaded);
+        let location = location_of(&loaded);
         let mut states = loaded.rules.into_iter();
         for mut rule in loaded.group.rules {
             let expr = parse_with(&rule.expr, Features::ALL).map_err(|error| {
-                let what = format!("this node can't tell what a rule in {place} reads: {error}");
+                let what = format!("this node can't tell what a rule in {location} reads: {error}");
                 ApiError::new(ErrorCode::Internal, what)
             })?;
             for (name, value) in &loaded.group.labels {
                 rule.labels.entry(name.clone()).or_insert_with(|| value.clone());
             }
             all.push(ParsedRule {
-                place: place.clone(),
+                location: location.clone(),
                 rule,
                 expr,
                 interval_ms: loaded.interval_ms,

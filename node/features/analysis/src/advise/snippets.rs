@@ -47,10 +47,10 @@ pub(super) fn drop(sources: &Sources, rules: &Rules, metric: &str, origin: &Orig
     }
     if origin.may_be_pushed {
         // Only the last rule sees the name under which the metric is stored.
-        let place = place_in_cleaning(sources, "`relabel_configs`");
+        let location = location_in_cleaning(sources, "`relabel_configs`");
         let caveat = caveat(sources, false);
         parts.push(format!(
-            "{place}\n{caveat}relabel_configs:\n{}",
+            "{location}\n{caveat}relabel_configs:\n{}",
             rule("source_labels")
         ));
     }
@@ -59,11 +59,11 @@ pub(super) fn drop(sources: &Sources, rules: &Rules, metric: &str, origin: &Orig
 
 fn deletion_of_rules(rules: &Rules, metric: &str) -> Option<String> {
     let recording = rules.recordings.iter().filter(|one| one.metric == metric);
-    let mut places: Vec<&str> = recording.map(|one| one.place.as_str()).collect();
-    places.dedup();
+    let mut locations: Vec<&str> = recording.map(|one| one.location.as_str()).collect();
+    locations.dedup();
     let metric = quoted(metric);
-    let list = places.join(" and from ");
-    (!places.is_empty())
+    let list = locations.join(" and from ");
+    (!locations.is_empty())
         .then(|| format!("# Delete the recording rule {metric} from {list}. Apply the rule file again."))
 }
 
@@ -71,10 +71,10 @@ fn deletion_of_rules(rules: &Rules, metric: &str) -> Option<String> {
 pub(super) fn aggregation(sources: &Sources, metrics: &[String], labels: &[String]) -> String {
     let selector = scalar(&metrics_selector(metrics));
     let labels = Vec::from_iter(labels.iter().map(|label| scalar(label))).join(", ");
-    let place = place_in_cleaning(sources, "`rules` under `aggregation`");
+    let location = location_in_cleaning(sources, "`rules` under `aggregation`");
     let caveat = caveat(sources, true);
     format!(
-        "{place}\n{caveat}\
+        "{location}\n{caveat}\
          # The sums have one sample a minute, so ranges must be at least 2m. Samples that arrive later than \
          aggregation's `delay` are rejected.\n\
          aggregation:\n  rules:\n    - match: {selector}\n      interval: 1m\n      without: [{labels}]\n      \
@@ -84,7 +84,7 @@ pub(super) fn aggregation(sources: &Sources, metrics: &[String], labels: &[Strin
 
 /// Returns the snippet that sets the scrape interval of a job. `range` is the range that queries need from then on.
 pub(super) fn interval(sources: &Sources, job: &str, interval: &str, range: &str) -> String {
-    let (place, key) = match sources.monitor(job) {
+    let (location, key) = match sources.monitor(job) {
         Some(monitor) => (
             format!("In Kubernetes, set this in {}.", endpoint(&monitor)),
             "interval",
@@ -97,7 +97,7 @@ pub(super) fn interval(sources: &Sources, job: &str, interval: &str, range: &str
             "scrape_interval",
         ),
     };
-    format!("# {place}\n# Ranges in dashboards must then be at least {range}.\n{key}: {interval}")
+    format!("# {location}\n# Ranges in dashboards must then be at least {range}.\n{key}: {interval}")
 }
 
 fn endpoint(Monitor { kind, name, endpoint }: &Monitor<'_>) -> String {
@@ -129,7 +129,7 @@ fn caveat(sources: &Sources, names_jobs: bool) -> String {
 }
 
 /// Returns the comment that says where an item of `list` belongs in the cleaning file.
-fn place_in_cleaning(sources: &Sources, list: &str) -> String {
+fn location_in_cleaning(sources: &Sources, list: &str) -> String {
     let first = if sources.cleaning.is_list() {
         "# The cleaning file is a plain list. First move that list to `rules` under `aggregation`.\n"
     } else {

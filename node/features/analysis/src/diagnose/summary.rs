@@ -31,7 +31,7 @@ pub(super) fn summary(diagnosis: &Diagnosis) -> String {
 }
 
 fn numbered(lines: impl Iterator<Item = String>) -> String {
-    let lines = lines.zip(1..).map(|(line, place)| format!("\n{place}. {line}"));
+    let lines = lines.zip(1..).map(|(line, rank)| format!("\n{rank}. {line}"));
     lines.collect()
 }
 

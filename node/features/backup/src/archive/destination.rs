@@ -101,8 +101,8 @@ impl Known {
 }
 
 async fn find_items(config: &Config, items: &[ItemRef]) -> Result<Location, StoreError> {
-    let places = config.archive_urls();
-    for url in &places {
+    let urls = config.archive_urls();
+    for url in &urls {
         let store = match BackupStore::open(&config.store, url).await {
             Err(StoreError::Empty(_)) => continue,
             store => store?,
@@ -115,7 +115,7 @@ async fn find_items(config: &Config, items: &[ItemRef]) -> Result<Location, Stor
     }
     let unset =
         "the cluster has archived data, and this node has no store.url; set it to the store with the archive";
-    let url = places.first().ok_or_else(|| StoreError::Config(unset.into()))?;
+    let url = urls.first().ok_or_else(|| StoreError::Config(unset.into()))?;
     Ok(Location::Missing(url.to_string()))
 }
 
@@ -126,13 +126,13 @@ async fn find_source(
     except: &StoreUrl,
 ) -> Result<Option<BackupStore>, StoreError> {
     let noted: StoreUrl = state.store.parse().map_err(StoreError::Config)?;
-    let mut places = config.archive_urls();
-    if !places.contains(&&noted) {
-        places.push(&noted);
+    let mut urls = config.archive_urls();
+    if !urls.contains(&&noted) {
+        urls.push(&noted);
     }
     let mut errors = Vec::new();
-    for place in places.into_iter().filter(|place| *place != except) {
-        match find_store(config, place, state.store_id).await {
+    for candidate in urls.into_iter().filter(|candidate| *candidate != except) {
+        match find_store(config, candidate, state.store_id).await {
             Ok(None) => {}
             Err(error) => errors.push(error),
             found => return found,

@@ -26,8 +26,8 @@ const SKIPPED_REPLICA_IDS: ReplicaId = 1_000_000;
 /// Why there is no plan.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PlanError {
-    #[error("the nodes belong to different clusters, or to different foundings of one; check the endpoints")]
-    Foundings,
+    #[error("the nodes belong to different clusters, or to different instances of one; check the endpoints")]
+    Instances,
     #[error("no survivor has the cluster's state; restore a backup instead")]
     NoState,
     #[error(
@@ -119,7 +119,7 @@ impl<'a> Assessment<'a> {
             .windows(2)
             .any(|two| (&two[0].cluster_id, &two[0].origin) != (&two[1].cluster_id, &two[1].origin))
         {
-            return Err(PlanError::Foundings);
+            return Err(PlanError::Instances);
         }
         let placements = surveys.iter().filter_map(|survey| survey.placement.as_ref());
         let placement = placements
@@ -171,7 +171,7 @@ impl<'a> Assessment<'a> {
         lost.map(|(group, _)| *group).collect()
     }
 
-    fn founding(&self) -> (&str, &str) {
+    fn instance(&self) -> (&str, &str) {
         self.surveys
             .first()
             .map_or(("", ""), |survey| (&survey.cluster_id, &survey.origin))
@@ -179,7 +179,7 @@ impl<'a> Assessment<'a> {
 
     /// Whether a backup was made by this cluster.
     pub(super) fn is_own(&self, backup: &Manifest) -> bool {
-        let own = instance_name(self.founding().0, self.founding().1);
+        let own = instance_name(self.instance().0, self.instance().1);
         backup.cluster == own || is_recovered_from(&own, &backup.cluster)
     }
 
@@ -233,7 +233,7 @@ impl<'a> Assessment<'a> {
         record: StoredChange,
         nonce: u64,
     ) -> Result<Plan, PlanError> {
-        let (cluster_id, former_origin) = self.founding();
+        let (cluster_id, former_origin) = self.instance();
         let origin = if mutant!("origin_kept") {
             former_origin.to_owned()
         } else {
@@ -247,7 +247,7 @@ impl<'a> Assessment<'a> {
                 .map(|backup| backup.id)
         };
         let seeds = Seeds {
-            founding: instance_name(cluster_id, &origin),
+            instance: instance_name(cluster_id, &origin),
             is_in_own_store: has_store,
             held_until_ms: record.time_ms + HOLD_MS,
             groups: self

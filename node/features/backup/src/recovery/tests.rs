@@ -88,7 +88,9 @@ fn a_later_term_beats_a_longer_log_and_a_group_with_a_majority_is_left_alone() {
         learners: vec![replica(1_001_002, 1)],
     };
     assert_eq!((&recovery.groups[&0], recovery.next_replica), (&meta, 1_001_003));
-    assert!(matches!(&recovery.groups[&3], Revival::Bootstrapped(founders) if founders.len() == 2));
+    assert!(
+        matches!(&recovery.groups[&3], Revival::Bootstrapped(initial_replicas) if initial_replicas.len() == 2)
+    );
     assert_eq!(
         plan.roster.meta_replicas,
         BTreeMap::from([(1, 1_001_002), (2, 2)])
@@ -161,7 +163,9 @@ fn groups_whose_replicas_cannot_be_opened_are_recovered_without_a_lost_node() {
     );
     assert_eq!((recovery.survivors.len(), plan.roster.removed.len()), (5, 0));
     assert_eq!(Vec::from_iter(recovery.groups.keys().copied()), [1, 3]);
-    assert!(matches!(&recovery.groups[&3], Revival::Bootstrapped(founders) if founders.len() == 3));
+    assert!(
+        matches!(&recovery.groups[&3], Revival::Bootstrapped(initial_replicas) if initial_replicas.len() == 3)
+    );
     surveys[0].applied = Some(plan);
     assert_eq!(finished(&BTreeSet::new(), &surveys), None);
 }
@@ -194,7 +198,7 @@ fn every_member_is_either_lost_or_surveyed() {
     surveys[1].reachable.insert(4);
     assert_eq!(plan(&[3, 4, 5], &surveys).err(), Some(PlanError::Alive(4)));
     surveys[1].origin = "other".into();
-    assert_eq!(plan(&[3, 4, 5], &surveys).err(), Some(PlanError::Foundings));
+    assert_eq!(plan(&[3, 4, 5], &surveys).err(), Some(PlanError::Instances));
 }
 
 #[test]

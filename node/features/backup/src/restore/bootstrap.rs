@@ -142,11 +142,11 @@ impl Restore {
     }
 
     /// Installs the first state of the meta group in this node's empty replica. This call blocks. `new` has the nodes,
-    /// the meta group and the shards of the new cluster, and `founding` is its cluster id and origin.
+    /// the meta group and the shards of the new cluster, and `instance` is its cluster id and origin.
     pub fn seed_meta(
         self,
         new: Cluster,
-        founding: String,
+        instance: String,
         now_ms: i64,
         machine: &dyn StateMachine,
     ) -> io::Result<()> {
@@ -155,9 +155,9 @@ impl Restore {
             .get(&META_GROUP)
             .into_iter()
             .flat_map(|meta| &meta.initial_replicas);
-        let voters: Vec<_> = meta.map(|founder| founder.replica).collect();
+        let voters: Vec<_> = meta.map(|initial| initial.replica).collect();
         let cluster = self
-            .restored(new, founding, now_ms)
+            .restored(new, instance, now_ms)
             .ok_or_else(|| io::Error::other("the cluster has no shards"))?;
         let (position, membership) = seed_of(1, &voters).map_err(io::Error::other)?;
         let mut writer = machine.begin_install()?;
@@ -165,7 +165,7 @@ impl Restore {
         writer.finish(position, membership)
     }
 
-    fn restored(self, new: Cluster, founding: String, now_ms: i64) -> Option<Cluster> {
+    fn restored(self, new: Cluster, instance: String, now_ms: i64) -> Option<Cluster> {
         let Restore {
             manifest,
             state,
@@ -216,7 +216,7 @@ impl Restore {
             .filter(|group| *group != META_GROUP);
         let shards = ring.shards().iter().map(|shard| shard.shard);
         let seeds = Seeds {
-            founding,
+            instance,
             is_in_own_store: false,
             held_until_ms: now_ms + HOLD_MS,
             groups: shards

@@ -28,7 +28,7 @@ const PERCENT_STEP: u32 = 10;
 pub struct Seeder {
     config: Arc<Config>,
     view: Arc<CurrentView>,
-    founding: String,
+    instance: String,
     readiness: Arc<Readiness>,
     stop: CancellationToken,
     /// The percent of each running download, by the name of its group.
@@ -36,18 +36,18 @@ pub struct Seeder {
 }
 
 impl Seeder {
-    /// Creates a seeder. `founding` is the node's cluster id and origin. `stop` ends all downloads.
+    /// Creates a seeder. `instance` is the node's cluster id and origin. `stop` ends all downloads.
     pub fn new(
         config: Arc<Config>,
         view: Arc<CurrentView>,
-        founding: String,
+        instance: String,
         readiness: Arc<Readiness>,
         stop: CancellationToken,
     ) -> Arc<Seeder> {
         Arc::new(Seeder {
             config,
             view,
-            founding,
+            instance,
             readiness,
             stop,
             running: Mutex::default(),
@@ -67,14 +67,15 @@ impl Seeder {
         let Some(info) = view.groups.get(&replica.group) else {
             return Ok(());
         };
-        let founders: Vec<ReplicaId> = info
+        let initial_replicas: Vec<ReplicaId> = info
             .initial_replicas
             .iter()
-            .map(|founder| founder.replica)
+            .map(|initial| initial.replica)
             .collect();
         let is_member = info.members().any(|(held, _)| held.replica == replica.replica);
         // Any other replica is filled by its leader.
-        if !is_member || !founders.contains(&replica.replica) || machine.durable()?.position.is_some() {
+        if !is_member || !initial_replicas.contains(&replica.replica) || machine.durable()?.position.is_some()
+        {
             return Ok(());
         }
         let seeds = Seeds::read(&view.documents).map_err(io::Error::other)?;
@@ -83,7 +84,7 @@ impl Seeder {
         };
         // Wait until this node has restarted with the recovery plan. Until then, it knows the series of the lost shard
         // by ids that the new shard assigns to other series.
-        if self.founding != seeds.founding && !is_recovered_from(&self.founding, &seeds.founding) {
+        if self.instance != seeds.instance && !is_recovered_from(&self.instance, &seeds.instance) {
             return Err(io::Error::other(
                 "it waits for this node to apply the plan of `quorate cluster recover`",
             ));
@@ -94,7 +95,7 @@ impl Seeder {
         let downloaded = self.download(
             (&seeds, backup),
             (replica.group, name),
-            (&view.ring, &founders),
+            (&view.ring, &initial_replicas),
             machine,
         );
         self.show(name, None);

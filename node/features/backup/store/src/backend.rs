@@ -117,7 +117,7 @@ impl Backend {
     }
 
     /// Returns the name of an object for messages.
-    pub(crate) fn place(&self, path: &str) -> String {
+    pub(crate) fn location(&self, path: &str) -> String {
         format!("{}/{path}", self.url)
     }
 
@@ -132,14 +132,14 @@ impl Backend {
             Ok(response) => response.map_err(|error| self.explain((action, path), &error)),
             Err(_) => Err(StoreError::Request {
                 action,
-                place: self.place(path),
+                location: self.location(path),
                 detail: format!("there is no response within {} s", TIMEOUT.as_secs()),
             }),
         }
     }
 
     fn explain(&self, (action, path): (&'static str, &str), error: &Error) -> StoreError {
-        let place = self.place(path);
+        let location = self.location(path);
         let text = match error {
             // The text of the outer error only names the library's type.
             Error::Generic { source, .. } => source.to_string(),
@@ -147,7 +147,7 @@ impl Backend {
         };
         let lower_case = text.to_lowercase();
         if IMMUTABLE.iter().any(|words| lower_case.contains(words)) && !mutant!("immutability_unrecognized") {
-            return StoreError::Immutable { action, place };
+            return StoreError::Immutable { action, location };
         }
         let status = status_of(error);
         let detail = without_secrets(&status.and_then(|status| reason_in(&text, status)).unwrap_or(text));
@@ -156,14 +156,14 @@ impl Backend {
         if is_unreachable || status.is_some_and(is_transient) {
             return StoreError::Unavailable {
                 action,
-                place,
+                location,
                 detail,
                 has_responded: status.is_some(),
             };
         }
         StoreError::Request {
             action,
-            place,
+            location,
             detail,
         }
     }
@@ -185,7 +185,7 @@ impl Backend {
     pub(crate) async fn get(&self, path: &str) -> Result<Bytes, StoreError> {
         self.find(path)
             .await?
-            .ok_or_else(|| StoreError::Missing(self.place(path)))
+            .ok_or_else(|| StoreError::Missing(self.location(path)))
     }
 
     /// Reads a range of an object. Returns fewer bytes if the object ends before the range does.
@@ -213,7 +213,7 @@ impl Backend {
         };
         self.request(("read", path), get)
             .await?
-            .ok_or_else(|| StoreError::Missing(self.place(path)))
+            .ok_or_else(|| StoreError::Missing(self.location(path)))
     }
 
     /// Writes an object unless it exists, and returns whether it wrote it. `false` may also mean that an earlier

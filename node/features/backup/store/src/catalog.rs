@@ -165,6 +165,6 @@ impl BackupStore {
             }
             self.write_version(CATALOG, version, &contents.catalog).await?;
         }
-        Err(StoreError::Contended(self.backend.place(CATALOG)))
+        Err(StoreError::Contended(self.backend.location(CATALOG)))
     }
 }

@@ -56,8 +56,8 @@ pub struct Followed {
 impl BackupStore {
     /// Opens a copy of this store. An empty location becomes a new copy.
     pub async fn open_copy(&self, config: &StoreConfig, url: &StoreUrl) -> Result<BackupStore, StoreError> {
-        let place = StoreLocation::connect(config, url).await?;
-        let copy = place.open_or_create(Some(&self.keys)).await?;
+        let location = StoreLocation::connect(config, url).await?;
+        let copy = location.open_or_create(Some(&self.keys)).await?;
         if copy.id() != self.id() {
             return Err(StoreError::OtherStore(url.to_string()));
         }

@@ -56,22 +56,24 @@ pub enum StoreError {
     #[error("{0}")]
     Config(String),
     /// The directory or the bucket has refused a request, or hasn't responded.
-    #[error("can't {action} {place}: {detail}; {}", advice_for(detail))]
+    #[error("can't {action} {location}: {detail}; {}", advice_for(detail))]
     Request {
         /// What was tried.
         action: &'static str,
         /// The store or its object.
-        place: String,
+        location: String,
         /// What the store or the system says.
         detail: String,
     },
     /// The bucket throttles, fails or is unreachable, and has done so through all retries. It may work later.
-    #[error("can't {action} {place}: {detail}; check that the store is reachable and working, and try again")]
+    #[error(
+        "can't {action} {location}: {detail}; check that the store is reachable and working, and try again"
+    )]
     Unavailable {
         /// What was tried.
         action: &'static str,
         /// The store or its object.
-        place: String,
+        location: String,
         /// What the store or the system says.
         detail: String,
         /// Whether the server has responded, so that at least its address is right.
@@ -79,14 +81,14 @@ pub enum StoreError {
     },
     /// The bucket doesn't allow changing or deleting an object yet.
     #[error(
-        "can't {action} {place}, because the bucket's retention policy or a legal hold makes it immutable; wait until \
+        "can't {action} {location}, because the bucket's retention policy or a legal hold makes it immutable; wait until \
          that ends, or use a new store"
     )]
     Immutable {
         /// What was tried.
         action: &'static str,
         /// The object.
-        place: String,
+        location: String,
     },
     /// Other writers were faster each time.
     #[error("{0} is being changed by others all the time; try again")]
@@ -101,10 +103,10 @@ pub enum StoreError {
     #[error("{0} is missing")]
     Missing(String),
     /// An object doesn't have the bytes that were written.
-    #[error("{place} is damaged: {why}")]
+    #[error("{location} is damaged: {why}")]
     Damaged {
         /// The object.
-        place: String,
+        location: String,
         /// What doesn't fit.
         why: &'static str,
     },
@@ -185,10 +187,10 @@ pub enum StoreError {
         wanted: String,
     },
     /// An object would be larger than readers accept.
-    #[error("{place} would have {bytes} bytes, which is more than an object may have")]
+    #[error("{location} would have {bytes} bytes, which is more than an object may have")]
     TooLarge {
         /// The object.
-        place: String,
+        location: String,
         /// The size of the object.
         bytes: usize,
     },

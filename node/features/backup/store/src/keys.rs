@@ -36,19 +36,23 @@ impl Cipher {
     }
 
     /// Encrypts `bytes` and appends the tag. No `number` may be used twice.
-    pub(crate) fn seal(&self, (place, number): (&str, u64), bytes: &mut Vec<u8>) -> Result<(), StoreError> {
+    pub(crate) fn seal(
+        &self,
+        (location, number): (&str, u64),
+        bytes: &mut Vec<u8>,
+    ) -> Result<(), StoreError> {
         let sealed = self
             .0
-            .seal_in_place_append_tag(Self::nonce(number), Aad::from(place), bytes);
+            .seal_in_place_append_tag(Self::nonce(number), Aad::from(location), bytes);
         sealed.map_err(|_| cipher_failed())
     }
 
-    /// Decrypts `sealed`. Returns `None` unless it was sealed by this key, for this `place` and `number`.
-    pub(crate) fn open(&self, (place, number): (&str, u64), sealed: &[u8]) -> Option<Vec<u8>> {
+    /// Decrypts `sealed`. Returns `None` unless it was sealed by this key, for this `location` and `number`.
+    pub(crate) fn open(&self, (location, number): (&str, u64), sealed: &[u8]) -> Option<Vec<u8>> {
         let mut bytes = sealed.to_vec();
         let length = self
             .0
-            .open_in_place(Self::nonce(number), Aad::from(place), &mut bytes)
+            .open_in_place(Self::nonce(number), Aad::from(location), &mut bytes)
             .ok()?
             .len();
         bytes.truncate(length);

@@ -63,11 +63,13 @@ fn rows_in(mut rest: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
 /// Decrypts and decompresses the frame with this path and number. Its rows have to fill `room`.
 pub(crate) fn open_frame(
     cipher: &Cipher,
-    place: (&str, u64),
+    location: (&str, u64),
     sealed: &[u8],
     room: &mut [u8],
 ) -> Result<(), &'static str> {
-    let packed = cipher.open(place, sealed).ok_or("a frame fails authentication")?;
+    let packed = cipher
+        .open(location, sealed)
+        .ok_or("a frame fails authentication")?;
     if zstd_safe::decompress(room, &packed) != Ok(room.len()) {
         return Err("a frame can't be decompressed");
     }
@@ -119,7 +121,7 @@ impl Rows {
     /// The object for these rows. It can be opened only under this `path`.
     pub(crate) fn seal(&self, keys: &Keys, path: &str, salt: Salt) -> Result<Vec<u8>, StoreError> {
         let too_large = || StoreError::TooLarge {
-            place: path.into(),
+            location: path.into(),
             bytes: self.bytes.len(),
         };
         if self.bytes.len() > MAX_ROWS_BYTES {

@@ -68,7 +68,7 @@ impl StoreLocation {
     ) -> Result<StoreLocation, StoreError> {
         let hangs = StoreError::Request {
             action: "open",
-            place: url.to_string(),
+            location: url.to_string(),
             detail: "the file system doesn't respond".into(),
         };
         let config = config.clone();
@@ -208,7 +208,7 @@ impl StoreLocation {
 
 pub(crate) fn damaged_header(backend: &Backend, path: &str) -> StoreError {
     StoreError::Damaged {
-        place: backend.place(path),
+        location: backend.location(path),
         why: "its checksum doesn't match",
     }
 }
@@ -240,11 +240,11 @@ impl BackupStore {
         url: &StoreUrl,
         retries: Retries,
     ) -> Result<BackupStore, StoreError> {
-        let place = StoreLocation::connect_with(config, url, retries).await?;
-        match place.open().await? {
+        let location = StoreLocation::connect_with(config, url, retries).await?;
+        match location.open().await? {
             Some(store) => Ok(store),
             // Only a listing distinguishes a bucket that doesn't exist from an empty one.
-            None if place.backend.list(MANIFESTS).await?.is_empty() => {
+            None if location.backend.list(MANIFESTS).await?.is_empty() => {
                 Err(StoreError::Empty(url.to_string()))
             }
             None => Err(StoreError::KeyLost(url.to_string())),
@@ -258,8 +258,8 @@ impl BackupStore {
         may_create: bool,
     ) -> Result<BackupStore, StoreError> {
         let keys = may_create.then(|| Keys::new(rand::random()));
-        let place = StoreLocation::connect(config, url).await?;
-        place.open_or_create(keys.as_ref()).await
+        let location = StoreLocation::connect(config, url).await?;
+        location.open_or_create(keys.as_ref()).await
     }
 
     /// Opens the store at `url` with a copy of its [header](Self::header), whatever has happened to its own headers.
@@ -269,15 +269,15 @@ impl BackupStore {
         url: &StoreUrl,
         header: &[u8],
     ) -> Result<Option<BackupStore>, StoreError> {
-        let place = StoreLocation::connect(config, url).await?;
-        let Ok((keys, _)) = Keys::of_header(header, &place.secrets) else {
+        let location = StoreLocation::connect(config, url).await?;
+        let Ok((keys, _)) = Keys::of_header(header, &location.secrets) else {
             return Ok(None);
         };
-        if !place.is_opened_by(&keys).await? {
+        if !location.is_opened_by(&keys).await? {
             return Ok(None);
         }
-        let (states, _) = place.read_headers().await?;
-        Ok(Some(place.store_with(
+        let (states, _) = location.read_headers().await?;
+        Ok(Some(location.store_with(
             keys,
             Bytes::copy_from_slice(header),
             states,
@@ -341,7 +341,7 @@ impl BackupStore {
         }
         Err(StoreError::Request {
             action: "write",
-            place: self.backend.place(&path),
+            location: self.backend.location(&path),
             detail: "another backup has this name".into(),
         })
     }
@@ -390,10 +390,10 @@ impl BackupStore {
 
     pub(crate) async fn decode(&self, path: &str, object: Bytes) -> Result<Rows, StoreError> {
         let keys = self.keys.clone();
-        let place = self.backend.place(path);
+        let location = self.backend.location(path);
         let path = path.to_owned();
         let rows = spawn_blocking(move || Rows::open(&keys, &path, &object)).await?;
-        rows.map_err(|why| StoreError::Damaged { place, why })
+        rows.map_err(|why| StoreError::Damaged { location, why })
     }
 
     pub(crate) async fn read_value<T: DeserializeOwned>(&self, path: &str) -> Result<T, StoreError> {
@@ -401,7 +401,7 @@ impl BackupStore {
         let row = rows.iter().next().filter(|(version, _)| *version == VALUE_V1);
         // The object is authentic, so only another version can have written a different format.
         row.and_then(|(_, value)| postcard::from_bytes(value).ok())
-            .ok_or_else(|| StoreError::Newer(self.backend.place(path)))
+            .ok_or_else(|| StoreError::Newer(self.backend.location(path)))
     }
 
     pub(crate) fn seal(&self, path: &str, rows: &Rows) -> Result<Bytes, StoreError> {

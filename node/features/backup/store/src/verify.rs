@@ -101,7 +101,7 @@ impl BackupStore {
         let listed = self.backend.list(OBJECTS).await?;
         for (object, backups) in named {
             let found = match listed.get(&object.path()) {
-                None => Err(StoreError::Missing(self.backend.place(&object.path()))),
+                None => Err(StoreError::Missing(self.backend.location(&object.path()))),
                 Some(bytes) if *bytes == object.bytes => Ok(()),
                 // A repair by another version may have compressed the object differently, so a different size doesn't
                 // prove damage.

@@ -71,7 +71,7 @@ impl BackupStore {
                 value => return Ok(Version { number, value }),
             }
         }
-        Err(StoreError::Contended(self.backend.place(folder)))
+        Err(StoreError::Contended(self.backend.location(folder)))
     }
 
     /// Writes the version after `last`, unless another writer has already written it. The caller has to read the

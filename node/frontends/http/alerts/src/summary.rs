@@ -270,15 +270,15 @@ fn show_groups<'a>(
     limit: usize,
     per_group: usize,
 ) -> (usize, Vec<SummaryGroup<'a>>) {
-    let mut places = HashMap::new();
+    let mut indexes = HashMap::new();
     let mut groups = Vec::<Vec<&Entry<'_>>>::new();
     let value_of = |entry: &'a Entry<'_>| entry.labels.get(label).unwrap_or_default();
     for entry in entries {
-        let next = places.len();
-        let place = *places.entry(value_of(entry)).or_insert(next);
-        match groups.get_mut(place) {
+        let next = indexes.len();
+        let index = *indexes.entry(value_of(entry)).or_insert(next);
+        match groups.get_mut(index) {
             Some(members) => members.push(entry),
-            None if place < limit => groups.push(vec![entry]),
+            None if index < limit => groups.push(vec![entry]),
             None => {}
         }
     }
@@ -296,7 +296,7 @@ fn show_groups<'a>(
             alerts: members.into_iter().take(listed).map(show_alert).collect(),
         }
     });
-    (places.len(), groups.collect())
+    (indexes.len(), groups.collect())
 }
 
 fn show(

@@ -167,7 +167,7 @@ pub(crate) fn unpack(unpacker: &mut Unpacker, sent: &Sent) -> Result<PartSeries,
     let steps = unpacker.ints(&sent.steps, samples)?;
     let steps = steps.into_iter().map(u32::try_from).collect::<Result<_, _>>();
     if sent.histogram_at.len() != sent.histograms.len() {
-        return Err("histograms without a place".to_owned());
+        return Err("histograms without a position".to_owned());
     }
     let mut histograms = Vec::with_capacity(sent.histograms.len());
     for (at, packed) in sent.histogram_at.iter().zip(&sent.histograms) {

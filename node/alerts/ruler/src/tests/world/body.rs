@@ -322,8 +322,8 @@ impl Notifier for Body {
                 )
             });
             let mut all = attempt.config.integrations(&notification.receiver).iter();
-            let place = all.position(|one| std::ptr::eq(one, attempt.integration));
-            let owner = place.and_then(|place| attempt.config.on_call.owner(place as u32));
+            let position = all.position(|one| std::ptr::eq(one, attempt.integration));
+            let owner = position.and_then(|position| attempt.config.on_call.owner(position as u32));
             let is_unanswered = {
                 let mut state = self.world.state.lock();
                 // The receiver sometimes fails too.

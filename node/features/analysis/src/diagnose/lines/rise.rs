@@ -60,12 +60,12 @@ pub(super) fn first_step(pattern: &LinePattern) -> usize {
 }
 
 fn lines_in(pattern: &LinePattern, steps: Range<usize>) -> u64 {
-    let place = |bound: usize| {
+    let index_of = |bound: usize| {
         pattern
             .steps
             .partition_point(|(step, _)| (*step as usize) < bound)
     };
-    let within = &pattern.steps[place(steps.start)..place(steps.end)];
+    let within = &pattern.steps[index_of(steps.start)..index_of(steps.end)];
     within.iter().map(|(_, lines)| lines).sum()
 }
 

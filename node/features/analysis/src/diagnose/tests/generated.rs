@@ -285,14 +285,14 @@ struct Tally {
 impl Tally {
     fn add(&mut self, diagnosis: &Diagnosis, culprit: Option<&str>) {
         let mut first_three = diagnosis.changes.iter().take(3);
-        let place = first_three.position(|change| Some(&*change.metric["job"]) == culprit);
+        let rank = first_three.position(|change| Some(&*change.metric["job"]) == culprit);
         // An empty list misleads nobody.
         let is_unsure = !diagnosis.doubts.is_empty() || diagnosis.changes.is_empty();
         self.runs += 1;
-        self.first += usize::from(place == Some(0));
-        self.right += usize::from(place.is_some());
-        self.unsure_and_right += usize::from(is_unsure && place.is_some());
-        self.unsure_and_wrong += usize::from(is_unsure && place.is_none());
+        self.first += usize::from(rank == Some(0));
+        self.right += usize::from(rank.is_some());
+        self.unsure_and_right += usize::from(is_unsure && rank.is_some());
+        self.unsure_and_wrong += usize::from(is_unsure && rank.is_none());
     }
 }
 

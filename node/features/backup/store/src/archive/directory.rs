@@ -18,7 +18,7 @@ pub(crate) struct StoredDirectory {
 
 /// Where a frame is.
 #[derive(Debug, Clone)]
-pub(super) struct FramePlace {
+pub(super) struct FrameLocation {
     /// The index of the frame's object in the item.
     pub(super) object: usize,
     /// The number of the frame within its object.
@@ -33,7 +33,7 @@ pub(super) struct FramePlace {
 pub(super) struct OpenDirectory {
     pub(super) starts: Arc<Directory>,
     pub(super) objects: Vec<(ObjectRef, Salt)>,
-    pub(super) frames: Vec<FramePlace>,
+    pub(super) frames: Vec<FrameLocation>,
 }
 
 impl OpenDirectory {
@@ -46,7 +46,7 @@ impl OpenDirectory {
             for (number, (frame, value_bytes)) in (0..).zip(&layout.frames) {
                 sealed = sealed.end..sealed.end + frame.sealed_bytes;
                 rows = rows.end..rows.end + frame.rows_bytes;
-                frames.push(FramePlace {
+                frames.push(FrameLocation {
                     object,
                     number,
                     sealed: sealed.clone(),
@@ -69,6 +69,6 @@ impl OpenDirectory {
     pub(super) fn memory_bytes(&self) -> usize {
         self.starts.memory_bytes()
             + self.objects.capacity() * size_of::<(ObjectRef, Salt)>()
-            + self.frames.capacity() * size_of::<FramePlace>()
+            + self.frames.capacity() * size_of::<FrameLocation>()
     }
 }

@@ -14,7 +14,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
 use super::cache::{CacheSpace, DiskCache, Key};
-use super::directory::{FramePlace, OpenDirectory, StoredDirectory};
+use super::directory::{FrameLocation, OpenDirectory, StoredDirectory};
 use super::recent::Recent;
 use crate::error::StoreError;
 use crate::keys::{Name, Salt};
@@ -145,19 +145,19 @@ struct FrameRun {
 }
 
 impl FrameRun {
-    fn places(&self) -> &[FramePlace] {
+    fn locations(&self) -> &[FrameLocation] {
         self.directory.frames.get(self.frames.clone()).unwrap_or_default()
     }
 
     /// Adds the next frame to the run, if it fits into the same request.
     fn extend(&mut self, item: &ItemRef, frame: usize) -> bool {
-        let fits = |(first, next): (&FramePlace, &FramePlace)| {
+        let fits = |(first, next): (&FrameLocation, &FrameLocation)| {
             first.object == next.object && next.sealed.end - first.sealed.start <= RANGE_BYTES
         };
         let is_next = self.item == *item && self.frames.end == frame;
         let is_taken = is_next
             && self
-                .places()
+                .locations()
                 .first()
                 .zip(self.directory.frames.get(frame))
                 .is_some_and(fits);
@@ -343,7 +343,10 @@ impl Archive for ArchiveReader {
             let Some(directory) = directories.get(item) else {
                 continue;
             };
-            let bytes = directory.frames.get(*frame).map_or(0, |place| place.rows.len());
+            let bytes = directory
+                .frames
+                .get(*frame)
+                .map_or(0, |location| location.rows.len());
             room = room.and_then(|room| room.checked_sub(bytes as u64));
             if room.is_some() && !runs.last_mut().is_some_and(|last| last.extend(item, *frame)) {
                 runs.push(FrameRun {
@@ -374,7 +377,7 @@ impl Shared {
             let response = tokio::time::timeout(READ_TIMEOUT, store.request(&request));
             let silent = |_| StoreError::Request {
                 action: "read",
-                place: format!("{}/{path}", store.url),
+                location: format!("{}/{path}", store.url),
                 detail: format!("there is no response within {} s", READ_TIMEOUT.as_secs()),
             };
             match response.await.map_err(silent).flatten() {
@@ -440,7 +443,7 @@ impl Shared {
 
     /// Fetches frames into the cache. Returns their rows if `is_read`, which is false for a prefetch.
     async fn fetch_frames(self: Arc<Self>, run: FrameRun, is_read: bool) -> Result<Vec<Bytes>, StoreError> {
-        let Some(first) = run.places().first() else {
+        let Some(first) = run.locations().first() else {
             return Ok(Vec::new());
         };
         let path = &run.directory.objects[first.object].0.path();
@@ -463,21 +466,22 @@ impl Shared {
         path: &str,
         run: &FrameRun,
     ) -> Result<Vec<Bytes>, StoreError> {
-        let places = run.places();
-        let first = &places[0];
-        let last = &places[places.len() - 1];
+        let locations = run.locations();
+        let first = &locations[0];
+        let last = &locations[locations.len() - 1];
         let range = first.sealed.start..last.sealed.end;
         let sealed = store.backend.get_range(path, range.clone()).await?;
         self.counters.read_bytes.fetch_add(sealed.len() as u64, Relaxed);
         let open = |salt: &Salt| {
             let cipher = store.keys.cipher(salt).ok()?;
-            let open = |place: &FramePlace| {
-                let sealed = sealed.get(place.sealed.start - range.start..place.sealed.end - range.start)?;
-                let mut rows = vec![0; place.rows.len()];
-                open_frame(&cipher, (path, place.number), sealed, &mut rows).ok()?;
+            let open = |location: &FrameLocation| {
+                let sealed =
+                    sealed.get(location.sealed.start - range.start..location.sealed.end - range.start)?;
+                let mut rows = vec![0; location.rows.len()];
+                open_frame(&cipher, (path, location.number), sealed, &mut rows).ok()?;
                 Some(Bytes::from(rows))
             };
-            places.iter().map(open).collect::<Option<Vec<Bytes>>>()
+            locations.iter().map(open).collect::<Option<Vec<Bytes>>>()
         };
         if let Some(frames) = open(&run.directory.objects[first.object].1) {
             return Ok(frames);
@@ -493,15 +497,15 @@ impl Shared {
         let whole = store.read(path).await?;
         let whole_bytes = run.directory.objects[first.object].0.bytes;
         self.counters.read_bytes.fetch_add(whole_bytes, Relaxed);
-        let cut = |place: &FramePlace| {
+        let cut = |location: &FrameLocation| {
             whole
                 .as_bytes()
-                .get(place.rows.clone())
+                .get(location.rows.clone())
                 .map(Bytes::copy_from_slice)
         };
-        let frames: Option<Vec<Bytes>> = places.iter().map(cut).collect();
+        let frames: Option<Vec<Bytes>> = locations.iter().map(cut).collect();
         frames.ok_or_else(|| StoreError::Damaged {
-            place: store.backend.place(path),
+            location: store.backend.location(path),
             why: "it lacks rows of its item",
         })
     }

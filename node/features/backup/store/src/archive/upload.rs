@@ -131,7 +131,7 @@ impl BackupStore {
         let path = object.path();
         let keys = self.keys.clone();
         let sealed = self.backend.get(&path).await?;
-        let place = self.backend.place(&path);
+        let location = self.backend.location(&path);
         let object = ObjectRef {
             bytes: sealed.len() as u64,
             ..object
@@ -140,7 +140,7 @@ impl BackupStore {
             (rows, layout) if rows.name(&keys) == object.name => Ok(layout),
             _ => Err("its rows are not those of its name"),
         });
-        let layout = read.await?.map_err(|why| StoreError::Damaged { place, why })?;
+        let layout = read.await?.map_err(|why| StoreError::Damaged { location, why })?;
         Ok(Checked {
             object,
             layout,

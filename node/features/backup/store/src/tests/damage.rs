@@ -62,8 +62,8 @@ async fn the_next_backup_repairs_what_is_missing_or_damaged() {
 /// Checks BAK-2.
 #[tokio::test]
 async fn whichever_request_fails_every_finished_backup_is_whole() {
-    async fn work(place: &StoreLocation) -> Result<(), StoreError> {
-        let mut store = place.open_or_create(Some(&Keys::new([7; 32]))).await?;
+    async fn work(location: &StoreLocation) -> Result<(), StoreError> {
+        let mut store = location.open_or_create(Some(&Keys::new([7; 32]))).await?;
         store.mend_headers(KeyChange::Complete).await?;
         let keep = BackupConfig {
             keep_hourly: 1,
@@ -90,13 +90,13 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
             continue;
         }
         let fixture = Fixture::new();
-        let place = StoreLocation::connect(&fixture.config, &fixture.url)
+        let location = StoreLocation::connect(&fixture.config, &fixture.url)
             .await
             .unwrap();
-        let faults = &place.backend.faults;
+        let faults = &location.backend.faults;
         faults.failing.store(failing, SeqCst);
         faults.arrives.store(arrives, SeqCst);
-        let Err(error) = work(&place).await else {
+        let Err(error) = work(&location).await else {
             assert!(
                 faults.requests.load(SeqCst) < failing,
                 "request {failing} failed in silence"
@@ -116,7 +116,7 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
         // After a failed read, the store is still as the preceding change left it. So only failed changes need this
         // check.
         if was_change {
-            work(&place).await.unwrap();
+            work(&location).await.unwrap();
             assert_eq!(problems(&fixture.open().await.unwrap()).await, [""; 0]);
         }
     }

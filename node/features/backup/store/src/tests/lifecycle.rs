@@ -186,12 +186,12 @@ async fn a_damaged_catalog_holds_all_backups() {
 #[tokio::test]
 async fn an_immutable_store_works_and_is_cleaned_up_when_it_allows_that() {
     let fixture = Fixture::new();
-    let place = StoreLocation::connect(&fixture.config, &fixture.url)
+    let location = StoreLocation::connect(&fixture.config, &fixture.url)
         .await
         .unwrap();
-    let is_immutable = &place.backend.faults.is_immutable;
+    let is_immutable = &location.backend.faults.is_immutable;
     is_immutable.store(true, SeqCst);
-    let store = place.open_or_create(Some(&Keys::new([7; 32]))).await.unwrap();
+    let store = location.open_or_create(Some(&Keys::new([7; 32]))).await.unwrap();
     let [_, second, newest] = three_backups(&store).await;
     for _ in 0..3 {
         assert_eq!(maintain(&store, newest.0, DAY).await, (0, 0));
