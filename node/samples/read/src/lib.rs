@@ -6,6 +6,7 @@ mod by_message;
 mod cache;
 mod columns;
 mod extras;
+mod fetched;
 mod fits;
 mod freshness;
 mod listing;

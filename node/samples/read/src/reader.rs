@@ -256,11 +256,11 @@ impl Reader {
         shard: u32,
         part: &Arc<PushDown>,
     ) -> Result<Option<PartAnswer>, ApiError> {
-        if let Some(fetched) = session.fetched.take(shard, part) {
+        if let Some(fetched) = part.take_from(&session.fetched, shard) {
             if fetched.node != self.peers.own() {
                 self.batched_parts.inc();
             }
-            return fetched.unpack(part);
+            return parts::unpack_fetched(fetched, part);
         }
         self.at_a_replica(session, shard, ReadKind::Part, |target| async move {
             if target.node == self.peers.own() {

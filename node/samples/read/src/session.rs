@@ -14,8 +14,8 @@ use quorate_cluster::groups::ReadIndexes;
 use quorate_proto::ErrorCode;
 use quorate_series::{Matcher, Needs};
 
+use crate::fetched::Fetched;
 use crate::memory::{QueryMemory, Received};
-use crate::parts::Fetched;
 use crate::tier::Tier;
 
 /// The timeout of the second request for read indexes. A query that accepts partial results makes it after the first

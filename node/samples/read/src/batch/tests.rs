@@ -15,9 +15,10 @@ use quorate_storage::{
 
 use super::evaluate::{MAX_SERIES, evaluate_each, select_limits};
 use super::*;
+use crate::fetched::FetchedPart;
 use crate::local::LocalCursor;
 use crate::memory::{Purpose, QueryMemory, Received};
-use crate::parts::{FetchedPart, PushDown, VERSION};
+use crate::parts::{PushDown, VERSION, unpack_fetched};
 use crate::tier::Tier;
 
 const NOW_MS: i64 = 1_700_000_000_000;
@@ -199,7 +200,7 @@ fn a_failed_part_is_left_out_and_one_that_needs_all_series_says_so() {
     let parts = [failing, part("-{__name__=~'small|most', n='0'}")];
     let results = Replica::new().evaluate(&parts, MAX_BYTES);
     assert_eq!(indexes(&results), [1]);
-    let unpacked = fetched(&parts[1], &results[0]).unpack(&pushed(&parts[1]));
+    let unpacked = unpack_fetched(fetched(&parts[1], &results[0]), &pushed(&parts[1]));
     assert_eq!(unpacked, Ok(None));
 }
 
@@ -208,9 +209,9 @@ fn a_fetched_result_counts_towards_the_samples_of_its_rule() {
     let mut part = part("small");
     let results = Replica::new().evaluate(std::slice::from_ref(&part), MAX_BYTES);
     part.spec.max_samples = 2;
-    let answer = fetched(&part, &results[0]).unpack(&pushed(&part));
+    let answer = unpack_fetched(fetched(&part, &results[0]), &pushed(&part));
     assert_eq!(answer.unwrap().unwrap().series.len(), 2);
     part.spec.max_samples = 1;
-    let refused = fetched(&part, &results[0]).unpack(&pushed(&part));
+    let refused = unpack_fetched(fetched(&part, &results[0]), &pushed(&part));
     assert_eq!(refused.unwrap_err().code, ErrorCode::QueryLimit);
 }

@@ -1,13 +1,11 @@
 //! Parts of queries, evaluated at the replicas that hold the series: `client` sends a part to a replica, `evaluate`
-//! runs it over one, `message` encodes both ways, and `receiver` unpacks a response. `fetched` holds the results that
-//! a batch has brought for a rule.
+//! runs it over one, `message` encodes both ways, and `receiver` unpacks a response.
 //!
 //! Results are sent instead of the samples that they are computed from. A replica must satisfy the same read level as
 //! for a read of its samples. If it fails, another one is asked.
 
 mod client;
 mod evaluate;
-mod fetched;
 pub(super) mod message;
 mod receiver;
 
@@ -18,11 +16,12 @@ use quorate_proto::ErrorCode;
 use quorate_query::ast::functions::FunctionSpec;
 use quorate_query::part::{PartRequest, PartSpec};
 
+use crate::fetched::{Fetched, FetchedPart};
 use crate::memory::Lease;
 
 pub(super) use client::at_node;
 pub(super) use evaluate::{ReplicaSource, evaluate, here};
-pub(super) use fetched::{Fetched, FetchedPart};
+pub(super) use receiver::unpack_fetched;
 
 /// The version of the protocol for parts. It covers the numbering of expressions, the states of aggregations, which
 /// labels remain, and how functions use start timestamps. A node with another version sends samples instead.
@@ -74,6 +73,11 @@ impl PushDown {
             room,
             memory,
         }
+    }
+
+    /// Takes the result of this part over `shard` out of `fetched`, if a batch has brought it.
+    pub(super) fn take_from(&self, fetched: &Fetched, shard: u32) -> Option<FetchedPart> {
+        fetched.take(shard, &self.query, &self.spec)
     }
 
     /// Room for the response of one replica.

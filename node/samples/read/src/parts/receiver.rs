@@ -7,6 +7,7 @@ use quorate_query::part::{PartAnswer, PartSeries};
 
 use super::{PushDown, Room, message};
 use crate::columns::Unpacker;
+use crate::fetched::FetchedPart;
 
 /// The series that one replica has sent so far.
 pub(super) struct Receiver<'p> {
@@ -46,6 +47,16 @@ impl<'p> Receiver<'p> {
             end,
         })
     }
+}
+
+/// Unpacks a result of a batch within the limits of the query. Returns `None` if the series have to be read instead.
+pub(crate) fn unpack_fetched(fetched: FetchedPart, part: &PushDown) -> Result<Option<PartAnswer>, ApiError> {
+    if fetched.response.gather {
+        return Ok(None);
+    }
+    let mut receiver = Receiver::new(part, fetched.node);
+    receiver.add(&fetched.response)?;
+    receiver.finish(fetched.response).map(Some)
 }
 
 fn malformed(node: u64, what: &str) -> ApiError {

@@ -15,8 +15,8 @@ use quorate_routing::{GroupRead, Holders, ReadKind, Target};
 
 use super::plan::{Plan, PlannedPart};
 use crate::batch::{self, BatchRead, MAX_BYTES, ShardBatch, memory_bytes};
+use crate::fetched::{Fetched, FetchedPart};
 use crate::memory::Received;
-use crate::parts::{Fetched, FetchedPart};
 use crate::reader::Reader;
 use crate::rounds::SHARDS_AT_A_TIME;
 use crate::session::Session;

@@ -167,7 +167,7 @@ fn batched_shards(plan: &Plan, mut batch: FetchedBatch) -> Vec<u32> {
     let fetched = batch.take(0);
     let part = pushed(&plan.parts[0].part);
     (1..=SHARDS)
-        .filter(|shard| fetched.take(*shard, &part).is_some())
+        .filter(|shard| part.take_from(&fetched, *shard).is_some())
         .collect()
 }
 
@@ -186,10 +186,10 @@ async fn each_shard_gets_one_call_and_each_rule_only_its_own_results() {
     let second = batch.take(1);
     let mut later = plan.parts[1].part.clone();
     later.spec.start_ms += 1;
-    assert!(second.take(1, &pushed(&later)).is_none());
-    assert!(second.take(1, &pushed(&part("b"))).is_none());
-    assert!(second.take(2, &pushed(&plan.parts[1].part)).is_none());
-    assert!(second.take(1, &pushed(&plan.parts[1].part)).is_some());
+    assert!(pushed(&later).take_from(&second, 1).is_none());
+    assert!(pushed(&part("b")).take_from(&second, 1).is_none());
+    assert!(pushed(&plan.parts[1].part).take_from(&second, 2).is_none());
+    assert!(pushed(&plan.parts[1].part).take_from(&second, 1).is_some());
     assert_eq!(batched_shards(&plan, batch), [2]);
 }
 

@@ -3,12 +3,9 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use quorate_api::{ApiError, ParsedQuery};
+use quorate_api::ParsedQuery;
 use quorate_proto::internal::EvaluatePartResponse;
-use quorate_query::part::{PartAnswer, PartSpec};
-
-use super::PushDown;
-use super::receiver::Receiver;
+use quorate_query::part::PartSpec;
 
 /// The fetched results of one rule.
 #[derive(Default)]
@@ -20,10 +17,10 @@ impl Fetched {
     }
 
     /// Takes the result of exactly this part over `shard`, if it has been fetched.
-    pub(crate) fn take(&self, shard: u32, part: &PushDown) -> Option<FetchedPart> {
+    pub(crate) fn take(&self, shard: u32, query: &Arc<ParsedQuery>, spec: &PartSpec) -> Option<FetchedPart> {
         let mut parts = self.0.lock();
         let index = parts.iter().position(|fetched| {
-            fetched.shard == shard && fetched.spec == part.spec && Arc::ptr_eq(&fetched.query, &part.query)
+            fetched.shard == shard && fetched.spec == *spec && Arc::ptr_eq(&fetched.query, query)
         })?;
         Some(parts.swap_remove(index))
     }
@@ -37,16 +34,4 @@ pub(crate) struct FetchedPart {
     pub(crate) query: Arc<ParsedQuery>,
     pub(crate) spec: PartSpec,
     pub(crate) response: EvaluatePartResponse,
-}
-
-impl FetchedPart {
-    /// Unpacks the result within the limits of the query. Returns `None` if the series have to be read instead.
-    pub(crate) fn unpack(self, part: &PushDown) -> Result<Option<PartAnswer>, ApiError> {
-        if self.response.gather {
-            return Ok(None);
-        }
-        let mut receiver = Receiver::new(part, self.node);
-        receiver.add(&self.response)?;
-        receiver.finish(self.response).map(Some)
-    }
 }
