@@ -323,7 +323,8 @@ fn check_raw_reads(nodes: &[&Node], end_ms: i64) -> Result<()> {
         let newest = page.text().matches(&format!(" {end_ms}\n")).count();
         ensure!(newest == DENSE_SERIES as usize, "{}", page.text());
         pages.insert(page.body);
-        if federated == 0.0 {
+        // A node with a replica of that shard receives only the empty responses of other shards.
+        if federated < MAX_LIST_BYTES {
             continue;
         }
         nodes_without_replica += 1;
