@@ -188,10 +188,29 @@ fn a_word_in_a_string_is_found_by_the_index_and_erased() {
 }
 
 #[test]
-fn strings_take_less_space_than_unique_templates() {
-    let lines = requests(4_096);
-    let disk_bytes = |writes_strings| flushed(&lines, 4_096, writes_strings).store.stats().disk_bytes;
-    assert!(disk_bytes(true) < disk_bytes(false) / 10 * 9);
+fn random_strings_get_no_keys_and_are_still_found() {
+    let text = |number| format!("level=info request={}{}", word(number), word(!number));
+    let lines = lines_of(&Vec::from_iter((0..1_000).map(text)));
+    let replica = flushed(&lines, 4_096, true);
+    assert_eq!(texts(replica.find(&contains(&word(777)))), [text(777)]);
+    // The letters of a line have twelve random bytes, and their keys would take more than twenty.
+    let disk_bytes = replica.store.stats().disk_bytes;
+    assert!(disk_bytes < 14_000, "{disk_bytes}");
+}
+
+#[test]
+fn strings_keep_their_keys_up_to_the_limit() {
+    // Each string is one gram. No two of these grams have the same hash in the count of the index.
+    let gram = |number: u32| {
+        let letter = |digit: u32| char::from(b'g' + (number / 16u32.pow(digit) % 16) as u8);
+        String::from_iter([0, 1, 2, 3].map(letter))
+    };
+    for (grams, tables) in [(4_096, 0), (4_097, 1)] {
+        let values = Vec::from_iter((0..grams).map(|number| format!("a={} ", gram(number))));
+        let lines = lines_of(&Vec::from_iter(values.chunks(100).map(<[String]>::concat)));
+        let replica = flushed(&lines, 4_096, true);
+        assert_eq!(tables_read(&replica, &contains("zzzz")), tables, "{grams}");
+    }
 }
 
 #[test]

@@ -9,12 +9,17 @@ use quorate_attribute::Test;
 use quorate_fault::mutant;
 
 use super::ids::{MIN_ID_BYTES, each_id, each_id_of_table, has_letter};
+use super::templates::Templates;
 use super::variables::Texts;
 use crate::keys::{HASH_BITS, Lookup};
 
 const GRAM_BYTES: usize = 4;
 /// A row group with more grams than this gets a single key instead, which every search for a gram matches.
 const MAX_GRAMS: usize = 32_768;
+/// A row group gets that key too if its strings have more grams than this for each row, and more than
+/// [`MIN_STRING_GRAMS`] in all. Such strings are random, and their keys would take nearly as much space as they do.
+const MAX_STRING_GRAMS_PER_ROW: usize = 8;
+const MIN_STRING_GRAMS: usize = 4_096;
 const PIECE_BYTES: usize = 6;
 const PIECE_DISTANCE: usize = 11;
 /// Each substring of an id with this length includes a piece.
@@ -118,6 +123,28 @@ fn gram_keys<'a>(texts: impl Iterator<Item = &'a [u8]>) -> Vec<u32> {
         .collect()
 }
 
+/// Whether the strings of a row group have too many grams. Grams with equal hashes count once.
+fn has_random_strings(templates: &Templates) -> bool {
+    const SEEN_BITS: u32 = 19;
+    let rows = templates.dictionary.codes.len();
+    let max_grams = MIN_STRING_GRAMS.max(MAX_STRING_GRAMS_PER_ROW * rows);
+    if templates.strings.joined().len() <= max_grams {
+        return false;
+    }
+    let mut seen = vec![0u64; 1 << (SEEN_BITS - 6)];
+    let mut grams = 0;
+    templates.strings.iter().any(|string| {
+        each_window(string, |window, is_gram| {
+            let hash = window.wrapping_mul(0x9e37_79b1) >> (32 - SEEN_BITS);
+            let word = &mut seen[hash as usize / 64];
+            let bit = u64::from(is_gram) << (hash % 64);
+            grams += usize::from(bit & !*word != 0);
+            *word |= bit;
+        });
+        grams > max_grams
+    })
+}
+
 fn pieces(id: &[u8]) -> impl Iterator<Item = u32> {
     let number = |piece: &[u8]| {
         piece
@@ -130,9 +157,13 @@ fn pieces(id: &[u8]) -> impl Iterator<Item = u32> {
 
 /// Appends the keys of all texts, possibly with duplicates.
 pub(crate) fn put_keys(texts: Texts<'_>, keys: &mut Vec<u32>) {
-    let strings = texts.templates.strings.iter();
-    let strings = strings.filter(|_| !mutant!("line_index_lacks_strings"));
-    keys.extend(gram_keys(texts.templates.dictionary.items().chain(strings)));
+    if has_random_strings(texts.templates) {
+        keys.push(key(Kind::TooManyGrams, 0));
+    } else {
+        let strings = texts.templates.strings.iter();
+        let strings = strings.filter(|_| !mutant!("line_index_lacks_strings"));
+        keys.extend(gram_keys(texts.templates.dictionary.items().chain(strings)));
+    }
     let mut longest = 0;
     let mut longest_with_letter = 0;
     each_id_of_table(texts, |id| {
