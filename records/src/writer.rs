@@ -95,8 +95,9 @@ impl BlockWriter {
     /// and it has to inherit them.
     pub(crate) fn add(&mut self, tenant: &Text, builder: TableBuilder, index: bool) -> Result<u32> {
         let signal = self.directory.signal;
-        let plain_bytes = builder.bytes;
+        let built_bytes = builder.bytes;
         let (encoded, texts) = builder.finish_row_group(self.writes_strings);
+        let plain_bytes = built_bytes + texts.as_ref().map_or(0, |texts| texts.added_bytes);
         let table = Table::in_memory(signal, &encoded.inline().into(), None)?;
         if index {
             let number = self.row_groups.len() as u32;

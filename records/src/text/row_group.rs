@@ -18,6 +18,8 @@ pub(crate) struct GroupTexts {
     template_pieces: [Bytes; 2],
     /// The encoded strings and variables.
     pub(crate) variable_pieces: [Sections; 2],
+    /// The memory of the variables that the strings have added. A reader has to account for it.
+    pub(crate) added_bytes: usize,
 }
 
 impl GroupTexts {
@@ -31,7 +33,10 @@ impl GroupTexts {
         let mut group = GroupTexts::without_columns(templates, variables, Sections::default());
         if may_have_strings && let Some(extracted) = extract_strings(group.texts()) {
             let strings = encode_strings(&extracted.dictionaries);
+            let variables_before = group.variables.values.len();
+            let added_variables = extracted.variables.len().saturating_sub(variables_before);
             group = GroupTexts::without_columns(&extracted.templates, extracted.variables, strings);
+            group.added_bytes = added_variables * size_of::<u64>();
         }
         group.variable_pieces[1] = group.variables.encode_by_column(&group.templates, times_ns);
         group
@@ -50,6 +55,7 @@ impl GroupTexts {
             templates,
             template_pieces: [codes, items],
             variable_pieces: [strings, Sections::default()],
+            added_bytes: 0,
         }
     }
 
@@ -141,6 +147,13 @@ mod tests {
             _ => format!("id={} path=/{}", word(row), word(row)),
         };
         assert_eq!(strings(100, half_patterns), 150);
+    }
+
+    #[test]
+    fn each_use_of_a_string_adds_the_memory_of_a_variable() {
+        let text = |row: usize| format!("n={row} a={0} b={0}", word(row / 8));
+        assert_eq!(encoded(800, text).added_bytes, 800 * 2 * size_of::<u64>());
+        assert_eq!(encoded(800, |row| format!("n={row}")).added_bytes, 0);
     }
 
     #[test]
