@@ -179,7 +179,7 @@ fn snapshot(server: Server) -> Result<TempDir> {
 /// Makes VictoriaMetrics merge all its parts, and stops it.
 fn merge(server: Server) -> Result<TempDir> {
     for action in ["force_flush", "force_merge"] {
-        ureq::get(format!("http://{}/internal/{action}", server.running.targets[0])).call()?;
+        ureq::post(format!("http://{}/internal/{action}", server.running.targets[0])).send_empty()?;
         server.running.await_quiet(QUIET_PERIOD)?;
     }
     until(MERGED, || {

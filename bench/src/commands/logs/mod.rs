@@ -227,7 +227,7 @@ fn send(args: &Args, (product, running): (Product, &Running), source: &dyn Sourc
 /// isn't counted.
 fn bytes_at_rest((product, running): (Product, &Running), lines: u64, quiet: Duration) -> Result<f64> {
     if product == Product::VictoriaLogs {
-        ureq::get(format!("http://{}/internal/force_merge", running.targets[0])).call()?;
+        ureq::post(format!("http://{}/internal/force_merge", running.targets[0])).send_empty()?;
         running.await_quiet(quiet)?;
         until(WAIT_LIMIT, || {
             ensure!(

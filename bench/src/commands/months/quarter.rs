@@ -221,7 +221,7 @@ pub(crate) fn write(churn: Churn, node: &Running, peer: Option<&Running>) -> Res
     let expected = churn.pods as f64 * f64::from(churn.scrapes);
     until(VISIBLE, || {
         if let Some(peer) = peer {
-            ureq::get(format!("http://{}/internal/force_flush", peer.targets[0])).call()?;
+            ureq::post(format!("http://{}/internal/force_flush", peer.targets[0])).send_empty()?;
         }
         for server in servers.iter().rev() {
             let found = server.query(&query, churn.end_ms)?;
