@@ -26,7 +26,7 @@ fn words(text: &str) -> String {
 /// The retired words in a text, with their replacements.
 fn retired(text: &str) -> Vec<(&'static str, &'static str)> {
     let rows = LIST.lines().filter(|row| !row.starts_with('#'));
-    let kept_names = rows.clone().filter(|row| !row.contains(':'));
+    let kept_names = rows.clone().filter(|row| !row.contains(": "));
     let words = words(&kept_names.fold(text.to_owned(), |text, name| text.replace(name, "")));
     rows.filter_map(|row| row.split_once(": "))
         .filter(|(word, _)| words.contains(&format!(" {word} ")))
