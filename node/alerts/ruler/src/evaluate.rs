@@ -25,11 +25,11 @@ use crate::plan::{Expression, Planned, plan};
 use crate::record::{AlertSeries, is_out_of_capacity, write_each};
 use crate::rule_step::{RuleStep, StepContext};
 
-/// While storage is healthy, a stage waits this long for its `ALERTS`, so that later rules and users see them.
+/// While storage is healthy, a stage waits this long for its `ALERTS`, so that users see them.
 const ALERTS_WITHIN: Duration = Duration::from_millis(500);
 /// From this many samples on, writing `ALERTS` is deferred, so that the notifications get the CPU first.
 const DEFERRED_FROM: usize = 10_000;
-/// How long alerts wait for the samples of the recording rules in their group: longer than an election.
+/// How long alerts wait for samples that later rules of their group may read: longer than an election.
 const RECORD_WITHIN: Duration = Duration::from_secs(3);
 /// How much longer a stage waits for each sample that later rules may read.
 const WAIT_PER_SAMPLE: Duration = Duration::from_micros(100);
@@ -233,8 +233,8 @@ impl Evaluator {
     }
 }
 
-/// Queues `ALERTS` for writing, and waits for the write only while storage is fast. A rule with very many samples puts
-/// them into `deferred` instead, unless a later rule of its group reads them.
+/// Queues `ALERTS` for writing. Samples that a later rule of their group reads are waited for like recorded ones. Others
+/// are waited for only while storage is fast, and a rule with very many puts them into `deferred` instead.
 async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     let (deferred, mut queued): (Vec<_>, Vec<_>) = steps
         .iter_mut()
@@ -244,8 +244,6 @@ async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     }
     let read_later = queued.iter().filter(|step| step.planned.has_later_reader);
     let needed: usize = read_later.map(|step| step.samples.len()).sum();
-    // Samples that a later rule needs are waited for even if they fill the queue themselves.
-    let is_awaited = needed > 0 && scope.series.is_prompt();
     let writes = queued.iter_mut().map(|step| {
         scope.series.write(
             std::mem::take(&mut step.samples),
@@ -255,14 +253,33 @@ async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     let written = join_all(writes.collect::<Vec<_>>());
     if mutant!("tick_waits_for_alerts") {
         written.await;
-    } else if is_awaited || scope.series.is_prompt() {
-        let within = ALERTS_WITHIN + WAIT_PER_SAMPLE * u32::try_from(needed).unwrap_or(u32::MAX);
-        let _ = tokio::time::timeout(within, written).await;
+    } else if needed > 0 {
+        let within = RECORD_WITHIN + WAIT_PER_SAMPLE * u32::try_from(needed).unwrap_or(u32::MAX);
+        if tokio::time::timeout(within, written).await.is_err() {
+            report_unseen_alerts(&mut steps, within);
+        }
+    } else if scope.series.is_prompt() {
+        let _ = tokio::time::timeout(ALERTS_WITHIN, written).await;
     }
     for step in steps.into_iter().filter(|step| step.done.error.is_empty()) {
         let problem = step.version.problems[step.at].lock();
         if !problem.is_empty() {
             step.done.error = format!("the alerts are sent, but the series ALERTS is not stored: {problem}");
+        }
+    }
+}
+
+/// Reports that the `ALERTS` that later rules read were not stored within `waited`.
+fn report_unseen_alerts(steps: &mut [&mut RuleStep<'_>], waited: Duration) {
+    let mut uncounted = waited;
+    for step in steps.iter_mut().filter(|step| step.planned.has_later_reader) {
+        // The wait counts towards the duration once, as that for recorded samples does.
+        step.done.took += std::mem::take(&mut uncounted);
+        if step.done.error.is_empty() {
+            step.done.error = format!(
+                "the alerts are sent, but the series ALERTS is not stored within {}s, so later rules may miss it",
+                waited.as_secs()
+            );
         }
     }
 }

@@ -127,6 +127,44 @@ fn a_later_rule_of_the_group_sees_the_series_of_a_storm_at_the_same_tick() {
     });
 }
 
+/// Starts a group of three alerts and a rule that reads their `ALERTS`. Returns the error of the first rule and the
+/// number of alerts of the second, after the first notification.
+async fn few_alerts_and_their_reader(world: &World) -> (String, usize) {
+    let group = "{name: g, interval: 5m, rules: [{alert: Few, expr: '3'}, {alert: Reader, expr: ALERTS}]}";
+    world.set_up("t", CONFIG, group).await;
+    first_delivery(world).await;
+    let Ok(RulerResponse::Rules(groups)) = world.message("t", RulerRequest::Rules).await else {
+        panic!("no rules")
+    };
+    let rules = &groups[0].rules;
+    (rules[0].last_error.to_string(), rules[1].alerts.len())
+}
+
+#[test]
+fn a_later_rule_sees_a_few_series_although_storage_is_slow() {
+    let setting = Setting {
+        storage: Storage::Slow,
+        ..Setting::USUAL
+    };
+    World::with(1, setting, async |world| {
+        assert_eq!(few_alerts_and_their_reader(world).await, (String::new(), 1));
+    });
+}
+
+/// Checks ALR-3.
+#[test]
+fn a_rule_says_so_if_a_later_rule_could_not_wait_for_its_series() {
+    let setting = Setting {
+        storage: Storage::Silent,
+        ..Setting::USUAL
+    };
+    World::with(1, setting, async |world| {
+        let (error, seen) = few_alerts_and_their_reader(world).await;
+        assert!(error.contains("within 3s, so later rules may miss it"), "{error}");
+        assert_eq!(seen, 0);
+    });
+}
+
 /// Checks ALR-3.
 #[test]
 fn a_storm_is_sent_and_its_rule_says_so_if_its_series_are_not_stored() {
