@@ -383,15 +383,9 @@ impl ReadIndexes {
         match replica.group().read_index(timeout).await {
             Ok(index) => (reply.index, reply.leader_node) = (index, self.leaders.node(group)),
             Err(error) => {
-                let code = match error {
-                    ReadError::NotLeader { .. } | ReadError::Stalled => ErrorCode::NotLeader,
-                    ReadError::QuorumLost(_) => ErrorCode::NoQuorum,
-                    // No majority responded in the time of one call; the next call may succeed.
-                    ReadError::NoQuorum(_) => ErrorCode::Timeout,
-                    ReadError::Unreachable(_) | ReadError::Stopped(_) => ErrorCode::NoLeader,
-                };
-                reply.code = code.name().into();
-                reply.message = format!("{}: {error}", replica.describe());
+                let error = read_index_error(&error);
+                reply.code = error.code.name().into();
+                reply.message = format!("{}: {}", replica.describe(), error.message);
                 reply.leader_node = self.leaders.node(group).filter(|node| *node != self.peers.own());
             }
         }
@@ -399,11 +393,30 @@ impl ReadIndexes {
     }
 }
 
+fn read_index_error(error: &ReadError) -> ApiError {
+    let code = match error {
+        ReadError::NotLeader { .. } | ReadError::Stalled => ErrorCode::NotLeader,
+        ReadError::QuorumLost(_) => return ApiError::no_quorum(error),
+        // No majority responded in the time of one call; the next call may succeed.
+        ReadError::NoQuorum(_) => ErrorCode::Timeout,
+        ReadError::Unreachable(_) | ReadError::Stopped(_) => ErrorCode::NoLeader,
+    };
+    ApiError::new(code, error.to_string())
+}
+
 #[cfg(test)]
 mod tests {
     use quorate_raft_log::LogPosition;
 
     use super::*;
+
+    #[test]
+    fn a_leader_without_a_quorum_gives_advice() {
+        let error = read_index_error(&ReadError::QuorumLost(Duration::from_secs(7)));
+
+        assert_eq!(error.code, ErrorCode::NoQuorum);
+        assert!(error.message.contains("`quorate cluster status`"), "{error}");
+    }
 
     #[test]
     fn a_voter_that_lags_is_no_second_copy() {
