@@ -18,6 +18,7 @@ pub(super) fn table<const N: usize>(header: [&str; N], right: &[usize]) -> Table
     table.force_no_tty();
     table.load_style(presets::UTF8_BORDERS_ONLY);
     table.set_content_arrangement(ContentArrangement::Dynamic);
+    widen_if_sizeless(&mut table);
     table.set_header(header);
     for at in right {
         if let Some(column) = table.column_mut(*at) {
@@ -25,6 +26,13 @@ pub(super) fn table<const N: usize>(header: [&str; N], right: &[usize]) -> Table
         }
     }
     table
+}
+
+/// Gives a table the default width in a terminal that reports none, such as that of `script` in a pipeline.
+fn widen_if_sizeless(table: &mut Table) {
+    if table.width() == Some(0) {
+        table.set_width(DEFAULT_WIDTH);
+    }
 }
 
 /// The terminal's width in characters, or a default.
@@ -177,5 +185,15 @@ mod tests {
             "read: bounded, 3 shards at nodes 1 3, at most 250 ms old"
         );
         assert_eq!(show_report(&ReadReport::default()), "read: unstated, 0 shards");
+    }
+
+    #[test]
+    fn only_a_terminal_without_a_size_gets_the_default_width() {
+        for (reported, used) in [(0, DEFAULT_WIDTH), (30, 30)] {
+            let mut table = Table::new();
+            table.set_width(reported);
+            widen_if_sizeless(&mut table);
+            assert_eq!(table.width(), Some(used));
+        }
     }
 }
