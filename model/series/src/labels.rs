@@ -163,13 +163,24 @@ impl<'a> Iterator for CanonicalPairs<'a> {
 
     #[inline(always)]
     fn next(&mut self) -> Option<LabelPair<'a>> {
-        let mut reader = Reader::new(self.0);
-        let name = reader.bytes()?;
-        let value = reader.bytes()?;
-        let (bytes, rest) = self.0.split_at_checked(reader.position())?;
+        let (name, after_name) = split_text(self.0)?;
+        let (value, rest) = split_text(after_name)?;
+        let bytes = &self.0[..self.0.len() - rest.len()];
         self.0 = rest;
         Some(LabelPair { bytes, name, value })
     }
+}
+
+/// Returns the name or value with which `bytes` begin, and the bytes after it. Nearly all lengths take one byte. That
+/// case avoids [`Reader::varint`], which the compiler doesn't inline into the comparison of label sets.
+#[inline(always)]
+fn split_text(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    if let [length @ 0..0x80, rest @ ..] = bytes {
+        return rest.split_at_checked(usize::from(*length));
+    }
+    let mut reader = Reader::new(bytes);
+    let text = reader.bytes()?;
+    Some((text, &bytes[reader.position()..]))
 }
 
 /// Checks that `bytes` are a canonical label set.
@@ -399,6 +410,24 @@ mod tests {
             Labels::from_canonical(b"\x01\xff\x01x"),
             Err(LabelError::InvalidUtf8(0))
         );
+    }
+
+    #[test]
+    fn order_holds_where_a_length_needs_a_second_byte() {
+        let mut sets = Vec::new();
+        for name_bytes in [1, 127, 128] {
+            for value_bytes in [1, 127, 128, 300] {
+                for last in ["", "x", "y"] {
+                    let first = ("a".repeat(name_bytes), "v".repeat(value_bytes));
+                    sets.push(Labels::from_pairs([first, ("z".to_owned(), last.to_owned())]).unwrap());
+                }
+            }
+        }
+        for one in &sets {
+            for other in &sets {
+                assert_eq!(one.cmp(other), one.iter().cmp(other.iter()));
+            }
+        }
     }
 
     #[test]
