@@ -99,6 +99,8 @@ pub struct TableBuilder {
     attributes: Vec<(DictionaryBuilder, usize)>,
     shape: Vec<u32>,
     item: Vec<u8>,
+    /// The buffer for the text of a copied row.
+    text: Vec<u8>,
     last_stream: Option<(Arc<Stream>, Vec<u8>)>,
     /// The approximate size of the table without compression.
     pub(crate) bytes: usize,
@@ -120,6 +122,7 @@ impl TableBuilder {
             attributes: Vec::new(),
             shape: Vec::new(),
             item: Vec::new(),
+            text: Vec::new(),
             last_stream: None,
             bytes: 0,
         }
@@ -226,7 +229,10 @@ impl TableBuilder {
         let code = from.codes[row];
         if texts.templates.has_strings(code) {
             // Each row group chooses its own strings, so this one needs the text as it arrived.
-            return self.push_text(texts.get(row, &mut Vec::new()));
+            let mut buffer = std::mem::take(&mut self.text);
+            self.push_text(texts.get(row, &mut buffer));
+            self.text = buffer;
+            return;
         }
         let variables = texts.variables.of_row(row);
         self.bytes += self
@@ -300,7 +306,8 @@ impl TableBuilder {
         }
         let variables = std::mem::take(&mut self.variables);
         let times_ns = Vec::from_iter(self.numbers.iter().map(|row| row.start_ns));
-        let texts = GroupTexts::new(&self.templates, variables, &times_ns, may_have_strings);
+        let templates = std::mem::take(&mut self.templates);
+        let texts = GroupTexts::new(templates, variables, &times_ns, may_have_strings);
         (self.encode(Some(texts.pieces())), Some(texts))
     }
 

@@ -113,22 +113,65 @@ impl DictionaryBuilder {
         bytes
     }
 
+    /// Returns the column as a reader would decode it, without copying the items.
+    pub(crate) fn into_dictionary(self) -> Dictionary {
+        let mut codes = self.symbols;
+        symbols_to_codes(&mut codes).expect("a builder refers only to the items that it has");
+        Dictionary {
+            bytes: self.items.bytes.into(),
+            ends: self.items.ends,
+            codes,
+        }
+    }
+
     /// Returns the encoded codes and the encoded items.
     pub(crate) fn finish(&self, encoder: &mut IntsEncoder) -> [Vec<u8>; 2] {
-        let distinct = self.items.ends.len();
-        let mut codes = Vec::with_capacity(4 + self.symbols.len() * planes(distinct));
-        put_u64(&mut codes, distinct as u64);
-        for plane in 0..planes(distinct) {
-            codes.extend(self.symbols.iter().map(|symbol| (symbol >> (8 * plane)) as u8));
-        }
-        let lengths: Vec<i64> = (0..distinct as u32)
-            .map(|code| self.items.get(code).len() as i64)
-            .collect();
-        let mut items = Vec::with_capacity(16 + distinct + self.items.bytes.len());
-        encoder.encode(&lengths, &mut items);
-        items.extend_from_slice(&self.items.bytes);
-        [codes, items]
+        encode(&self.symbols, &self.items.bytes, &self.items.ends, encoder)
     }
+}
+
+/// Encodes the symbols of a column's rows, and its items, which end at `ends` in `bytes`.
+fn encode(symbols: &[u32], bytes: &[u8], ends: &[usize], encoder: &mut IntsEncoder) -> [Vec<u8>; 2] {
+    let distinct = ends.len();
+    let mut codes = Vec::with_capacity(4 + symbols.len() * planes(distinct));
+    put_u64(&mut codes, distinct as u64);
+    for plane in 0..planes(distinct) {
+        codes.extend(symbols.iter().map(|symbol| (symbol >> (8 * plane)) as u8));
+    }
+    let lengths: Vec<i64> = (0..distinct as u32)
+        .map(|code| item(bytes, ends, code).len() as i64)
+        .collect();
+    let mut items = Vec::with_capacity(16 + distinct + bytes.len());
+    encoder.encode(&lengths, &mut items);
+    items.extend_from_slice(bytes);
+    [codes, items]
+}
+
+/// The reverse of [`symbols_to_codes`].
+fn codes_to_symbols(codes: &[u32]) -> Vec<u32> {
+    let mut symbols = Vec::with_capacity(codes.len());
+    let mut known = 0;
+    for &code in codes {
+        let is_new = code == known;
+        symbols.push(if is_new { 0 } else { code + 1 });
+        known += u32::from(is_new);
+    }
+    symbols
+}
+
+/// Replaces the symbols of a [`DictionaryBuilder`] by codes, and returns the number of distinct items. Returns `None` if a
+/// symbol refers to an item that no earlier row has.
+fn symbols_to_codes(symbols: &mut [u32]) -> Option<usize> {
+    // This loop has no branches, because a processor can't predict which items are new.
+    let mut known = 0u32;
+    let mut is_valid = true;
+    for symbol in symbols {
+        let is_new = *symbol == 0;
+        is_valid &= *symbol <= known;
+        *symbol = std::hint::select_unpredictable(is_new, known, symbol.wrapping_sub(1));
+        known = known.wrapping_add(is_new.into());
+    }
+    is_valid.then_some(known as usize)
 }
 
 /// A decoded column. Each code has an item, and each item is used.
@@ -155,15 +198,7 @@ impl Dictionary {
                 *code |= u32::from(*byte) << (8 * plane);
             }
         }
-        // This loop has no branches, because a processor can't predict which items are new.
-        let mut known = 0u32;
-        let mut is_valid = true;
-        for code in &mut codes {
-            let is_new = *code == 0;
-            is_valid &= *code <= known;
-            *code = std::hint::select_unpredictable(is_new, known, code.wrapping_sub(1));
-            known = known.wrapping_add(is_new.into());
-        }
+        let known = symbols_to_codes(&mut codes)?;
         let mut reader = Reader::new(&items);
         let mut ends = Vec::with_capacity(distinct);
         ints::decode_column(&mut reader, distinct, &mut ends, |length| length as usize)?;
@@ -174,11 +209,12 @@ impl Dictionary {
         }
         items.advance(reader.position());
         let bytes = items;
-        (is_valid && known as usize == distinct && end == bytes.len()).then_some(Dictionary {
-            bytes,
-            ends,
-            codes,
-        })
+        (known == distinct && end == bytes.len()).then_some(Dictionary { bytes, ends, codes })
+    }
+
+    /// The reverse of [`Dictionary::decode`].
+    pub(crate) fn encode(&self, encoder: &mut IntsEncoder) -> [Vec<u8>; 2] {
+        encode(&codes_to_symbols(&self.codes), &self.bytes, &self.ends, encoder)
     }
 
     /// Returns the number of distinct items.
@@ -202,5 +238,29 @@ impl Dictionary {
     /// The items, in the order of their codes.
     pub fn items(&self) -> impl Iterator<Item = &[u8]> {
         (0..self.ends.len() as u32).map(|code| self.get(code))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_builder_and_its_dictionary_have_the_same_rows_and_encoding(rows in vec("[a-t]{0,2}", 0..900)) {
+            let mut builder = DictionaryBuilder::default();
+            for item in &rows {
+                builder.push(item.as_bytes());
+            }
+            let encoded = builder.finish(&mut IntsEncoder::new());
+            let dictionary = builder.into_dictionary();
+            prop_assert_eq!(dictionary.encode(&mut IntsEncoder::new()), encoded);
+            for (row, item) in rows.iter().enumerate() {
+                prop_assert_eq!(dictionary.of_row(row), item.as_bytes());
+            }
+        }
     }
 }

@@ -3,8 +3,7 @@
 
 use std::ops::Range;
 
-use super::slot::ONES;
-use super::split::length_until;
+use super::punctuation::Punctuation;
 
 /// Whether a byte may be next to a value. Searches and the index rely on the rule that no other byte is next to a
 /// string, so that no word and no id is partly in a string.
@@ -13,52 +12,26 @@ pub(super) fn is_delimiter(byte: &u8) -> bool {
     matches!(byte, 0..=b' ' | b'"' | b'=')
 }
 
-/// Returns the offset of the first of two bytes, or the length if neither occurs.
-#[inline]
-fn find_either(bytes: &[u8], one: u8, other: u8) -> usize {
-    let equal_in = |word: u64, byte: u8| {
-        let differences = word ^ (u64::from(byte) * ONES);
-        differences.wrapping_sub(ONES) & !differences
-    };
-    length_until(
-        bytes,
-        |word| equal_in(word, one) | equal_in(word, other),
-        |byte| *byte == one || *byte == other,
-    )
-}
-
-/// Returns the offset of the first quote from `at` on that is not escaped.
-#[inline]
-fn closing_quote(template: &[u8], mut at: usize) -> Option<usize> {
-    loop {
-        at += find_either(template.get(at..)?, b'"', b'\\');
-        if *template.get(at)? == b'"' {
-            return Some(at);
-        }
-        at += 2;
-    }
-}
-
 /// Visits the name and the bytes of each value that is not empty. A value is in quotes, or follows `=`. Its name is the
 /// last one before it, so the elements of an array share a name.
 #[inline]
 pub(super) fn each_value<'a>(template: &'a [u8], mut visit: impl FnMut(&'a [u8], Range<usize>)) {
     let mut name: &[u8] = &[];
     let mut done = 0;
-    loop {
-        let found = done + find_either(&template[done..], b'"', b'=');
+    let mut punctuation = Punctuation::of(template);
+    while let Some(found) = punctuation.next_from(done) {
         let start = found + 1;
-        let end = match template.get(found) {
-            None => return,
-            Some(b'=') => {
+        let end = match template[found] {
+            b'\\' => continue,
+            b'=' => {
                 let mut words = template[done..found].rsplit(is_delimiter);
                 name = words.next().unwrap_or_default();
                 let rest = template[start..].iter();
                 done = start + rest.take_while(|byte| **byte > b' ' && **byte != b'"').count();
                 done
             }
-            Some(_) => {
-                let Some(end) = closing_quote(template, start) else {
+            _ => {
+                let Some(end) = punctuation.closing_quote(start) else {
                     return;
                 };
                 done = end + 1;

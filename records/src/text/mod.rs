@@ -7,6 +7,7 @@ mod extract;
 mod fields;
 mod ids;
 mod keys;
+mod punctuation;
 mod row_group;
 mod search;
 mod slot;

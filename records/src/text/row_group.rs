@@ -1,21 +1,18 @@
 //! Encodes the texts of a row group.
 
-use bytes::Bytes;
 use quorate_packing::ints::IntsEncoder;
 
 use super::extract::extract_strings;
 use super::strings::{Strings, encode_strings};
 use super::templates::Templates;
 use super::variables::{Texts, Variables};
-use crate::dictionary::{Dictionary, DictionaryBuilder};
+use crate::dictionary::DictionaryBuilder;
 use crate::page::Sections;
 
 /// The texts of a table that was finished for a row group.
 pub(crate) struct GroupTexts {
     templates: Templates,
     variables: Variables,
-    /// The encoded codes and items of the templates.
-    template_pieces: [Bytes; 2],
     /// The encoded strings and variables.
     pub(crate) variable_pieces: [Sections; 2],
     /// The memory of the variables that the strings have added. A reader has to account for it.
@@ -25,35 +22,32 @@ pub(crate) struct GroupTexts {
 impl GroupTexts {
     /// Encodes texts that have no strings yet. They get strings only if `may_have_strings` is true.
     pub(crate) fn new(
-        templates: &DictionaryBuilder,
+        templates: DictionaryBuilder,
         variables: Vec<u64>,
         times_ns: &[u64],
         may_have_strings: bool,
     ) -> GroupTexts {
-        let mut group = GroupTexts::without_columns(templates, variables, Sections::default());
+        let mut group = GroupTexts::unencoded(templates, variables, Sections::default());
         if may_have_strings && let Some(extracted) = extract_strings(group.texts()) {
             let strings = encode_strings(&extracted.dictionaries);
             let variables_before = group.variables.values.len();
             let added_variables = extracted.variables.len().saturating_sub(variables_before);
-            group = GroupTexts::without_columns(&extracted.templates, extracted.variables, strings);
+            group = GroupTexts::unencoded(extracted.templates, extracted.variables, strings);
             group.added_bytes = added_variables * size_of::<u64>();
         }
         group.variable_pieces[1] = group.variables.encode_by_column(&group.templates, times_ns);
         group
     }
 
-    /// Encodes everything but the columns of the variables.
-    fn without_columns(templates: &DictionaryBuilder, variables: Vec<u64>, strings: Sections) -> GroupTexts {
-        let [codes, items] = templates.finish(&mut IntsEncoder::new()).map(Bytes::from);
+    /// Finds the slots of the templates. Only the strings are encoded so far.
+    fn unencoded(templates: DictionaryBuilder, variables: Vec<u64>, strings: Sections) -> GroupTexts {
         let decoded = Strings::decode(&strings.bytes).expect("the extraction keeps to the limits");
-        let templates = Dictionary::decode(&codes, items.clone());
-        let templates = templates.and_then(|dictionary| Templates::new(dictionary, decoded));
+        let templates = Templates::new(templates.into_dictionary(), decoded);
         let templates = templates.expect("these templates were split from texts, or checked");
         let variables = Variables::new(&templates, variables);
         GroupTexts {
             variables: variables.expect("each slot has a variable, and a row group ends early enough"),
             templates,
-            template_pieces: [codes, items],
             variable_pieces: [strings, Sections::default()],
             added_bytes: 0,
         }
@@ -69,7 +63,7 @@ impl GroupTexts {
     /// Returns the pieces of the column of templates, and those of the column of variables.
     pub(crate) fn pieces(&self) -> [[Vec<u8>; 2]; 2] {
         [
-            self.template_pieces.each_ref().map(|piece| piece.to_vec()),
+            self.templates.dictionary.encode(&mut IntsEncoder::new()),
             self.variable_pieces.each_ref().map(|piece| piece.bytes.clone()),
         ]
     }
@@ -80,6 +74,7 @@ mod tests {
     use super::super::split::split;
     use super::super::strings::{MAX_DICTIONARIES, MAX_STRING_BYTES, MAX_STRINGS_OF_TEXT, MAX_TOTAL_BYTES};
     use super::*;
+    use crate::dictionary::Dictionary;
 
     /// Returns a word of four letters that no other number has.
     fn word(number: usize) -> String {
@@ -103,7 +98,7 @@ mod tests {
             split(text, &mut template, &mut variables);
             templates.push(&template);
         }
-        let group = GroupTexts::new(&templates, variables, &vec![0; rows], true);
+        let group = GroupTexts::new(templates, variables, &vec![0; rows], true);
         let (templates, variables) = decode(group.pieces(), rows).unwrap();
         let texts = Texts {
             templates: &templates,
