@@ -205,14 +205,7 @@ impl Client {
         tenant: Option<&str>,
         changes: &[(String, Option<u64>)],
     ) -> Result<v1::LimitsResponse, ClientError> {
-        // The cluster makes a backup before it shortens a retention, which may take longer than one attempt.
-        let may_be_slow = changes.iter().any(|(name, _)| name.ends_with("retention"));
-        let limit = if may_be_slow {
-            AttemptLimit::WholeCall
-        } else {
-            AttemptLimit::Attempt
-        };
-        self.call(limit, async |attempt| {
+        self.call(attempt_limit_of(changes), async |attempt| {
             let change = |(name, value): &(String, Option<u64>)| v1::LimitChange {
                 name: name.clone(),
                 value: *value,
@@ -258,5 +251,33 @@ impl Client {
         let message = v1::TransferLeaderRequest { group, to_node };
         let send = async |at: Attempt, request| at.cluster().transfer_leader(request).await;
         self.unary(AttemptLimit::Attempt, message, send).await.map(drop)
+    }
+}
+
+/// Returns how long one attempt to change limits may take. The cluster makes a backup before it shortens a retention,
+/// which may take longer than an ordinary attempt.
+fn attempt_limit_of(changes: &[(String, Option<u64>)]) -> AttemptLimit {
+    if changes.iter().any(|(name, _)| name.ends_with("retention")) {
+        AttemptLimit::WholeCall
+    } else {
+        AttemptLimit::Attempt
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_of_any_retention_may_take_the_whole_call() {
+        let other = ("max_series".to_owned(), Some(1));
+        for name in ["retention", "span_retention", "line_retention"] {
+            let changes = [other.clone(), (name.to_owned(), None)];
+            assert!(
+                matches!(attempt_limit_of(&changes), AttemptLimit::WholeCall),
+                "{name}"
+            );
+        }
+        assert!(matches!(attempt_limit_of(&[other]), AttemptLimit::Attempt));
     }
 }
