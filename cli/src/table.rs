@@ -18,7 +18,9 @@ pub(super) fn table<const N: usize>(header: [&str; N], right: &[usize]) -> Table
     table.force_no_tty();
     table.load_style(presets::UTF8_BORDERS_ONLY);
     table.set_content_arrangement(ContentArrangement::Dynamic);
-    widen_if_sizeless(&mut table);
+    if let Some(reported) = table.width() {
+        table.set_width(usable_width(reported));
+    }
     table.set_header(header);
     for at in right {
         if let Some(column) = table.column_mut(*at) {
@@ -28,16 +30,15 @@ pub(super) fn table<const N: usize>(header: [&str; N], right: &[usize]) -> Table
     table
 }
 
-/// Gives a table the default width in a terminal that reports none, such as that of `script` in a pipeline.
-fn widen_if_sizeless(table: &mut Table) {
-    if table.width() == Some(0) {
-        table.set_width(DEFAULT_WIDTH);
-    }
+/// Returns the width that a terminal reports, or the default if it reports none, as that of `script` in a pipeline does.
+fn usable_width(reported: u16) -> u16 {
+    if reported == 0 { DEFAULT_WIDTH } else { reported }
 }
 
 /// The terminal's width in characters, or a default.
 pub(super) fn terminal_width() -> usize {
-    usize::from(Table::new().width().unwrap_or(DEFAULT_WIDTH)).clamp(40, 400)
+    let width = Table::new().width().map_or(DEFAULT_WIDTH, usable_width);
+    usize::from(width).clamp(40, 400)
 }
 
 /// Labels for a cell, sorted: `job=node path="/a b"`.
@@ -189,11 +190,7 @@ mod tests {
 
     #[test]
     fn only_a_terminal_without_a_size_gets_the_default_width() {
-        for (reported, used) in [(0, DEFAULT_WIDTH), (30, 30)] {
-            let mut table = Table::new();
-            table.set_width(reported);
-            widen_if_sizeless(&mut table);
-            assert_eq!(table.width(), Some(used));
-        }
+        assert_eq!(usable_width(0), DEFAULT_WIDTH);
+        assert_eq!(usable_width(30), 30);
     }
 }
