@@ -34,6 +34,11 @@ const RECORD_WITHIN: Duration = Duration::from_secs(3);
 /// How much longer a stage waits for each sample that later rules may read.
 const WAIT_PER_SAMPLE: Duration = Duration::from_micros(100);
 
+/// Returns how long a stage waits until storage has taken samples that later rules may read.
+fn longest_wait_for(samples: usize) -> Duration {
+    RECORD_WITHIN + WAIT_PER_SAMPLE * u32::try_from(samples).unwrap_or(u32::MAX)
+}
+
 /// Evaluates rules.
 #[derive(Clone)]
 pub(crate) struct Evaluator {
@@ -159,10 +164,9 @@ impl Evaluator {
         is_alone: bool,
     ) -> Result<(), ApiError> {
         let samples: Vec<&[Sample]> = steps.iter().map(|step| step.samples.as_slice()).collect();
-        let count =
-            u32::try_from(samples.iter().map(|samples| samples.len()).sum::<usize>()).unwrap_or(u32::MAX);
+        let count = samples.iter().map(|samples| samples.len()).sum();
         let within = if has_alerts {
-            RECORD_WITHIN + WAIT_PER_SAMPLE * count
+            longest_wait_for(count)
         } else {
             Duration::MAX
         };
@@ -254,7 +258,7 @@ async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     if mutant!("tick_waits_for_alerts") {
         written.await;
     } else if needed > 0 {
-        let within = RECORD_WITHIN + WAIT_PER_SAMPLE * u32::try_from(needed).unwrap_or(u32::MAX);
+        let within = longest_wait_for(needed);
         if tokio::time::timeout(within, written).await.is_err() {
             report_unseen_alerts(&mut steps, within);
         }

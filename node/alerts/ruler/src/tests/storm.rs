@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_ruler_api::{RulerRequest, RulerResponse};
+use tokio::time::{sleep, timeout};
 
 use super::world::{AlertsWrite, CONFIG, Delivery, Setting, Storage, World, until};
 use crate::rows::{self, Kind};
@@ -36,6 +37,19 @@ async fn first_delivery(world: &World) -> Delivery {
 async fn first_write(world: &World) -> AlertsWrite {
     until("a write of ALERTS", POLL, || !world.alerts_writes().is_empty()).await;
     world.alerts_writes().remove(0)
+}
+
+async fn first_error(world: &World) -> String {
+    loop {
+        let Ok(RulerResponse::Rules(groups)) = world.message("t", RulerRequest::Rules).await else {
+            panic!("no rules")
+        };
+        let error = &groups[0].rules[0].last_error;
+        if !error.is_empty() {
+            return error.to_string();
+        }
+        sleep(Duration::from_secs(5)).await;
+    }
 }
 
 #[test]
@@ -176,11 +190,8 @@ fn a_storm_is_sent_and_its_rule_says_so_if_its_series_are_not_stored() {
         start_storm(world, "1m", "").await;
         assert_eq!(first_delivery(world).await.alerts.len(), ALERTS);
         // The rule shows the error from its next tick on.
-        tokio::time::sleep(Duration::from_mins(1)).await;
-        let Ok(RulerResponse::Rules(groups)) = world.message("t", RulerRequest::Rules).await else {
-            panic!("no rules")
-        };
-        let error = &groups[0].rules[0].last_error;
+        let shown = timeout(Duration::from_mins(2), first_error(world)).await;
+        let error = shown.expect("the rule shows no error");
         assert!(error.contains("ALERTS is not stored"), "{error}");
     });
 }
