@@ -152,6 +152,7 @@ mod tests {
 
     use quorate_api::ParsedQuery;
     use quorate_query::Features;
+    use quorate_query::value::Abort;
 
     use super::*;
 
@@ -180,11 +181,15 @@ mod tests {
 
     /// Plans rules in a cluster where the metric `here` is only on local shards.
     fn plan(rules: &[RuleQuery]) -> Plan {
+        plan_with(rules, EvalOptions::default())
+    }
+
+    fn plan_with(rules: &[RuleQuery], options: EvalOptions<'_>) -> Plan {
         let planner = Planner {
             source: &Unread,
             shards_of: &|expr| (!expr.to_string().contains("here")).then(|| vec![1, 2]),
             is_archived: &|oldest_ms| oldest_ms <= ARCHIVED_UNTIL_MS,
-            options: EvalOptions::default(),
+            options,
         };
         planner.plan(rules)
     }
@@ -229,6 +234,17 @@ mod tests {
         let last_ms = ARCHIVED_UNTIL_MS + EvalOptions::default().lookback_ms;
         assert_eq!(parts_of(at(last_ms + 1)), 1);
         assert_eq!(parts_of(at(last_ms)), 0);
+    }
+
+    #[test]
+    fn a_rule_that_is_not_planned_in_time_stays_out() {
+        let rules = [rule("a + b + scalar(max_over_time(vector(1)[2h:1s]))")];
+        assert_eq!(plan(&rules).parts.len(), 2);
+        let late = EvalOptions {
+            abort: &|| Some(Abort::Timeout),
+            ..EvalOptions::default()
+        };
+        assert!(plan_with(&rules, late).parts.is_empty());
     }
 
     #[test]
