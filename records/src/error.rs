@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_archive::ArchiveError;
+use quorate_damage::MayBeDamage;
 
 /// Why a call of the store failed.
 #[derive(Debug, thiserror::Error)]
@@ -53,6 +54,15 @@ pub enum StoreError {
     /// The caller's `stop` returned true.
     #[error("the read of records was stopped before its end")]
     Stopped,
+}
+
+impl MayBeDamage for StoreError {
+    fn copy_if_damage(&self) -> Option<StoreError> {
+        match self {
+            StoreError::Damaged { location, problem } => Some(StoreError::damaged(location, problem)),
+            _ => None,
+        }
+    }
 }
 
 impl StoreError {

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use quorate_archive::ItemRef;
+use quorate_damage::DamageNote;
 use quorate_fault::mutant;
 use quorate_lanes::PacedFile;
 use quorate_series::varint::{Reader, put_u64};
@@ -168,16 +169,7 @@ pub(crate) struct Directory {
     pub(crate) path: PathBuf,
     uses: Mutex<Uses>,
     temporaries: AtomicU64,
-    damage: Mutex<Findings>,
-}
-
-/// The damage that readers have found.
-#[derive(Default)]
-struct Findings {
-    /// The location and description of the first damage.
-    first: Option<(String, &'static str)>,
-    /// How often damage was noted since the store was opened.
-    count: u64,
+    pub(crate) damage: DamageNote<StoreError>,
 }
 
 impl Directory {
@@ -194,7 +186,7 @@ impl Directory {
             path: path.to_owned(),
             uses: Mutex::default(),
             temporaries: AtomicU64::new(0),
-            damage: Mutex::default(),
+            damage: DamageNote::default(),
         }))
     }
 
@@ -208,30 +200,8 @@ impl Directory {
 
     /// Remembers `error` if it is the first one that means damage.
     pub(crate) fn note(&self, error: &StoreError) {
-        if let StoreError::Damaged { location, problem } = error
-            && !mutant!("span_damage_forgotten")
-        {
-            let mut findings = self.damage.lock();
-            findings.first.get_or_insert_with(|| (location.clone(), problem));
-            findings.count += 1;
-        }
-    }
-
-    pub(crate) fn damage(&self) -> Option<StoreError> {
-        let noted = self.damage.lock().first.clone();
-        noted.map(|(location, problem)| StoreError::Damaged { location, problem })
-    }
-
-    /// Returns how often damage was noted since the store was opened.
-    pub(crate) fn damage_count(&self) -> u64 {
-        self.damage.lock().count
-    }
-
-    /// Forgets the damage, unless any was noted since [`Self::damage_count`] returned `count`.
-    pub(crate) fn forget_damage_unless_noted_since(&self, count: u64) {
-        let mut findings = self.damage.lock();
-        if findings.count == count {
-            findings.first = None;
+        if !mutant!("span_damage_forgotten") {
+            self.damage.note(error);
         }
     }
 

@@ -23,7 +23,7 @@ impl Store {
     /// Returns the first damage that a reader has found since the store was opened, or since a scrub last found it
     /// intact.
     pub fn damage(&self) -> Option<StoreError> {
-        self.directory.damage()
+        self.directory.damage.get()
     }
 
     /// The manifest and the files that it names.
@@ -39,7 +39,7 @@ impl Store {
         Scrub {
             files: manifest.files().map(|file| file.id).collect(),
             progress: ReadProgress::default(),
-            earlier_findings: self.directory.damage_count(),
+            earlier_findings: self.directory.damage.count(),
         }
     }
 
@@ -51,7 +51,8 @@ impl Store {
             checked.inspect_err(|error| self.directory.note(error))?;
             // Damage that a reader has found during the scrub may be in a file that the scrub had already passed.
             self.directory
-                .forget_damage_unless_noted_since(scrub.earlier_findings);
+                .damage
+                .clear_unless_noted_since(scrub.earlier_findings);
             return self.damage().map_or(Ok(None), Err);
         };
         let manifest = self.state.lock().manifest.clone();

@@ -147,7 +147,7 @@ impl Snapshot {
     pub fn next_chunk(&mut self) -> Result<Option<Bytes>, StoreError> {
         // A damaged store sends no snapshot (SCB-1). This is checked here and not in `Store::snapshot`, because the
         // Raft group also takes a snapshot to purge its log, and an error there would stop the group.
-        if let Some(damage) = self.directory.damage() {
+        if let Some(damage) = self.directory.damage.get() {
             return Err(damage);
         }
         let mut out = self.directory.signal.header(CHUNK);
