@@ -6,7 +6,7 @@ use quorate_go_template::ExecError;
 use quorate_go_template::go::format_significant;
 use quorate_promql::parse::DurationError;
 
-/// Why a template function failed. Where Prometheus or Go has the same error, the message is theirs.
+/// Why a template function failed. Where Prometheus or Go has the same error, its message is used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FunctionError {
     #[error("wrong arguments")]

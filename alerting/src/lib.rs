@@ -18,7 +18,8 @@ pub use rows::Rows;
 /// The annotations of an alert, by name. A rule and the notifications of its alerts share them.
 pub type Annotations = std::sync::Arc<std::collections::BTreeMap<String, String>>;
 
-/// The size of an alert for limits: its texts, plus an estimate of the structures that hold them.
+/// Returns the size of an alert that counts against limits: its texts, plus an estimate of the structures that hold
+/// them.
 pub fn alert_bytes(labels: &quorate_series::Labels, annotations: &Annotations) -> usize {
     const OF_ALERT: usize = 512;
     const OF_ANNOTATION: usize = 64;

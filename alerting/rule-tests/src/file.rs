@@ -9,7 +9,7 @@ use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 /// A parsed file of rule tests.
 #[derive(Clone, Debug)]
 pub struct TestFile {
-    /// Patterns of rule files, relative to this one.
+    /// Patterns of rule files, relative to the test file.
     pub rule_files: Vec<String>,
     /// How often rules are evaluated.
     pub evaluation_interval_ms: i64,

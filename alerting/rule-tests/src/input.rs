@@ -1,4 +1,4 @@
-//! The series that a test gives its rules.
+//! The input series of a test, over which its rules are evaluated.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use quorate_series::{LabelError, Labels, SampleColumns};
 
 use super::file::Test;
 
-/// The most values that all series of a test may have together, up to its last `eval_time`. Each value takes about a
-/// hundred bytes.
+/// The maximum number of values in all series of a test together, up to the test's last `eval_time`. Each value takes
+/// about a hundred bytes.
 const MAX_VALUES: usize = 20_000_000;
 
 /// Why an entry of `input_series` can't be expanded.
@@ -34,12 +34,12 @@ enum SeriesError {
 
 type Values = Vec<Option<DescribedValue>>;
 
-/// The samples of a test, handed out as time passes.
+/// The input samples of a test, which are returned step by step as the test's clock advances.
 pub(super) struct Input {
     series: BTreeMap<Labels, Values>,
     start_ms: i64,
     interval_ms: i64,
-    /// How many values of each series are handed out already.
+    /// The number of values of each series that `take_until` has already returned.
     taken: usize,
 }
 

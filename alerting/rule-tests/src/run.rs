@@ -20,7 +20,7 @@ use quorate_alerting::rules::{
 /// The relative difference that `fuzzy_compare` allows. The value is promtool's.
 const FUZZY: f64 = 1e-15;
 
-/// How often one test may evaluate its rules.
+/// The maximum number of times that one test may evaluate its rules.
 const MAX_TICKS: i64 = 10_000_000;
 
 /// Why a rule or an expression of a test has no result to compare.
@@ -140,7 +140,7 @@ impl Harness<'_> {
     }
 
     fn append(&mut self, samples: &[(Labels, SampleColumns)]) {
-        // The in-memory store accepts every sample.
+        // The result is ignored, because the in-memory store accepts every sample.
         let _ = self.memory.append(samples);
     }
 

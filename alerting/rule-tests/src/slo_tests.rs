@@ -1,4 +1,5 @@
-//! The rules of SLOs in the rule engine, compared with arithmetic on the events themselves.
+//! Tests the rules that are generated from SLOs, by comparing the rule engine's results with values that are computed
+//! directly from the events.
 
 use std::ops::Range;
 
@@ -51,7 +52,8 @@ fn run(slos: &str, tick: usize, series: &[(&str, &str)], cases: &str) {
 fn near(cases: &[(String, usize, f64, f64)]) -> String {
     let mut text = "  promql_expr_test:\n".to_owned();
     for (expr, minute, value, tolerance) in cases {
-        // A failure shows the count, or the value that is too far off.
+        // The expression is built so that a failing test shows the actual value. If there isn't exactly one sample, it
+        // shows no result.
         let single = format!("(sum({expr}) and count({expr}) == 1)");
         let checked =
             format!("({single} unless abs({single} - {value}) <= {tolerance}) or 0 * {single} + {value}");
@@ -72,7 +74,7 @@ impl Traffic {
     /// Builds traffic of 10,000 events a minute, of which 2 fail. Each of `phases` overrides these rates for some time.
     /// A phase is (start, length, events per minute, failures per minute).
     fn of(minutes: usize, phases: &[(usize, usize, u64, u64)]) -> Traffic {
-        // The counters have run for a while, so that `rate` extrapolates both alike.
+        // Both counters start far above zero, so that `rate` extrapolates them in the same way.
         let mut failed = vec![100_000];
         let mut all = vec![100_000];
         for minute in 0..minutes {
@@ -96,7 +98,8 @@ impl Traffic {
         increase(&self.failed) / increase(&self.all).max(1.0) / BUDGET
     }
 
-    /// The minutes in which an alert must fire, if each range is shorter by `lost` minutes.
+    /// Returns the periods, in minutes, in which an alert must fire if each of its ranges is shortened by `lost`
+    /// minutes.
     fn episodes(&self, (_, conditions): Alert, lost: usize) -> Vec<Range<usize>> {
         let mut episodes: Vec<Range<usize>> = Vec::new();
         for minute in 0..=self.end() {
@@ -170,7 +173,8 @@ fn month() -> Traffic {
         (MEDIUM, 8 * HOUR, 10_000, 100),
         (SLOW, 3 * DAY, 10_000, 25),
         (24 * DAY + HOUR, 6 * HOUR, 0, 0),
-        // A mean of ratios would take 4 % of the budget for these 180 errors, which are 0.04 % of it.
+        // A phase with little traffic. Its 180 errors are 0.04 % of the budget, but averaging the error ratios would
+        // count them as 4 %.
         (26 * DAY + HOUR, 3 * HOUR, 100, 1),
     ];
     Traffic::of(30 * DAY, &phases)
@@ -200,7 +204,8 @@ fn the_arithmetic_of_the_month() {
     assert_eq!(month().episodes(TICKET, 0), tickets);
 }
 
-/// With these ticks, the budget sees 4 of every 40 minutes, and misses the spike.
+/// When the rules are evaluated every 40 minutes, the budget is computed from only 4 of those minutes, and so misses
+/// the spike.
 #[test]
 fn a_month_in_ticks_of_forty_minutes() {
     month().check(OWN, 40, Some(0.06));
@@ -302,7 +307,8 @@ fn an_idle_instance_of_a_native_histogram_is_no_outage() {
 
 #[test]
 fn the_budget_is_weighted_by_events() {
-    // Half of 20 events fail, and later none of 10,000. A mean of ratios would have used the budget 20 times over.
+    // First half of 20 events fail, and later none of 10,000. Averaging the error ratios would wrongly give 20 times
+    // the budget.
     let series = [
         ("all", "900x4 900+4x5 920+2000x5 10920x3"),
         ("failed", "900x4 900+2x5 910x9"),

@@ -6,16 +6,16 @@ use quorate_series::Labels;
 
 use super::notification::Notification;
 
-/// A link names at most this many alerts, so that it fits into a text message. If more fire, the link selects them by
-/// their group.
+/// The maximum number of alerts that a link names, so that it fits into a text message. If more alerts fire, the link
+/// selects them by their group.
 const MAX_FINGERPRINTS: usize = 10;
 
-/// Whether a notification asks for an acknowledgement. If it doesn't, it keeps Alertmanager's default texts, because
-/// people's filters rely on them.
+/// Whether a notification asks for an acknowledgement. A notification that doesn't ask keeps Alertmanager's default
+/// texts unchanged, because people's filters rely on those texts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Attention {
     NotWanted,
-    /// The route has escalations, or the receiver has a schedule.
+    /// An acknowledgement is wanted, because the route has escalations or the receiver has a schedule.
     Wanted,
     /// The notification is a step of an escalation.
     Escalated,

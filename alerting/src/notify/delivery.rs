@@ -28,8 +28,8 @@ pub enum DeliveryState {
     Delivered,
     /// An attempt has failed, and another one follows.
     Retrying,
-    /// Nothing is sent: the alert is silenced or inhibited, its route is muted, the receiver has no integration, or
-    /// the alert was acknowledged before its escalation arrived.
+    /// Nothing is sent: the alert is silenced or inhibited, its route is muted, the receiver has no integration, or the
+    /// alert was acknowledged before its escalation was delivered.
     Muted,
 }
 

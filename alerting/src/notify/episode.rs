@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::group::GroupId;
 
-/// Somebody has said that they handle an alert.
+/// A person's statement that they are handling an alert.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
     /// Who acknowledged the alert.
@@ -16,7 +16,7 @@ pub struct Acknowledgement {
     /// A comment, which may be empty.
     pub comment: String,
     /// When the acknowledgement expires, in Unix milliseconds. Serde skips this field, because it is stored separately,
-    /// after the others, from format level 7 on.
+    /// after the other fields, from format level 7 on.
     #[serde(skip)]
     pub expires_at_ms: Option<i64>,
 }
@@ -50,7 +50,7 @@ pub struct Wait {
 
 impl Wait {
     pub(super) fn total_ms(self, now_ms: i64) -> i64 {
-        // The clock of a new leader may be behind that of the last one.
+        // The difference is clamped to 0, because the clock of a new leader may be behind the previous leader's.
         let running_ms = self
             .since_ms
             .map_or(0, |since_ms| now_ms.saturating_sub(since_ms).max(0));
@@ -83,12 +83,12 @@ impl Wait {
 pub struct Escalated {
     /// The group.
     pub group: GroupId,
-    /// When the alert was escalated to the group, in Unix milliseconds. `None` if that was before the alert last
-    /// resolved: it then stays in the group only so that the receiver is notified of the resolution.
+    /// When the alert was escalated to the group, in Unix milliseconds. `None` if the alert has resolved since then. In
+    /// that case the alert stays in the group only so that the receiver is notified of the resolution.
     pub at_ms: Option<i64>,
-    /// Whether a notification of the alert was withdrawn although it may have arrived. The receiver is then notified
-    /// when the alert resolves. It isn't notified again that the alert fires, because if the withdrawn notification
-    /// never arrived, that would page it for the first time.
+    /// Whether a notification of the alert was withdrawn although it may have arrived. If so, the receiver is notified
+    /// when the alert resolves. The firing notification is not sent again: if the withdrawn one never arrived, sending
+    /// it would page the receiver for an alert that is already being handled.
     pub is_in_doubt: bool,
 }
 
@@ -143,8 +143,9 @@ impl Episode {
         self.escalated_to(id)?.at_ms
     }
 
-    /// Returns the time since which the group's receiver has had to attend to the alert. Returns `None` if the alert
-    /// needs no attention from it. The alert then causes neither a repeat nor an escalation.
+    /// Returns the time since which the alert has needed attention from the group's receiver. Returns `None` if the
+    /// alert is acknowledged, or if it was escalated to the group only before it last resolved. Such an alert causes
+    /// neither a repeated notification nor an escalation.
     pub(super) fn needs_attention_since_ms(&self, id: &GroupId) -> Option<i64> {
         let escalated_at_ms = self.escalated_to(id).map_or(Some(0), |step| step.at_ms)?;
         self.acknowledgement

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The longest text in an event, and the longest error of an intent, in characters.
+/// The maximum length, in characters, of a text in an event and of the error of a pending notification (an `Intent`).
 pub(super) const MAX_TEXT: usize = 1_000;
 
 /// An entry of the alert history.
@@ -42,7 +42,7 @@ pub enum EventKind {
     Failed,
     /// An alert is muted.
     Quiet,
-    /// Somebody acknowledged an alert. This kind and those below exist from format level 6 on.
+    /// Somebody acknowledged an alert. This variant and the following ones exist from format level 6 on.
     Acknowledged,
     /// Somebody took an acknowledgement back.
     Unacknowledged,

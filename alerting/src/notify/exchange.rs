@@ -1,4 +1,5 @@
-//! Requests to a service, its responses, and what they mean.
+//! HTTP requests to a notification service, the service's responses, and whether a response means success, a retry or a
+//! failure.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use crate::text::escape_query;
 /// The future that a method of [`Transport`] returns.
 pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// The network, the files and the clock of a node, during one attempt.
+/// Access to a node's network, files and clock during one attempt to deliver a notification.
 pub trait Transport: Sync {
     /// Makes a request. A response is `Ok` whatever its status. An error says why there was no response.
     fn http<'a>(
@@ -39,13 +40,13 @@ pub trait Transport: Sync {
     /// Whether there is time left to run another template.
     fn may_render(&self) -> bool;
 
-    /// Runs a template on a thread where it blocks no other work.
+    /// Runs `work`, which renders a template, on a thread where it blocks no other work.
     fn compute(&self, work: &mut dyn FnMut()) {
         work();
     }
 }
 
-/// The methods that receivers use.
+/// The HTTP methods that receivers use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the names are those of HTTP")]
 pub enum Method {
@@ -125,7 +126,7 @@ pub struct ServiceResponse {
     /// The body, or its beginning.
     pub body: String,
     /// Whether the body is incomplete, because it was too long, arrived too slowly or broke off. If so, only the status
-    /// counts.
+    /// decides whether the request succeeded.
     pub is_cut: bool,
     /// The header `Retry-After`; empty if there is none.
     pub retry_after: String,

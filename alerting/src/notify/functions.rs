@@ -1,4 +1,4 @@
-//! What templates of notifications may call, besides Go's own functions.
+//! The functions that notification templates may call, besides Go's built-in ones.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
@@ -36,7 +36,7 @@ const NAMES: &[&str] = &[
     "urlUnescape",
 ];
 
-/// Alertmanager's functions at one moment.
+/// Alertmanager's template functions, with a fixed current time.
 pub struct NotifyFunctions {
     /// The current time for the functions `now` and `since`, in Unix milliseconds.
     pub now_ms: i64,
@@ -90,7 +90,8 @@ fn of_text(name: &str, text: &str) -> Result<Value, FunctionError> {
 
 /// Go's `url.QueryUnescape`.
 fn unescape(text: &str) -> Result<String, FunctionError> {
-    // Go refuses a `%` without two hexadecimal digits, which the library would keep.
+    // The escapes are validated first, because Go refuses a `%` without two hexadecimal digits, while the decoding
+    // library would keep it.
     let is_escape = |rest: &str| matches!(rest.as_bytes(), [high, low, ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit());
     if !text.split('%').skip(1).all(is_escape) {
         return Err(FunctionError::UrlEscape);

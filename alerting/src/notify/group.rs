@@ -56,10 +56,10 @@ pub struct Group {
     pub notified: ByIntegration<LogEntry>,
     /// Resolved alerts that leave the group once all pending notifications are delivered.
     pub leaving: BTreeSet<u64>,
-    /// The reason why each muted alert is muted, by the alert's fingerprint.
+    /// The reason why each muted alert is muted, keyed by the alert's fingerprint.
     pub quiet: BTreeMap<u64, String>,
-    /// The details of the last deliveries. Serde skips this field, because it is stored separately, after the others,
-    /// from format level 6 on.
+    /// The details of the last deliveries. Serde skips this field, because it is stored separately, after the other
+    /// fields, from format level 6 on.
     #[serde(skip)]
     pub details: ByIntegration<DeliveryDetails>,
 }
@@ -123,10 +123,10 @@ impl<T> ByIntegration<T> {
     }
 }
 
-/// What is known of a delivered notification besides its alerts.
+/// Details of a delivered notification, other than its alerts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeliveryDetails {
-    /// What the integration needs for the next notification of the group.
+    /// A value that the integration needs for the group's next notification, such as the id of a chat message.
     pub receipt: Option<String>,
     /// A warning for users, such as that a text was truncated.
     pub warning: Option<String>,

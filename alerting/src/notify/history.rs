@@ -8,15 +8,16 @@ use super::event::{Event, EventKind, MAX_TEXT};
 use super::group::GroupId;
 use crate::text::cut;
 
-/// A group that the alert is in, or may be escalated to.
+/// A group that the alert is in or may be escalated to, with the state for selecting the group's events.
 struct Followed {
     subject: String,
     receiver: String,
     is_escalation: bool,
-    /// How many notifications report that an alert has resolved: one for each notified integration with
+    /// The number of notifications that the group sends when the alert resolves: one for each notified integration with
     /// `send_resolved`.
     ends: usize,
-    /// How many of the group's following notifications are still about the alert.
+    /// How many more of the group's notifications are about the alert. It is `usize::MAX` while the alert fires in this
+    /// group.
     left: usize,
 }
 
@@ -52,8 +53,9 @@ fn groups_of(labels: &Labels, config: &NotifyConfig) -> Vec<Followed> {
     groups.collect()
 }
 
-/// Keeps only the events of an alert, and the events of its groups from when it fired until its resolution was
-/// delivered. `events` must be sorted oldest first. The alert's groups are found by routing it with `config`.
+/// Keeps only the events that concern one alert. These are the alert's own events, and the events of its groups between
+/// its firing and the delivery of its resolution. `events` must be sorted oldest first. The alert's groups are found by
+/// routing it with `config`.
 pub fn keep_history_of(events: &mut Vec<Event>, labels: &Labels, config: Option<&NotifyConfig>) {
     let subject = cut(&show_labels(labels), MAX_TEXT);
     let mut groups = config.map(|config| groups_of(labels, config)).unwrap_or_default();
@@ -63,7 +65,8 @@ pub fn keep_history_of(events: &mut Vec<Event>, labels: &Labels, config: Option<
         }
     };
     let first = events.iter().find(|event| event.subject == subject);
-    // The alert's `Fired` event may already have been dropped from the history.
+    // The alert's `Fired` event may already have been dropped from the history. Then the alert counts as firing from
+    // the start.
     if first.is_none_or(|event| event.kind != EventKind::Fired) {
         fire(&mut groups);
     }

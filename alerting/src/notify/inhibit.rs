@@ -9,7 +9,8 @@ use quorate_yaml::{Diagnostics, Fields, Node};
 use super::alert::Alert;
 use super::matchers::{all_match, read_matchers};
 
-/// An alert that matches the target is muted while one that matches the source fires.
+/// An inhibition rule. An alert that matches the target matchers is muted while an alert that matches the source
+/// matchers fires.
 #[derive(Clone, Debug)]
 pub struct InhibitRule {
     source: Vec<Matcher>,
@@ -21,7 +22,7 @@ pub struct InhibitRule {
 impl InhibitRule {
     pub(super) fn read(node: &Node, diagnostics: &Diagnostics) -> InhibitRule {
         let mut fields = Fields::of(node, diagnostics);
-        // The name is only documentation.
+        // The name has no effect, so it is read and discarded.
         fields.text("name");
         let equal = fields.texts("equal").into_iter();
         let mut equal: Vec<(String, String)> = equal
@@ -72,8 +73,8 @@ impl InhibitRule {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inhibitions(Vec<Sources>);
 
-/// The source alerts of one rule, keyed by their values of `equal` and by whether they match the target too. Each set
-/// is sorted by end time, so its last alert fires if any does.
+/// The source alerts of one rule, keyed by their values of the `equal` labels and by whether they match the target too.
+/// Each set is sorted by end time, so checking the last alert of a set is enough to know whether any of them fires.
 type Sources = HashMap<(Vec<u8>, bool), BTreeSet<(i64, Labels)>>;
 
 fn entry(alert: &Alert) -> (i64, Labels) {
@@ -108,8 +109,8 @@ impl Inhibitions {
         }
     }
 
-    /// Returns a firing alert that inhibits `target`. An alert that matches both sides of a rule is inhibited only by
-    /// one that doesn't.
+    /// Returns a firing alert that inhibits `target`. If `target` matches both the source and the target side of a
+    /// rule, it can be inhibited only by an alert that doesn't match both sides.
     pub(super) fn source_of(&self, rules: &[InhibitRule], target: &Labels, now_ms: i64) -> Option<&Labels> {
         let rules = rules.iter().zip(&self.0);
         let mut rules =

@@ -1,4 +1,4 @@
-//! A notification that is decided, but not known to be delivered.
+//! Intents: notifications that a flush has decided to send, but that are not yet known to be delivered.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub struct Intent {
     pub reason: Reason,
     /// Whether the notification is still being attempted.
     pub state: IntentState,
-    /// Whether this notification, or one that it replaces, may have arrived.
+    /// Whether this notification, or an earlier notification that it replaces, may have arrived.
     pub is_in_doubt: bool,
     /// Why the last attempt for this group and integration failed; empty if none did.
     pub error: String,
@@ -37,12 +37,14 @@ pub struct Intent {
     /// Whether an attempt has failed under this leader.
     #[serde(skip)]
     pub was_tried: bool,
-    /// The alerts as they were when the notification was decided. A new leader uses their current state instead.
+    /// The alerts as they were when the notification was decided. This field is not stored, so a new leader uses the
+    /// current state of the alerts instead.
     #[serde(skip)]
     pub alerts: Option<Arc<[Arc<Alert>]>>,
 }
 
-/// The state of a notification that is not known to be delivered. If the same content is sent again, it keeps its id.
+/// The state of a notification that is not known to be delivered. A notification that is sent again with the same
+/// content keeps its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IntentState {
     /// The notification is being sent.

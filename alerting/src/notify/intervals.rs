@@ -83,7 +83,7 @@ impl Interval {
         all.into_iter().map(Vec::len).sum()
     }
 
-    /// Returns a later moment before which the result of [`Interval::contains`] doesn't change.
+    /// Returns the next time after `time_ms` at which the result of [`Interval::contains`] may change.
     pub(super) fn next_change_ms(&self, time_ms: i64) -> i64 {
         let Ok(moment) = Timestamp::from_millisecond(time_ms) else {
             return i64::MAX;
@@ -174,8 +174,8 @@ fn days_of_month(fields: &mut Fields<'_>) -> Vec<(i64, i64)> {
         day.filter(|day: &i64| *day != 0 && (-31..=31).contains(day))
             .ok_or_else(|| IntervalError::Day(text.to_owned()))
     });
-    // A range may count one day from the start of the month and the other from its end. The order of the two is checked
-    // against February, the shortest month.
+    // One end of a range may count from the start of the month, and the other from the end of the month. So the order
+    // of the two days is checked for February, the shortest month.
     let from_start = |day: i64| if day < 0 { 28 + day } else { day };
     for (from, to) in &days {
         if *from < 0 && *to > 0 {

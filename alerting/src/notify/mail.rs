@@ -1,4 +1,4 @@
-//! A mail, as the email receiver hands it to the transport.
+//! An email, in the form in which the email receiver passes it to the transport.
 
 use std::collections::BTreeMap;
 
@@ -21,9 +21,9 @@ pub struct Mail {
     pub login: Option<MailLogin>,
     /// The sender's address for the envelope.
     pub from: String,
-    /// The recipients' addresses for the envelope. Headers add none.
+    /// The recipients' addresses for the envelope. Addresses in the headers are not added to them.
     pub to: Vec<String>,
-    /// All headers but those of MIME, not yet encoded.
+    /// All headers except the MIME headers, not yet encoded.
     pub headers: BTreeMap<String, String>,
     /// The plain text; empty if there is none.
     pub text: String,

@@ -13,12 +13,13 @@ use super::receivers::{MASK, is_secret_key, without_exponent};
 /// The mask of a secret URL. It looks like a URL, because `amtool` refuses a configuration if a URL field doesn't hold
 /// a URL.
 pub(super) const MASKED_URL: &str = "https://<secret>";
-/// The start of a named mask, which is a mask followed by the id of the stored integration whose secret it replaces. It
-/// contains the plain mask, so that a node of 0.7.0 refuses a named mask instead of storing it as the secret.
+/// The start of a named mask. A named mask is the plain mask followed by an id, which identifies the stored integration
+/// that has the secret. Because it contains the plain mask, a node of version 0.7.0 refuses it instead of storing it as
+/// the secret.
 const NAMED_MASK_START: &str = "<secret>#";
 
-/// The secret keys of `global` and of `http_config`. Each receiver declares its own. A key of either list is masked
-/// wherever it occurs in `global` or in a receiver.
+/// The keys in `global` and in `http_config` that hold secrets. In addition, each kind of receiver declares its own
+/// secret keys. All of these keys are masked wherever they occur in `global` or in a receiver.
 const SECRETS: &[&str] = &[
     "bearer_token",
     "client_certificate_key",
@@ -48,7 +49,7 @@ const SECRETS: &[&str] = &[
 /// tenant's readers may not be allowed to see.
 const SECRETS_OF_FRAGMENTS: [&str; 5] = ["access_key", "ca", "cert", "client_id", "username"];
 
-/// What is hidden in a part of the file.
+/// Which values are masked in a part of the configuration.
 #[derive(Clone, Copy)]
 pub(super) enum Hide {
     /// Nothing is hidden, because the keys in this part are label names.
@@ -98,7 +99,7 @@ pub(super) fn named_mask(plain: &str, id: &str) -> String {
     format!("{plain}#{id}")
 }
 
-/// The id in a mask that [`named_mask`] has made.
+/// Returns the id in a mask that was made by [`named_mask`].
 pub(super) fn id_of_mask(text: &str) -> Option<&str> {
     let mask = text.strip_prefix("https://").unwrap_or(text);
     mask.strip_prefix(NAMED_MASK_START)
@@ -195,8 +196,8 @@ fn write(
             for (at, (key, value)) in entries.iter().enumerate() {
                 begin_line(out, at);
                 *out += &format!("{}:", scalar(&key.name));
-                // Only chat and thread ids are rewritten as plain digits. Under any other key, a text that looks like a
-                // number with an exponent may be a password or a label value.
+                // Only chat and thread ids are rewritten from exponent notation to plain digits. Under any other key, a
+                // text that looks like a number with an exponent may be a password or a label value.
                 let is_id = ["chat_id", "message_thread_id"].contains(&key.name.as_str());
                 if let Some(id) = value
                     .text()
@@ -234,14 +235,14 @@ fn single(text: &str) -> String {
     }
 }
 
-/// Returns the first key of a configuration that makes nodes read a local file. Fails if this version can't parse the
-/// text as YAML, because a node of another version may find such a key in it.
+/// Returns the first key of a configuration that makes nodes read a local file. Fails if the text can't be parsed as
+/// YAML, because a node of another version might be able to parse it and find such a key.
 pub fn file_key(text: &str) -> Result<Option<String>, Diagnostic> {
     fn find(node: &Node, is_root: bool) -> Option<String> {
         match &node.value {
             Value::Sequence(items) => items.iter().find_map(|item| find(item, false)),
             Value::Mapping(entries) => entries.iter().find_map(|(key, value)| match key.name.as_str() {
-                // The keys in these sections are label names.
+                // These sections are skipped, because their keys can be label names.
                 "route" | "inhibit_rules" if is_root => None,
                 name if name == "files" || name.ends_with("_file") => Some(name.to_owned()),
                 _ => find(value, false),

@@ -41,7 +41,7 @@ pub fn all_match(matchers: &[Matcher], labels: &Labels) -> bool {
         .all(|matcher| matcher.matches(labels.get(matcher.name()).unwrap_or_default()))
 }
 
-/// Reads matchers with commas between them, in braces or without.
+/// Parses a comma-separated list of matchers, with or without surrounding braces.
 pub fn parse_matchers(text: &str) -> Result<Vec<Matcher>, ParseMatcherError> {
     let trimmed = text.trim();
     let inner = trimmed.strip_prefix('{').unwrap_or(trimmed);
@@ -138,7 +138,7 @@ fn unquote(text: &str) -> Option<String> {
     (!text.starts_with('"') || backslashes % 2 == 0).then_some(value)
 }
 
-/// A matcher as text that [`parse_matchers`] reads.
+/// Formats a matcher as text that [`parse_matchers`] accepts.
 pub fn show_matcher(matcher: &Matcher) -> String {
     let name = matcher.name();
     let value = quorate_promql::parse::quote(matcher.value().as_bytes());
@@ -164,13 +164,13 @@ pub(super) fn read_matchers(fields: &mut Fields<'_>, prefix: &str) -> Vec<Matche
             .collect();
         for (name, value) in entries {
             let matcher = match &value.value {
-                // Alertmanager writes the expression in this anchored form in its group keys, by which PagerDuty
-                // identifies open incidents.
+                // The expression is anchored exactly as Alertmanager writes it in group keys. The keys must be the
+                // same, because PagerDuty identifies open incidents by them.
                 Value::Scalar(text) if op == MatchOp::Re => {
                     Matcher::new(op, name, &format!("^(?:{text})$")).map_err(ParseMatcherError::Regex)
                 }
                 Value::Scalar(text) => Matcher::new(op, name, text).map_err(ParseMatcherError::Regex),
-                // An empty expression would match every alert without this label.
+                // A missing expression is refused, because it would match every alert without this label.
                 Value::Null if op == MatchOp::Re => Err(ParseMatcherError::MissingRegex(name.to_owned())),
                 Value::Null => Matcher::new(op, name, "").map_err(ParseMatcherError::Regex),
                 _ => Err(ParseMatcherError::NotScalar {

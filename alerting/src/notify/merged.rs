@@ -1,11 +1,11 @@
-//! A configuration with its fragments in one document, as the Prometheus operator would generate it.
+//! Merges a configuration and its fragments into one document, as the Prometheus operator would generate it.
 
 use quorate_yaml::{Key, Node, Value};
 
 use super::config::Fragment;
 use super::newer::items;
 
-/// The lists to which a fragment adds.
+/// The top-level lists to which a fragment adds entries.
 const LISTS: [&str; 3] = ["receivers", "inhibit_rules", "time_intervals"];
 
 /// Inserts the routes of the fragments before the children of the root route, and appends their other parts to the

@@ -1,4 +1,4 @@
-//! What templates and webhooks see of a notification.
+//! The data of a notification that is passed to templates and sent to webhooks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use serde::{Serialize, Serializer};
 
 use super::{Alert, Notification};
 
-/// Templates see the details of at most this many alerts, each of which takes about 3 KB as a [`Value`].
+/// The maximum number of alerts whose details are passed to templates. Each alert takes about 3 KB as a [`Value`].
 pub(super) const MAX_TEMPLATE_ALERTS: usize = 10_000;
 /// A placeholder for the details of an alert beyond `MAX_TEMPLATE_ALERTS`. It appears in the rendered text if a
 /// template prints such an alert as a whole.
@@ -151,8 +151,9 @@ fn status(is_resolved: bool) -> &'static str {
 
 /// The values that templates see, made once for all texts of an attempt.
 pub(super) struct TemplateData {
-    /// All alerts in order. At most [`MAX_TEMPLATE_ALERTS`] have their details, and firing alerts get them first. The
-    /// others have only a status, so a template can count them, but fails if it reads another field.
+    /// All alerts in order. At most [`MAX_TEMPLATE_ALERTS`] of them have their details, with priority for firing
+    /// alerts. The remaining alerts have only a status, so a template can count them, but fails if it reads any other
+    /// field of them.
     all: Value,
     /// The alerts that have their details, the firing ones first.
     detailed: Vec<Value>,

@@ -1,4 +1,4 @@
-//! Alertmanager's configuration, and its decisions: routing, grouping, inhibition, silences and notifications.
+//! Alertmanager's configuration format and its logic: routing, grouping, inhibition, silences and notifications.
 
 mod acknowledge_link;
 mod alert;

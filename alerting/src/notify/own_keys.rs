@@ -7,8 +7,8 @@ use super::newer::{entries, items};
 use super::render::ACKNOWLEDGE;
 
 const OF_ROUTES: [&str; 2] = ["escalations", "acknowledgement_timeout"];
-/// The limit for the total size of the integrations that are copied from fallback receivers. Once it is reached,
-/// further receivers with a schedule get no integrations.
+/// The limit for the total size of the integrations that are copied from fallback receivers. After the limit is
+/// reached, further receivers with a schedule get no integrations.
 const MAX_COPIED_BYTES: usize = 4 << 20;
 
 /// Converts a configuration to one that Alertmanager accepts. A receiver with a schedule gets the integrations of its
@@ -61,7 +61,7 @@ fn strip_route(route: &mut Node) {
     }
 }
 
-/// The first thing in a configuration that releases before format level 7 can't read.
+/// Returns the first feature in a configuration that releases before format level 7 can't read.
 pub fn level_7_feature(text: &str, files: &[TemplateFile]) -> Option<&'static str> {
     fn has_timeout(route: &Node) -> bool {
         route.get("acknowledgement_timeout").is_some() || items(route, "routes").iter().any(has_timeout)

@@ -10,9 +10,9 @@ use serde::Deserialize;
 
 use super::{Alert, Silence, SilenceMatcher};
 
-/// An error names at most this many invalid alerts of a batch.
+/// The maximum number of a batch's invalid alerts that an error message names.
 const MAX_NAMED_ALERTS: usize = 10;
-/// An error quotes at most this many characters of the input.
+/// The maximum number of characters of the input that an error message quotes.
 const MAX_QUOTED_CHARS: usize = 200;
 
 /// Why a body is refused as a whole.
@@ -52,7 +52,7 @@ enum InvalidAlert {
     EndsBeforeStart,
 }
 
-/// A batch of alerts. As in Alertmanager, the valid ones count even if others are refused.
+/// A batch of alerts. As in Alertmanager, the valid alerts are accepted even if others are refused.
 #[derive(Debug, PartialEq)]
 pub struct PostedAlerts {
     /// The valid alerts. A time that the client left out is 0.
@@ -61,7 +61,7 @@ pub struct PostedAlerts {
     pub refusal: Option<String>,
 }
 
-/// A new silence, or the change of one.
+/// A new silence, or a change to an existing silence.
 #[derive(Debug, PartialEq, Eq)]
 pub struct PostedSilence {
     /// The id of the silence to change, or `None` for a new silence.
@@ -73,7 +73,8 @@ pub struct PostedSilence {
 /// Labels or annotations. A value may be `null`, which Go reads as an empty string.
 type Texts = BTreeMap<String, Option<String>>;
 
-/// A posted alert. Go ignores the case of keys, so the aliases are other spellings that work with Alertmanager.
+/// A posted alert. Alertmanager accepts keys in any case, because Go's JSON decoder does. The aliases cover other
+/// spellings of the keys for that reason.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct AlertJson {
@@ -151,8 +152,8 @@ fn alert(json: AlertJson, starts_at_ms: i64, ends_at_ms: i64, now_ms: i64) -> Re
     if ends_at_ms != 0 && ends_at_ms < starts_at_ms {
         return Err(InvalidAlert::EndsBeforeStart);
     }
-    // An alert without a start keeps 0 here, and begins when it is received. If it has ended already, its end is also
-    // its start.
+    // An alert without a start time keeps the 0 here, and gets the time at which it is received later. But if the alert
+    // has already ended, its end time is used as its start time.
     let begins_at_end = starts_at_ms == 0 && ends_at_ms <= now_ms;
     Ok(Alert {
         labels,
@@ -215,11 +216,12 @@ fn time_ms(field: &'static str, text: &str) -> Result<i64, PostedError> {
     let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
     let local_ms = local.duration_since(date(1970, 1, 1).at(0, 0, 0, 0)).as_millis();
     let offset_seconds = pieces.to_numeric_offset().map_or(0, |offset| offset.seconds());
-    // People write 9999-12-31 for "never". That is a day after the latest time that can be formatted, so it is clamped.
+    // People write 9999-12-31 for "never". That date is one day after the latest time that can be formatted, so times
+    // are clamped to that limit.
     let last_ms = Timestamp::MAX.as_second() * 1_000;
     let time_ms = i64::try_from(local_ms - i128::from(offset_seconds) * 1_000).unwrap_or(last_ms);
-    // 0 means "no time", which Go writes as the year 1. Any later year up to 1970 is a real time in the past, so it
-    // becomes at least 1.
+    // The result 0 means "no time", which Go writes as the year 1. A time in a later year up to 1970 is a real time in
+    // the past, so it is clamped to 1 instead of 0.
     Ok(time_ms.clamp(i64::from(local.year() > 1), last_ms))
 }
 

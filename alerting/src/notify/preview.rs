@@ -1,5 +1,5 @@
-//! Previews who would have been notified of past alerts. It assumes that nobody acknowledged or silenced them, and that
-//! every receiver worked.
+//! Previews who would have been notified of past alerts. The preview assumes that nobody acknowledged or silenced the
+//! alerts, and that every receiver worked.
 
 use std::collections::BTreeMap;
 
@@ -39,15 +39,15 @@ pub struct Recipient {
     pub integration: Option<&'static str>,
 }
 
-/// Counts a recipient's notifications that have firing alerts. For a receiver without an integration, it counts the
-/// alerts that were routed to it instead.
+/// The number and times of the notifications with firing alerts that a recipient got. For a receiver without an
+/// integration, the alerts that were routed to it are counted instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Notified {
     /// The number of notifications or alerts.
     pub count: usize,
-    /// The time of the first one, in Unix milliseconds.
+    /// The time of the first notification or alert, in Unix milliseconds.
     pub first_ms: i64,
-    /// The time of the last one, in Unix milliseconds.
+    /// The time of the last notification or alert, in Unix milliseconds.
     pub last_ms: i64,
 }
 
@@ -61,7 +61,7 @@ pub struct Preview<'a> {
     now_ms: i64,
     end_ms: i64,
     next_id: u64,
-    /// What has been found so far.
+    /// The notifications of each recipient up to the time that the preview has reached.
     pub notified: BTreeMap<Recipient, Notified>,
 }
 

@@ -21,7 +21,8 @@ use super::route::{Names, Route, Routes};
 
 /// The templates that every configuration has.
 const DEFAULT_TEMPLATES: &str = include_str!("../default.tmpl");
-/// The configuration of a tenant that has none. Nobody is notified, but the tenant's alerts are still visible.
+/// The configuration that is used for a tenant that hasn't stored one. Nobody is notified, but the tenant's alerts are
+/// still visible.
 const NOBODY: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
 
 /// Each text is held in memory three times: as it was stored, as it was written, and as a template.
@@ -48,8 +49,8 @@ pub struct NotifyConfig {
     pub template_patterns: Vec<String>,
     /// `resolve_timeout`: after how long an alert without updates counts as resolved, in milliseconds.
     pub resolve_timeout_ms: i64,
-    /// Warnings in the order of the file, such as about keys that have no effect. For a stored configuration, they
-    /// include its errors.
+    /// Warnings in the order of the file, for example about keys that have no effect. For a stored configuration, the
+    /// list also includes the errors.
     pub warnings: Vec<Diagnostic>,
     /// The problems of each [`Fragment`] that has any.
     pub fragment_problems: BTreeMap<String, FragmentProblems>,
@@ -80,9 +81,10 @@ impl NotifyConfig {
         }
     }
 
-    /// Reads a configuration that was accepted once, perhaps by an older version. Errors that [`NotifyConfig::read`]
-    /// would fail on are reported as warnings. An invalid integration fails at each attempt, while the others work.
-    /// Reading fails only if the text is not valid YAML or the root route has no defined receiver.
+    /// Parses a stored configuration, which was accepted earlier, perhaps by an older version. Errors that
+    /// [`NotifyConfig::read`] would fail on are reported as warnings. An invalid integration fails at each delivery
+    /// attempt, while the other integrations work. Parsing fails only if the text is not valid YAML or the root route
+    /// has no defined receiver.
     pub fn read_stored(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Diagnostic>> {
         NotifyConfig::read_with_fragments(Some(text), files, &[])
     }
@@ -193,13 +195,14 @@ impl NotifyConfig {
         all
     }
 
-    /// Whether no alert can change the notification of another: each has a group of its own, and none is inhibited.
+    /// Whether alerts are notified independently of each other. That is the case if each alert has a group of its own
+    /// and there are no inhibition rules.
     pub fn notifies_each_alert_alone(&self) -> bool {
         self.inhibit_rules.is_empty() && self.routes.iter().all(|route| route.group_by.is_none())
     }
 
-    /// Returns the list of integrations that the positions in a receiver's stored state refer to. For a receiver with a
-    /// schedule, these are the integrations of all people and fallbacks.
+    /// Returns all integrations of a receiver. The stored delivery state identifies an integration by its position in
+    /// this list. For a receiver with a schedule, the list has the integrations of all people and fallbacks.
     pub fn integrations(&self, receiver: &str) -> &[Integration] {
         if self.on_call.schedules.contains_key(receiver) {
             return &self.on_call.integrations;
@@ -243,7 +246,8 @@ impl NotifyConfig {
         }
     }
 
-    /// Renders a template for a notification, as plain text or as HTML, the way a receiver's key is rendered.
+    /// Renders a template for a notification, as plain text or as HTML, in the same way as a template in a receiver's
+    /// configuration.
     pub fn render(
         &self,
         text: &str,

@@ -1,5 +1,5 @@
-//! Finds the parts of a configuration that the releases before format level 6 can't use. During an upgrade, a node of
-//! such a release may be the leader, and has to read what is stored.
+//! Finds the parts of a configuration that the releases before format level 6 can't use. This matters during an
+//! upgrade, when a node of such a release may be the leader and has to read the stored configuration.
 
 mod keys;
 
@@ -21,11 +21,11 @@ const NEWER_TEMPLATES: &str = "__chat_markdown __common_annotations __email_head
                                __firing_and_resolved_markdown __firing_and_resolved_spaced __markdown_pairs \
                                __silenceURL __status_color email.default.text jira.default.description \
                                jira.default.priority jira.default.summary mattermost.default.color slack.default.color";
-/// The sections that the older releases parse, but send no notifications to.
+/// The kinds of integrations that the older releases can parse, but can't send notifications to.
 const ONLY_READ: [&str; 3] = ["sns_configs", "jira_configs", "incidentio_configs"];
 
-/// Describes the first thing in a configuration that the older releases can't read or send to. The configuration must
-/// be one that this version accepts.
+/// Describes the first part of a configuration that the older releases can't parse or can't send notifications to. The
+/// configuration must be valid for this version.
 pub fn newer_feature(text: &str, files: &[TemplateFile]) -> Option<String> {
     if let Some(line) = quorate_yaml::line_beyond_defaults(text) {
         return Some(format!("the form of the YAML at line {line}"));
@@ -70,7 +70,7 @@ fn calls(node: &Node, name: &str) -> bool {
     }
 }
 
-/// Whether the keyword is followed by the name in quotes.
+/// Whether `text` contains `keyword` followed by `name` in quotes, as in `template "name"`.
 fn has_action(text: &str, keyword: &str, name: &str) -> bool {
     const QUOTES: [char; 2] = ['"', '`'];
     let rests = text.split(keyword).skip(1);

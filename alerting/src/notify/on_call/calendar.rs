@@ -21,8 +21,9 @@ pub fn calendar(on_call: &OnCall, overrides: &Overrides, person: &str, url: &str
     line("X-WR-CALNAME", &text(&format!("On call: {person}")));
     line("REFRESH-INTERVAL;VALUE=DURATION", "PT1H");
     line("X-PUBLISHED-TTL", "PT1H");
-    // The first event is clipped to the start of the period, and its start is part of its `UID`. So the period moves
-    // only once a day, which keeps that `UID` the same between requests.
+    // The period starts at a day boundary, so that it moves only once a day. This keeps the `UID` of the first event
+    // the same between requests: that event is clipped to the start of the period, and its start time is part of its
+    // `UID`.
     let today_ms = now_ms - now_ms.rem_euclid(DAY_MS);
     let last_ms = today_ms + FUTURE_MS;
     let mut event = |id: &str, summary: &str, start_ms: i64, end_ms: i64| {
@@ -34,13 +35,13 @@ pub fn calendar(on_call: &OnCall, overrides: &Overrides, person: &str, url: &str
         line("DTEND", &time(end_ms));
         line("SUMMARY", &text(summary));
         line("DESCRIPTION", &text(&format!("{url}/on-call")));
-        // A week on call doesn't make anybody too busy for meetings.
+        // The event is marked as free time, because a week on call doesn't make anybody too busy for meetings.
         line("TRANSP", "TRANSPARENT");
         line("END", "VEVENT");
     };
     let early_end_ms = |shifts: &[Shift<'_>]| Some(shifts.last()?.end_ms).filter(|end_ms| *end_ms < last_ms);
     for (name, _, mut shifts) in on_call.shifts(overrides, today_ms - PAST_MS..last_ms) {
-        // If a schedule has too many hand-overs to compute the whole period, its past is left out.
+        // If a schedule has too many hand-overs to compute the whole period, its past shifts are left out.
         if let Some(timeline) = early_end_ms(&shifts).and_then(|_| on_call.timeline(name, overrides)) {
             shifts = timeline.shifts(today_ms..last_ms, on_call.max_work());
         }

@@ -15,7 +15,7 @@ use crate::notify::intervals::Interval;
 
 const MIN_SHIFT_MS: i64 = quorate_series::HOUR_MS;
 const MAX_INTERVALS: usize = 10;
-/// The most ranges of times, days, months and years in the intervals of a layer.
+/// The maximum total number of ranges (of times, days, months and years) in the time intervals of a layer.
 const MAX_RANGES: usize = 100;
 
 /// A local wall-clock time, in milliseconds since the local start of 1970.
@@ -135,8 +135,8 @@ impl Layer {
         None
     }
 
-    /// Returns the layer's people if it is in force for at least one full rotation within the period, and otherwise
-    /// nobody.
+    /// Returns the layer's people if the layer is in force for at least one full rotation within the period. Otherwise
+    /// the iterator is empty.
     pub(super) fn people_with_turns_in(
         &self,
         period_ms: &std::ops::Range<i64>,
@@ -153,7 +153,7 @@ impl Layer {
         1 + self.intervals.len()
     }
 
-    /// Returns who is on call in this layer, and a later time before which that doesn't change.
+    /// Returns who is on call in this layer, and the next time at which that may change.
     pub(super) fn at(&self, time_ms: i64, zone: &TimeZone) -> (Option<&str>, i64) {
         if time_ms < self.period_ms.start {
             return (None, self.period_ms.start);
@@ -165,7 +165,8 @@ impl Layer {
             WallMs(self.start.0.saturating_add(turn.saturating_mul(self.shift_ms))).first_ms(zone)
         };
         let mut turn = (wall.0 - self.start.0).max(0) / self.shift_ms;
-        // After the clocks were set back, the wall clock may show a time before the last hand-over.
+        // Advance to the turn that has really begun. After the clocks were set back, the wall clock may show a time
+        // before the last hand-over.
         while begins_ms(turn + 1) <= time_ms {
             turn += 1;
         }

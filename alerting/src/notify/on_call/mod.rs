@@ -22,14 +22,14 @@ use super::receivers::{Integration, Report};
 const MAX_PEOPLE: usize = 1_000;
 const MAX_SCHEDULES: usize = 100;
 const MAX_LAYERS: usize = 10;
-/// The longest name. It is limited because names are stored with overrides and written into calendars.
+/// The maximum length of a name. It is limited because names are stored with overrides and written into calendars.
 const MAX_NAME_BYTES: usize = 200;
 /// How many layers and time intervals one request for shifts may evaluate, in all schedules together.
 const MAX_WORK: usize = 1_000_000;
 /// How far ahead a schedule is checked for gaps.
 const GAPS_WITHIN_MS: i64 = 366 * quorate_series::DAY_MS;
 
-/// The `on_call` of a receiver.
+/// An on-call schedule, from the `on_call` section of a receiver.
 #[derive(Clone, Debug)]
 pub struct Schedule {
     /// The time zone of the hand-overs.
@@ -47,10 +47,11 @@ pub struct Schedule {
 pub struct OnCall {
     /// The receiver of each person.
     pub people: BTreeMap<String, String>,
-    /// The schedules, by the name of the receiver that has each.
+    /// The schedules, keyed by the name of their receiver.
     pub schedules: BTreeMap<String, Schedule>,
-    /// The integrations of all people and fallbacks. Every schedule uses this one list, so a position refers to the
-    /// same person whoever is on call, and the notification log survives a hand-over.
+    /// The integrations of all people and fallbacks. Every schedule uses this one list. So a position always refers to
+    /// the same person's integration, no matter who is on call, and the notification log stays valid across a
+    /// hand-over.
     pub(super) integrations: Vec<Integration>,
     /// The positions of each receiver's integrations in `integrations`.
     pub(super) positions: BTreeMap<String, Range<u32>>,

@@ -1,4 +1,4 @@
-//! Overrides: a person takes a schedule for some time.
+//! Overrides, by which a person takes over a schedule for some time.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use crate::rows::Rows;
 /// The overrides of a tenant, by id.
 pub type Overrides = Rows<String, Override>;
 
-/// A person is on call for a time, whatever the layers say.
+/// An override: a person is on call for some time, regardless of the schedule's layers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Override {
     /// The receiver that has the schedule.
@@ -31,7 +31,7 @@ pub struct Override {
 }
 
 impl Override {
-    /// Returns why the override has no effect with this configuration, or `None` if it has one.
+    /// Returns why the override has no effect with this configuration, or `None` if it is effective.
     pub fn why_unused(&self, on_call: &OnCall) -> Option<String> {
         if !on_call.schedules.contains_key(&self.schedule) {
             return Some(format!(

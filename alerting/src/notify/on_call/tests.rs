@@ -222,7 +222,7 @@ struct Case {
     /// The minute of the first hand-over. It is drawn from the hours in which most clocks change.
     minute: i64,
     shift_hours: i64,
-    /// The minutes of Sundays in which a second layer applies.
+    /// The range of minutes on Sundays during which a second layer applies.
     sunday: (i64, i64),
     /// Each override's person, first hour and length in hours.
     overrides: Vec<(usize, i64, i64)>,
@@ -231,7 +231,7 @@ struct Case {
 fn cases() -> impl Strategy<Value = Case> {
     let overrides = prop::collection::vec((0..3usize, 0..87_000i64, 1..2_000i64), 0..6);
     let shift_hours = prop::sample::select(vec![12, 24, 25, 72, 168, 336]);
-    // The earlier decade has a day that some zones skipped.
+    // The ten years from 2008 include a day that some time zones skipped.
     (
         prop::sample::select(vec![2008i16, 2027]),
         0..240i64,
@@ -248,8 +248,8 @@ fn cases() -> impl Strategy<Value = Case> {
         })
 }
 
-/// Returns who should be on call, going by the latest time that the wall clock has shown. This reference needs no
-/// conversion of local times to moments.
+/// Returns who should be on call, based on the latest time that the wall clock has shown so far. This reference
+/// implementation avoids converting local times to timestamps.
 fn expected(case: &Case, zone: &TimeZone, overrides: &Overrides, time_ms: i64) -> Option<String> {
     let taken = overrides
         .iter()
@@ -349,8 +349,8 @@ fn check_zone(location: &str) {
     }
 }
 
-/// Checks ALR-9, in zones whose clocks change never, by an hour, by half an hour, by two hours, at midnight, four times a
-/// year, and backwards in summer.
+/// Checks ALR-9 in several kinds of time zones: without clock changes, with changes of an hour, of half an hour and of
+/// two hours, with changes at midnight, with four changes a year, and with negative daylight saving time.
 #[test]
 fn in_each_kind_of_zone_exactly_one_person_or_the_fallback_is_on_call_for_ten_years() {
     for location in [
@@ -374,7 +374,7 @@ fn in_each_kind_of_zone_exactly_one_person_or_the_fallback_is_on_call_for_ten_ye
 #[ignore = "long: make test-long"]
 fn in_every_zone_exactly_one_person_or_the_fallback_is_on_call_for_ten_years() {
     let zones = jiff::tz::db().available().map(|name| name.as_str().to_owned());
-    // A system's database may list each zone again for other time scales.
+    // Skip the copies of each zone that a system's database may have for other time scales.
     let zones = Vec::from_iter(zones.filter(|name| {
         !name.starts_with("posix") && !name.starts_with("right/") && TimeZone::get(name).is_ok()
     }));

@@ -10,7 +10,7 @@ use super::Schedule;
 use super::layer::Layer;
 use super::overrides::{Override, Overrides};
 
-/// What has put somebody on call.
+/// The reason why somebody is on call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ShiftSource<'a> {
     /// The layer with this name.
@@ -64,7 +64,7 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    /// Who is on call, from `time_ms` until the next moment at which that may change.
+    /// Returns the shift that lasts from `time_ms` until the next moment at which the person on call may change.
     pub fn at(&self, time_ms: i64) -> Shift<'a> {
         let overrides = self.overrides.iter().map(|&(id, one)| {
             let (person, until_ms) = match time_ms {
@@ -97,8 +97,8 @@ impl<'a> Timeline<'a> {
         shift
     }
 
-    /// Returns the consecutive shifts of a period. They end early once `max_work` evaluations of layers and time
-    /// intervals are used up.
+    /// Returns the consecutive shifts of a period. The list ends before the period does if computing it takes more than
+    /// `max_work` evaluations of layers and time intervals.
     pub(super) fn shifts(&self, period_ms: Range<i64>, max_work: usize) -> Vec<Shift<'a>> {
         // Each step evaluates the layers and the overrides, and 100 overrides count as one unit of work. The 4 is the
         // caller's cost of writing out the resulting shift.

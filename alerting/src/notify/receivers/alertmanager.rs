@@ -9,8 +9,8 @@ use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::exchange::join_url;
 use crate::notify::message::AlertJson;
 
-/// How long an alert keeps firing in the other Alertmanager without an update. Updates are sent only as often as
-/// `repeat_interval` says.
+/// How long an alert keeps firing in the other Alertmanager without an update. This is long, because updates are sent
+/// only once per `repeat_interval`.
 const FIRES_FOR_MS: i64 = 24 * 3_600_000;
 
 pub(super) struct Alertmanager {

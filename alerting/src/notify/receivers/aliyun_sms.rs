@@ -1,4 +1,4 @@
-//! Text messages by Alibaba Cloud.
+//! Sends text messages through Alibaba Cloud.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ impl Receiver for AliyunSms {
             escape_path(&self.template_code),
             escape_path(&parameters.to_string()),
         );
-        // A nonce that was seen in the last 15 minutes is refused, so each attempt has its own.
+        // Each attempt has its own nonce, because the service refuses a nonce that it has seen in the last 15 minutes.
         let nonce = format!("{}-{}", sending.notification.id, sending.now_ms);
         let request = self.signed(&query, &secret, nonce, sending.now_ms);
         let response = sending.request(&self.http, request).await?;

@@ -1,4 +1,4 @@
-//! The robot of a group in DingTalk.
+//! Sends messages to a DingTalk group through its robot.
 
 use std::sync::Arc;
 
@@ -13,9 +13,9 @@ use crate::notify::render::{Limit, Text};
 use crate::text::escape_query;
 
 const TITLE: Limit = Limit::Chars(200);
-/// The whole body may have 20,000 bytes.
+/// The limit for the message. It leaves room for the rest of the body, which DingTalk limits to 20,000 bytes in total.
 const MESSAGE: Limit = Limit::JsonBytes(18_000);
-/// The codes for a busy system and for too many messages in a minute.
+/// The error codes for a busy system and for too many messages in a minute.
 const BUSY: [i64; 3] = [-1, 130_101, 410_100];
 
 pub(super) struct DingTalk {

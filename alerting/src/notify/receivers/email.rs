@@ -1,4 +1,4 @@
-//! Mail.
+//! Sends notifications by email.
 
 mod addresses;
 
@@ -128,8 +128,8 @@ impl Receiver for Email {
         let mut headers = self.usual_headers(sending, &from);
         headers.extend([("From".to_owned(), shown_from), ("To".to_owned(), shown_to)]);
         for (name, text) in &self.headers {
-            // `cut` replaces a broken template with a list of labels. That helps in a subject, but is invalid as an
-            // address or an id, so the other headers use `value`.
+            // Only the subject is rendered with `cut`, which replaces a broken template with a list of labels. Such a
+            // list helps in a subject, but is invalid as an address or an id, so the other headers use `value`.
             let value = if name == "Subject" {
                 sending.render.cut(text, HEADER)
             } else {
@@ -172,7 +172,8 @@ impl Email {
                 Threading::All => String::new(),
                 Threading::Daily => now.strftime("%Y-%m-%d").to_string(),
             };
-            // The id has Alertmanager's format, so that threads continue after a migration from it.
+            // The id has Alertmanager's format, so that existing mail threads continue after a migration from
+            // Alertmanager.
             let root = format!("<alert-{:.16}-{day}@alertmanager>", sending.group_hash());
             headers.extend([("References", root.clone()), ("In-Reply-To", root)]);
         }
@@ -292,7 +293,8 @@ fn read_headers(keys: &mut Keys<'_>, to: &Text, has_threading: bool) -> BTreeMap
     headers
 }
 
-/// Whether all addresses of a header are known to be in `to`. That can't be known if either is a template.
+/// Whether all addresses of a header are known to be in `to`. The result is false if the header or `to` is a template,
+/// because the addresses are then unknown.
 fn are_recipients(header: &Text, to: &Text) -> bool {
     let list = |text: &Text| Mailbox::parse_list(text.literal()?).ok();
     list(header).zip(list(to)).is_some_and(|(named, to)| {

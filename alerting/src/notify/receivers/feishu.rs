@@ -1,4 +1,4 @@
-//! The bot of a group in Feishu or Lark.
+//! Sends messages to a Feishu or Lark group through its bot.
 
 use std::sync::Arc;
 
@@ -11,12 +11,12 @@ use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::render::{Limit, Text};
 
 const TITLE: Limit = Limit::Chars(300);
-/// The whole body may have 20 KB.
+/// The limit for the message. It leaves room for the rest of the body, which Feishu limits to 20 KB in total.
 const MESSAGE: Limit = Limit::JsonBytes(18_000);
 /// The default of `message`. The link comes first, so that it stays when a long message is cut.
 const DEFAULT_MESSAGE: &str = r#"{{ with acknowledgeURL }}Acknowledge: {{ . }}
 {{ end }}{{ template "__text_alert_list" .Alerts }}"#;
-/// The codes for too many messages.
+/// The error codes for too many messages.
 const BUSY: [i64; 2] = [9_499, 11_232];
 
 pub(super) struct Feishu {

@@ -10,8 +10,9 @@ use quorate_yaml::{Diagnostic, Diagnostics, Node, Value};
 use super::keys::{Keys, Report, Secret};
 use crate::notify::render::Text;
 
-/// Each integration copies the values that it uses from `global`. This constant and the next limit the memory of all
-/// integrations together. They allow 10,000 integrations if `global` has 8 KiB.
+/// The limit for the estimated memory of all integrations together. It is needed because each integration copies the
+/// values that it uses from `global`. With `BYTES_PER_INTEGRATION`, it allows 10,000 integrations if `global` has 8
+/// KiB.
 const MAX_INTEGRATIONS_BYTES: usize = 256 << 20;
 const BYTES_PER_INTEGRATION: usize = 16 << 10;
 
@@ -55,7 +56,7 @@ pub(in crate::notify) struct Globals {
 }
 
 impl Globals {
-    /// Reads the section; an absent one is a node without a value.
+    /// Reads the section. If the section is absent, `node` has no value.
     pub(in crate::notify) fn read(node: &Node, report: &Report) -> Globals {
         let mut keys = Keys::of(node, "global", report);
         let url =

@@ -51,8 +51,8 @@ impl Receiver for IncidentIo {
         let url = sending.secret_url(&self.url).await?;
         let mut request = request(sending, &url, usize::MAX);
         if request.body.len() > MAX_BODY_BYTES {
-            // incident.io makes one alert of the whole group, so the group's first alert is enough. Alertmanager does
-            // the same.
+            // incident.io creates a single alert for the whole group, so sending the group's first alert is enough.
+            // Alertmanager does the same.
             let what = format!("only the first alert was sent, to stay within {MAX_BODY_BYTES} bytes");
             sending.render.warn(what);
             request = self::request(sending, &url, 1);

@@ -38,7 +38,7 @@ pub(super) struct Jira {
     reopen_minutes: u64,
 }
 
-/// A text that people may want to edit in Jira.
+/// A text field of an issue. Updates of the field can be turned off, because people may want to edit it in Jira.
 struct Field {
     text: Text,
     is_updated: bool,
@@ -176,7 +176,8 @@ impl Jira {
         label: String,
         is_new: bool,
     ) -> Result<Map<String, Json>, Verdict> {
-        // Jira refuses the whole issue for an empty label, a space in a label, or a line break in the summary.
+        // These texts are sanitised, because Jira refuses the whole issue if a label is empty or has a space, or if the
+        // summary has a line break.
         let own = self.labels.iter().map(|text| {
             let label = sending
                 .render
@@ -275,7 +276,7 @@ impl Jira {
 
     /// Makes a request and returns the body of the response. An error names `step`.
     async fn request(&self, sending: &Sending<'_>, step: &str, request: Request) -> Result<String, Verdict> {
-        // The names of transitions depend on the language.
+        // Ask for English, because the names of transitions depend on the language.
         let response = sending
             .deliver(&self.http, request.header("Accept-Language", "en"))
             .await;
@@ -288,7 +289,7 @@ impl Jira {
     }
 }
 
-/// Returns the URL for searches. Jira Cloud searches only at a newer URL, which Data Center doesn't have.
+/// Returns the URL for searches. Jira Cloud supports searches only at a newer URL, which Jira Data Center doesn't have.
 fn search_url(keys: &mut Keys<'_>, api_url: &str) -> String {
     let is_cloud = match keys.string("api_type").as_deref() {
         Some("cloud") => true,

@@ -67,7 +67,7 @@ impl JsonTemplate {
 fn parsed_bytes(text: &str) -> usize {
     let of_byte = |byte| match byte {
         b'{' => 640,
-        // A YAML map needs no brace, so each line may begin one.
+        // A YAML map needs no braces, so each line may begin a map.
         b'\n' if text.len() <= MAX_YAML_BYTES => 640,
         b',' | b':' | b'[' => 48,
         _ => 0,
@@ -87,7 +87,7 @@ fn typed(text: String) -> Json {
         (text.len() <= MAX_YAML_BYTES).then(|| serde_saphyr::from_str_with_options(&text, options).ok())?
     });
     match read {
-        // YAML takes `#ops` for a comment, and the text would be lost.
+        // YAML parses a text such as `#ops` as a comment, which gives null. Keep the text instead.
         Some(Json::Null) if text.contains('#') => text.into(),
         None if text.trim().is_empty() => Json::Null,
         None | Some(Json::String(_)) => text.into(),
@@ -95,7 +95,7 @@ fn typed(text: String) -> Json {
     }
 }
 
-/// Returns the object `always`, extended by those entries of `optional` that aren't empty, null or false.
+/// Returns the object `always`, with the entries of `optional` added unless they are empty, null or false.
 pub(super) fn with_optional(mut always: Json, optional: Json) -> Json {
     if let (Json::Object(all), Json::Object(optional)) = (&mut always, optional) {
         all.extend(optional.into_iter().filter(|(_, value)| match value {
@@ -109,7 +109,7 @@ pub(super) fn with_optional(mut always: Json, optional: Json) -> Json {
     always
 }
 
-/// An object without its entries that are empty, null or false.
+/// Removes the entries of an object that are empty, null or false.
 pub(super) fn without_empty(object: Json) -> Json {
     with_optional(Json::Object(serde_json::Map::new()), object)
 }

@@ -20,9 +20,9 @@ pub(in crate::notify) const MASK: &str = "<secret>";
 pub(in crate::notify) struct Report {
     /// Errors that keep an integration from working. In a stored configuration, that integration fails at each attempt.
     pub(in crate::notify) diagnostics: Diagnostics,
-    /// Errors for which a new configuration is refused. A stored one works in spite of them.
+    /// Errors for which a new configuration is refused. A stored configuration works in spite of them.
     pub(in crate::notify) rejections: Diagnostics,
-    /// Warnings about settings that are accepted, but have no effect or probably not the intended one.
+    /// Warnings about settings that are accepted, but have no effect or probably not the intended effect.
     pub(in crate::notify) warnings: Diagnostics,
     /// An error of `global` that an integration inherits. It keeps the integration from working, but is reported only
     /// once, for `global`.
@@ -104,12 +104,12 @@ impl<'a> Keys<'a> {
         self.note(&self.report.diagnostics, what);
     }
 
-    /// Reports an error for which a new file is refused, while a stored one keeps working.
+    /// Reports an error for which a new configuration is refused. A stored configuration keeps working in spite of it.
     pub(super) fn reject(&self, what: impl std::fmt::Display) {
         self.note(&self.report.rejections, what);
     }
 
-    /// Warns of a setting that is accepted, but has no effect or probably not the intended one.
+    /// Warns of a setting that is accepted, but has no effect or probably not the intended effect.
     pub(super) fn warn(&self, what: impl std::fmt::Display) {
         self.note(&self.report.warnings, what);
     }
@@ -279,7 +279,7 @@ impl<'a> Keys<'a> {
             match text.split_once("{{") {
                 None if text != MASK => keys.check_url(node, name, text),
                 None => {}
-                // The rest can be checked only after rendering.
+                // Only the scheme is checked here. The rest of the URL can be checked only after rendering.
                 Some((start, _)) => {
                     if let Some((scheme, _)) = start.split_once("://") {
                         keys.check_url(node, name, &format!("{scheme}://host"));
@@ -316,8 +316,8 @@ impl<'a> Keys<'a> {
         Some(Secret { key, source })
     }
 
-    /// Reads `on_doubt`, which exists for services that charge for each message and can't recognise a repetition.
-    /// Returns whether a notification that may have arrived is dropped instead of repeated. The default is `drop`.
+    /// Reads `on_doubt`. This key exists for services that charge for each message and can't detect duplicates. Returns
+    /// whether a notification that may have arrived is dropped instead of being sent again. The default is `drop`.
     pub(super) fn drops_on_doubt(&mut self) -> bool {
         let choice = self.string("on_doubt");
         if !matches!(choice.as_deref(), None | Some("drop" | "repeat")) {

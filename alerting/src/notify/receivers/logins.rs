@@ -1,4 +1,5 @@
-//! The credentials that an HTTP client adds to a request. A service may quote them in a refusal.
+//! Finds the credentials that the HTTP client adds to a request. They have to be removed from error messages, because a
+//! service may quote them when it refuses the request.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,7 +10,8 @@ use quorate_http_config::{HttpConfig, Secret};
 
 use super::Transport;
 
-/// The most bearer tokens that are looked for in an error. An error is truncated before it could show more.
+/// The maximum number of bearer tokens that are searched for in an error message. The message is truncated, so it can't
+/// show more tokens than this.
 const MAX_BEARER_TOKENS: usize = 64;
 
 /// Returns the secrets of an `http_config`, both as they are written and as they are sent.
@@ -66,7 +68,7 @@ pub(super) async fn of_config(config: &HttpConfig, transport: &dyn Transport) ->
     );
     all.extend(proxy.url.into_iter().flat_map(of_url));
     for header in headers {
-        // A service may quote `Token abc` without its scheme.
+        // For a header such as `Token abc`, also hide `abc`, because a service may quote the token without its scheme.
         all.extend(header.split_once(' ').map(|(_, token)| token.to_owned()));
         all.push(header);
     }
@@ -112,8 +114,8 @@ async fn value(inline: Option<&Secret>, file: Option<&Path>, transport: &dyn Tra
     }
 }
 
-/// Reads a secret from a file. Returns an empty text if the file can't be read, because its content then wasn't sent
-/// either.
+/// Reads a secret from a file. Returns an empty text if the file can't be read, because in that case the secret wasn't
+/// sent and needn't be hidden.
 async fn read(file: Option<&Path>, transport: &dyn Transport) -> String {
     let Some(path) = file.and_then(Path::to_str) else {
         return String::new();

@@ -12,7 +12,8 @@ use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::render::{Limit, Renderer, Text};
 
 const POST: Limit = Limit::Chars(16_383);
-/// Attachments are stored among the properties of a post, which may have 760,000 characters together.
+/// The limit for each text of an attachment. Mattermost stores attachments among the properties of a post, which are
+/// limited to 760,000 characters in total.
 const ATTACHMENT_TEXT: Limit = Limit::Chars(100_000);
 /// The keys of an attachment that hold a name, a colour or an address.
 const VALUES: [&str; 8] = [

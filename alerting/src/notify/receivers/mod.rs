@@ -55,7 +55,7 @@ use super::exchange::{Method, Outcome, Pending, Request, Transport, Verdict};
 use super::notification::Notification;
 use super::render::RouteTemplates;
 
-/// One kind of service, with the keys of one item of its `KIND_configs`.
+/// One kind of notification service. A value holds the settings from one item of the kind's `KIND_configs` list.
 trait Receiver: Sized + Send + Sync + 'static {
     /// The name of the kind, such as `slack` for `slack_configs`.
     const KIND: &'static str;
@@ -154,7 +154,7 @@ pub struct Integration {
     receiver: Result<Arc<dyn AnyReceiver>, Arc<str>>,
 }
 
-/// Shows no settings, because they hold secrets.
+/// The output has no settings, because they hold secrets.
 impl fmt::Debug for Integration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Integration({})", self.kind)

@@ -24,8 +24,8 @@ impl Receiver for TeamsV2 {
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let mut http = keys.http_config(globals);
-        // In Alertmanager, only this kind of receiver keeps the proxy of `global` when it has an `http_config` of its
-        // own.
+        // Inherit the proxy of `global` even if the integration has an `http_config` of its own. Alertmanager does that
+        // for this kind of receiver only.
         if let Ok(global) = &globals.http_config
             && let Some(proxy) = &global.proxy_url
             && http.proxy_url.is_none()

@@ -42,9 +42,9 @@ struct KeysOfV2 {
     class: Text,
     component: Text,
     group: Text,
-    /// `src`, `alt` and `href`.
+    /// The images, each with its `src`, `alt` and `href`.
     images: Vec<[Text; 3]>,
-    /// `href` and `text`.
+    /// The links, each with its `href` and `text`.
     links: Vec<[Text; 2]>,
 }
 
@@ -111,7 +111,7 @@ impl Receiver for PagerDuty {
         let response = sending
             .request(&self.http, sending.post(&self.url, &event))
             .await?;
-        // Version 1 says 403 when it gets too many events.
+        // Version 1 of the API responds with 403 when it gets too many events, so this status is retried.
         if self.v2.is_none() && response.status == 403 {
             return Err(response.later(sending.now_ms));
         }
@@ -203,7 +203,7 @@ impl KeysOfV2 {
     }
 
     fn render(&self, render: &mut Renderer<'_>, summary: &str) -> Json {
-        // PagerDuty refuses an image without a source and a link without a target.
+        // Images without a source and links without a target are left out, because PagerDuty refuses them.
         let images = self.images.iter().filter_map(|image| {
             let [src, alt, href] = image.each_ref().map(|text| render.value(text));
             (!src.is_empty()).then(|| json!({"src": src, "alt": alt, "href": href}))

@@ -74,7 +74,7 @@ impl Receiver for Pushover {
         } else {
             render.cut(&self.message, MESSAGE)
         };
-        // Pushover refuses an empty message.
+        // An empty message is replaced, because Pushover refuses it.
         let message = Some(message.trim()).filter(|message| !message.is_empty());
         let mut fields = vec![
             ("token", token),

@@ -98,7 +98,8 @@ impl Receiver for RocketChat {
         match response.json() {
             json if response.is_cut || json["success"] == true => Ok(()),
             Json::Object(_) => Err(response.never()),
-            // Something else has responded, such as the login page of a proxy.
+            // The response isn't a JSON object, so it doesn't come from Rocket.Chat but perhaps from the login page of
+            // a proxy. Retry later.
             _ => Err(response.later(sending.now_ms)),
         }
     }

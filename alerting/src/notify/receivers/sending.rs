@@ -14,10 +14,12 @@ use crate::notify::notification::Notification;
 use crate::notify::render::{Renderer, RouteTemplates, Text};
 use crate::text::{cut, escape_path, escape_query};
 
-/// An error is stored and shown, so a service's response is cut to this length.
+/// The maximum length of an error message, which may quote a service's response. It is limited because errors are
+/// stored and shown.
 const MAX_ERROR_CHARS: usize = 400;
 const MAX_RECEIPT_BYTES: usize = 1 << 10;
-/// Shorter secrets aren't removed from errors, because they would match parts of ordinary words.
+/// The minimum length of a secret that is removed from error messages. Shorter secrets would match parts of ordinary
+/// words.
 const MIN_HIDDEN_BYTES: usize = 6;
 
 pub(super) struct Sending<'a> {
@@ -28,7 +30,8 @@ pub(super) struct Sending<'a> {
     pub(super) transport: &'a dyn Transport,
     /// The value that the group's next notification gets as [`Notification::receipt`].
     pub(super) receipt: Option<String>,
-    /// The secrets that were used. A service may quote them in a refusal.
+    /// The secrets that this attempt has used. They are removed from its error message, because a service may quote
+    /// them when it refuses a request.
     hidden: Vec<String>,
     /// The HTTP configuration that the requests were made with. An integration has only one.
     http_config: OnceLock<HttpConfig>,
@@ -144,7 +147,7 @@ impl<'a> Sending<'a> {
         }
         // Alertmanager's HTTP client accepts a space in a path and encodes it, so the same is done here.
         let url = url.replace(' ', "%20");
-        // A page for status 404 tends to quote the path, which is the secret part.
+        // Hide the path on its own too. It is the secret part of the URL, and 404 pages often quote it.
         let behind_host = format!("/{}", url.splitn(4, '/').nth(3).unwrap_or_default());
         self.hide(&behind_host);
         for secret in logins::of_url(&url) {
@@ -171,7 +174,7 @@ impl<'a> Sending<'a> {
         }
     }
 
-    /// Builds a POST with JSON, and with the key by which a receiver can recognise a repetition.
+    /// Builds a POST request with a JSON body and an idempotency key, by which the service can detect a duplicate.
     pub(super) fn post(&self, url: impl Into<String>, body: &impl Serialize) -> Request {
         Request::json(Method::Post, url, body).header("Idempotency-Key", &self.notification.id)
     }

@@ -1,4 +1,4 @@
-//! Signatures that some receivers want.
+//! The request signatures that some services require.
 
 use aws_lc_rs::{digest, hmac};
 

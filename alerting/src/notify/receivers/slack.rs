@@ -1,4 +1,4 @@
-//! Slack, by an incoming webhook or with the token of an app.
+//! Sends messages to Slack, through an incoming webhook or with the token of an app.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,7 +49,7 @@ enum Endpoint {
     App { url: String, token: Secret },
 }
 
-/// A field of an attachment, which Mattermost and Rocket.Chat have too.
+/// A field of an attachment. Mattermost and Rocket.Chat use the same format.
 pub(super) struct Field {
     title: Text,
     value: Text,
@@ -248,8 +248,8 @@ impl Slack {
     }
 }
 
-/// Checks the body of a response, because Slack reports errors with status 200. Other chat servers that accept Slack's
-/// requests respond with JSON of their own.
+/// Checks the body of a response, because Slack reports errors with status 200. The body may also come from another
+/// chat server that accepts Slack's requests, and such servers respond with other JSON.
 fn check_response(response: &ServiceResponse, now_ms: i64) -> Result<(), Verdict> {
     let json = response.json();
     match json["error"].as_str() {

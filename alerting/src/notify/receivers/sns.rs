@@ -22,7 +22,7 @@ const SUBJECT: Limit = Limit::Chars(99);
 /// The attribute that marks a message that was cut.
 const TRUNCATED: (&str, &str) = ("truncated", "true");
 const ATTRIBUTE_TYPE: &str = "String";
-/// The keys that say where a message goes, each with its parameter.
+/// The keys that say where a message goes, each with the name of its request parameter.
 const DESTINATIONS: [(&str, &str); 3] = [
     ("topic_arn", "TopicArn"),
     ("target_arn", "TargetArn"),
@@ -117,7 +117,8 @@ impl Sns {
             set("MessageGroupId", &sending.group_hash());
             set("MessageDeduplicationId", &sending.group_hash());
         }
-        // SNS refuses the whole message for a line break in its subject, and for an empty subject or attribute.
+        // The subject and the attributes are sanitised, because SNS refuses the whole message if the subject has a line
+        // break, or if the subject or an attribute is empty.
         let subject = sending
             .render
             .cut(&self.subject, SUBJECT)

@@ -1,4 +1,4 @@
-//! Lists of mail addresses (RFC 5322, 3.4), with the obsolete forms that Alertmanager takes too.
+//! Parses lists of mail addresses (RFC 5322, 3.4), including the obsolete forms that Alertmanager accepts.
 
 /// One sender or recipient.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -60,7 +60,7 @@ impl SigV4 {
         (self.keys.is_none() && self.credentials_file.is_none()).then_some(MISSING)
     }
 
-    /// The region of the configuration, or else of the destination's ARN.
+    /// Returns the configured region, or the region in the destination's ARN if none is configured.
     pub(super) fn region(&self, destination: &str) -> Result<String, Verdict> {
         let of_arn = || {
             destination
