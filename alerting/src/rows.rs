@@ -1,4 +1,4 @@
-//! Rows that remember which of them changed, so that only those are stored again.
+//! A map that tracks which of its rows have changed, so that only those have to be stored again.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

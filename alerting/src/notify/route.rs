@@ -12,7 +12,8 @@ use super::render::Text;
 
 /// How deep routes may nest.
 const MAX_DEPTH: usize = 50;
-/// How many labels a route may have, with those that it inherits. Each is rendered for each notification.
+/// The maximum number of labels of a route, including inherited ones. It is limited because each label is rendered for
+/// each notification.
 const MAX_LABELS: usize = 100;
 /// How many steps the escalation of a route may have.
 const MAX_ESCALATIONS: usize = 10;
@@ -37,7 +38,7 @@ pub struct Escalation {
     pub(super) route: usize,
 }
 
-/// A node of the routing tree, with all that it inherits.
+/// A node of the routing tree, including the settings that it inherits.
 #[derive(Clone, Debug)]
 pub struct Route {
     /// The name of the receiver.
@@ -54,11 +55,11 @@ pub struct Route {
     pub mute_time_intervals: Vec<String>,
     /// The time intervals outside of which the route is muted.
     pub active_time_intervals: Vec<String>,
-    /// The matchers of this route and of its ancestors, which are its part of a group key.
+    /// The matchers of this route and of its ancestors. They form the route's part of a group key.
     pub key: String,
     /// Who else is notified of alerts that nobody acknowledges, in order.
     pub escalations: Vec<Escalation>,
-    /// After how long an acknowledgement expires, in milliseconds. With 0 it doesn't.
+    /// After how long an acknowledgement expires, in milliseconds. 0 means that it never expires.
     pub acknowledgement_timeout_ms: i64,
     /// Whether the route represents a step of another route's escalation. Such a route is not in the tree.
     pub is_escalation: bool,
@@ -86,8 +87,8 @@ impl Routes {
         self.0.iter()
     }
 
-    /// Returns the indexes of the routes that handle an alert, which are the deepest ones that match. Among siblings,
-    /// the first match ends the search, unless it has `continue`.
+    /// Returns the indexes of the routes that handle an alert, which are the deepest matching routes. Among siblings,
+    /// the first matching route ends the search, unless that route has `continue`.
     pub fn of(&self, labels: &Labels) -> Vec<usize> {
         let mut found = Vec::new();
         self.find(0, labels, &mut found);
@@ -181,7 +182,7 @@ impl Routes {
         }
     }
 
-    /// Adds a route, followed by one for each step of its escalation. Returns the index of the first.
+    /// Adds a route, followed by an extra route for each step of its escalation. Returns the index of the route itself.
     fn push(&mut self, mut route: Route) -> usize {
         let at = self.0.len();
         for (number, step) in (at + 1..).zip(&mut route.escalations) {
@@ -190,8 +191,8 @@ impl Routes {
         let steps = route.escalations.iter().map(|step| Route {
             receiver: step.receiver.clone(),
             group_wait_ms: 0,
-            // The key of every route in the tree ends in a brace, so an escalation never shares a group with such a
-            // route.
+            // This suffix keeps an escalation from sharing a group with a route in the tree, because the keys of those
+            // routes all end in a brace.
             key: format!("{}/escalation", route.key),
             escalations: Vec::new(),
             is_escalation: true,
@@ -290,8 +291,8 @@ impl Routes {
     }
 }
 
-/// Reads a route's escalation steps. A route without steps of its own inherits its parent's only if it has the same
-/// receiver. Otherwise alerts that a child route sends to a chat, or to nobody, would wake the people to whom the
+/// Reads a route's escalation steps. A route without steps of its own inherits its parent's steps only if both have the
+/// same receiver. Otherwise, alerts that a child route sends to a chat or to nobody would page the people to whom the
 /// parent escalates.
 fn read_escalations(fields: &mut Fields<'_>, own: &str, above: &Route, names: &Names<'_>) -> Vec<Escalation> {
     let diagnostics = fields.diagnostics();

@@ -1,9 +1,9 @@
 //! The ids in named masks, which have the form `<secret>#ID`. An id stands for the secrets of one integration, and
 //! reveals nothing about them.
 //!
-//! A new id is a hash of the revision and of the integration's `Location`. When the integration is saved again
-//! with its masks, a comment in the stored text maps its new location to the old id. Without that comment, the id is
-//! unknown in the next revision. So an id never stands for other secrets than those it was made for.
+//! A new id is a hash of the configuration's revision and of the integration's `Location`. When the integration is
+//! saved again with its masks unchanged, a comment in the stored text maps its new location to the old id. Without that
+//! comment, the id is unknown in the next revision. So an id always refers to the secrets that it was created for.
 
 use std::collections::BTreeMap;
 

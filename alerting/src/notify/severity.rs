@@ -13,7 +13,7 @@ pub enum Severity {
     Unknown,
     /// `info`, `informational` or `debug`.
     Info,
-    /// `none`, as a Watchdog has: the alert is meant to fire.
+    /// `none`, which is the severity of a Watchdog alert. Such an alert is meant to fire.
     Expected,
 }
 

@@ -3,9 +3,9 @@
 use quorate_series::{MatchOp, Matcher, MatcherError};
 use serde::{Deserialize, Serialize};
 
-/// The largest silence.
+/// The maximum size of a silence.
 pub const MAX_SILENCE_BYTES: usize = 4 << 20;
-/// The last moment that clients can be shown: 9999-12-30T22:00:00Z.
+/// The latest time that can be formatted for clients: 9999-12-30T22:00:00Z.
 const LATEST_MS: i64 = 253_402_207_200_000;
 
 /// One matcher of a silence, as Alertmanager's API has it.
@@ -95,8 +95,8 @@ impl Silence {
         }
     }
 
-    /// Clamps the silence's times to the years 1970 to 9999. Clients say "for ever" with the largest number that they
-    /// have.
+    /// Clamps the silence's times to the years 1970 to 9999. This is needed because clients express "for ever" as the
+    /// largest number that they support.
     pub fn clamp_times(&mut self) {
         self.starts_at_ms = self.starts_at_ms.clamp(0, LATEST_MS);
         self.ends_at_ms = self.ends_at_ms.clamp(0, LATEST_MS);

@@ -9,10 +9,12 @@ use super::matchers::all_match;
 use super::silence::{Silence, SilenceState};
 use crate::rows::Rows;
 
-/// A matcher with more alternatives than this is indexed by their common prefix, and not by each value.
+/// The maximum number of alternatives for which a matcher is indexed by each value. A matcher with more alternatives is
+/// indexed by their common prefix.
 const MAX_INDEXED_VALUES: usize = 1_000;
 
-/// The longest infix that is indexed. Each distinct length costs a pass over the value of a label.
+/// The maximum length of an indexed substring. It is limited because each distinct length costs a pass over the value
+/// of a label.
 const MAX_INFIX: usize = 12;
 
 /// Silences by id.
@@ -21,8 +23,8 @@ pub struct Silences {
     rows: Rows<String, Silence>,
     /// The silences that had not expired when they were added.
     compiled: HashMap<String, Arc<Compiled>>,
-    /// The index by label name. Each compiled silence is indexed under one of its matchers. That matcher must not match
-    /// alerts that lack the label.
+    /// The index by label name. Each compiled silence is indexed under one of its matchers. Only a matcher that
+    /// requires its label to be present can be used for that.
     by_label: BTreeMap<String, ByValue>,
     /// The silences that have no matcher by which they can be indexed.
     unindexed: Vec<Arc<Compiled>>,
@@ -191,7 +193,8 @@ impl Silences {
         let Ok(matchers) = matchers.collect::<Result<Vec<Matcher>, _>>() else {
             return;
         };
-        // Many silences share one `alertname`, so it is best to index the matcher that the fewest other silences have.
+        // Index the silence by the matcher that it shares with the fewest other silences. For example, `alertname` is
+        // often a poor choice, because many silences have the same value for it.
         let crowd = |matcher: &Matcher| {
             let known = self.by_label.get(matcher.name());
             let sharing = |value: &&str| {

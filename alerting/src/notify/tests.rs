@@ -212,7 +212,7 @@ fn what_can_not_be_delivered_is_decided_anew() {
     let mut bench = Bench::new(CONFIG);
     bench.put(&[("alertname", "Disk"), ("severity", "page")], false);
     assert_eq!(bench.decided(0), notified("pager", 1, 0));
-    // One message of a group at a time.
+    // No second notification is created, because a group has only one pending notification at a time.
     assert_eq!(bench.decided(30), notified("pager", 1, 0));
     bench.with(|state, context| {
         state.failed(
@@ -226,7 +226,7 @@ fn what_can_not_be_delivered_is_decided_anew() {
     assert_eq!(bench.decided(1), []);
     assert_eq!(bench.decided(29), notified("pager", 1, 0));
     bench.fail_all(false);
-    // It resolves before anybody was notified, so nothing is sent.
+    // The alert resolves before anybody was notified, so nothing is sent.
     bench.put(&[("alertname", "Disk"), ("severity", "page")], true);
     assert_eq!(bench.after(60), []);
     assert!(bench.state.alerts.is_empty());
@@ -240,7 +240,7 @@ fn what_may_have_arrived_keeps_its_id_and_has_an_end() {
     assert_eq!(bench.decided(10), notified("all", 1, 0));
     let id = |bench: &Bench| bench.state.intents.iter().next().map(|(id, _)| id.clone());
     let first = id(&bench);
-    // The sender never reports an outcome.
+    // The leader fails before it has recorded the outcome of the notification.
     bench.fail_over();
     assert_eq!(bench.decided(60), notified("all", 1, 0));
     assert_eq!(id(&bench), first);

@@ -15,7 +15,7 @@ use super::secret_ids::{Location, SecretIds, comment_of};
 
 /// The keys of URLs that are only shown in a notification. No request goes to them.
 const SHOWN_URLS: [&str; 5] = ["avatar_url", "client_url", "icon_url", "image_url", "thumb_url"];
-/// Parts of a notification, whose keys the user chooses.
+/// The keys that hold the content of a notification. The user chooses the keys below them.
 const CONTENTS: [&str; 7] = [
     "actions",
     "attachments",
@@ -25,7 +25,7 @@ const CONTENTS: [&str; 7] = [
     "payload",
     "props",
 ];
-/// The endings of the keys that decide who gets a request, who can read it, or whether it has a password.
+/// The suffixes of the keys that decide where a request goes, who can read it, or whether it carries a password.
 const DESTINATIONS: [&str; 10] = [
     "auth_username",
     "url",
@@ -48,13 +48,14 @@ const DEFAULTS: [(&str, &str); 5] = [
 ];
 
 /// The settings of `global` that an integration can override. Each pair has the path in `global` and the integration's
-/// key. An override replaces the whole setting, even if it is empty.
+/// key. An override replaces the whole setting, even if the override is empty.
 const SECTIONS: [(&str, &str); 3] = [
     ("/smtp_require_tls", "require_tls"),
     ("/http_config/", "http_config"),
     ("/smtp_tls_config/", "tls_config"),
 ];
-/// The id in the mask of a secret that was typed in, but was removed when the draft was saved.
+/// The id for the mask of a secret that a user typed in, and that was removed when the configuration was saved as a
+/// draft.
 const FORGOTTEN: &str = "0";
 /// The maximum total size of the paths in a configuration. It needs a limit because a long key is repeated in the path
 /// of every value below it.
@@ -140,7 +141,8 @@ impl<'a> Unit<'a> {
         }
     }
 
-    /// Returns the id that the unit keeps. It keeps one only if all its secrets are masks, and none was typed in.
+    /// Returns the id that the unit keeps in the next revision. It keeps its id only if all of its secrets are masks,
+    /// so that none was typed in.
     fn kept_id(&self) -> Option<&'a str> {
         let mut secrets = self.leaves.values().filter(|leaf| leaf.is_secret());
         let has_typed = secrets.any(|leaf| !leaf.is_mask());
@@ -186,8 +188,8 @@ impl<'a> Unit<'a> {
         Ok(())
     }
 
-    /// Like `take_secrets`, but fails if the secrets would go to another destination than in `old`, or to a host that a
-    /// template chooses.
+    /// Like `take_secrets`, but fails if the destination of the secrets differs from that in `old`, or if a template
+    /// chooses the host.
     fn restore(&self, old: &Unit<'a>, replaced: &mut Replaced<'a>) -> Result<(), Diagnostic> {
         self.take_secrets(old, replaced)?;
         let destination = self.destination("", replaced);
@@ -198,7 +200,7 @@ impl<'a> Unit<'a> {
         }
     }
 
-    /// Whether an integration of this kind uses a key of `global`, because it has none of its own.
+    /// Whether an integration of this kind uses a key of `global`, because it doesn't set that key itself.
     fn inherits(&self, kind: &str, key: &str) -> bool {
         let own: &[&str] = match key.split_once('_') {
             Some(("http", "config")) => return section(self.node, key).is_none(),
@@ -236,8 +238,8 @@ fn section<'a>(node: &'a Node, key: &str) -> Option<&'a Node> {
     node.get(key).filter(|own| !matches!(own.value, Value::Null))
 }
 
-/// Whether a template chooses the host of a destination. A stored secret must not go there, because templates can be
-/// edited too, and so can the alerts that they read.
+/// Whether a template chooses the host of a destination. A stored secret must not be sent to such a host, because a
+/// user could redirect it by editing the templates or the alerts that they read.
 fn has_templated_host(destination: &Settings<'_>) -> bool {
     let has_host = |start: &str| {
         start
@@ -250,7 +252,7 @@ fn has_templated_host(destination: &Settings<'_>) -> bool {
     starts.any(|start| !has_host(start))
 }
 
-/// Parses a configuration whose paths are small enough to be written out.
+/// Parses a configuration, and fails if the paths of its values would be too large in total.
 fn parse_bounded(text: &str) -> Result<Node, Diagnostic> {
     let root = parse(text)?;
     let mut bytes = 0;
@@ -345,8 +347,8 @@ fn restore_integrations<'a>(
             .iter()
             .map(|unit| by_looks.get(&unit.appearance()).map_or(&[][..], Vec::as_slice)),
     );
-    // If one integration looks like the stored one at another position, it may just have been edited. If two do, they
-    // may also have been swapped, so their order can't be trusted.
+    // A single integration that looks like a stored one at another position may just have been edited. If two or more
+    // look that way, they may have been swapped, so they can't be matched by position.
     let is_moved = |(at, alike): &(usize, &&[usize])| !alike.is_empty() && alike.binary_search(at).is_err();
     let is_in_order = masked.len() == old.len() && alike.iter().enumerate().filter(is_moved).count() < 2;
     for (at, unit) in masked.iter().enumerate() {
@@ -390,7 +392,8 @@ impl<'a> Config<'a> {
             if global.destination(prefix, &Replaced::new()).is_empty() {
                 continue;
             }
-            // An integration's own section replaces the global proxy or CA, so having one counts as a TLS setting.
+            // An integration's own section replaces the global proxy or CA. So the mere presence of such a section is
+            // recorded as a TLS setting, which makes it part of the destination.
             for unit in receivers.values_mut().flat_map(BTreeMap::values_mut).flatten() {
                 let own = section(unit.node, key).map(|node| Leaf {
                     node,
@@ -411,8 +414,8 @@ impl<'a> Config<'a> {
         settings
     }
 
-    /// Finds the integrations that inherit a key of `global`. Returns the service of each, and the destination settings
-    /// that it sets itself.
+    /// Finds the integrations that inherit a key of `global`. For each integration, returns its service and the
+    /// destination settings that it sets itself.
     fn heirs(&self, key: &str, replaced: &Replaced<'a>) -> BTreeSet<(&'a str, Settings<'a>)> {
         let mut found = BTreeSet::new();
         for (&kind, units) in self.receivers.values().flatten() {
@@ -455,8 +458,8 @@ impl<'a> Config<'a> {
         for (key, mask) in BTreeMap::from_iter(masks) {
             let heirs = self.heirs(key, replaced);
             let known = old.heirs(key, replaced);
-            // The key's own service is checked even if nothing inherits the key. Otherwise one edit could store a new
-            // address, and the next could use it.
+            // The service that the key belongs to is checked even if no integration inherits the key. Otherwise one
+            // edit could store a new address, and the next edit could add an integration that sends the secret there.
             let services = BTreeSet::from_iter(heirs.iter().map(|heir| heir.0).chain([service_of(key)]));
             let is_moved = |service| {
                 self.global_destination(service, replaced) != old.global_destination(service, replaced)
@@ -481,7 +484,7 @@ impl<'a> Config<'a> {
 struct Stored<'a, 'b> {
     receivers: &'b Receivers<'a>,
     by_id: BTreeMap<String, (&'a str, &'b Unit<'a>)>,
-    /// The receivers whose names the edited configuration lacks.
+    /// The stored receivers whose names don't occur in the edited configuration.
     gone: Vec<&'b BTreeMap<&'a str, Vec<Unit<'a>>>>,
     /// The kind and the visible settings of each integration of the receivers in `gone`.
     looks_of_gone: BTreeSet<(&'a str, Settings<'a>)>,
@@ -530,8 +533,9 @@ impl<'a, 'b> Stored<'a, 'b> {
         let renamed = self.gone.first().copied().filter(|_| self.gone.len() == 1);
         let stored = namesake.or(renamed).and_then(|kinds| kinds.get(kind));
         let stored = stored.map_or(&[][..], Vec::as_slice);
-        // Refuse an integration that looks like one in a removed receiver, unless the stored receiver of this name has
-        // such an integration too. Its receiver may have been renamed, so it is unclear which secrets are meant.
+        // Refuse an integration that looks like an integration of a removed receiver, unless the stored receiver with
+        // the same name has such an integration too. The removed receiver may have been renamed to this name, so it is
+        // unclear which secrets are meant.
         let own_looks = BTreeSet::from_iter(stored.iter().map(Unit::appearance));
         let is_of_another = |unit: &&&Unit<'a>| {
             let looks = unit.appearance();
@@ -544,10 +548,10 @@ impl<'a, 'b> Stored<'a, 'b> {
     }
 }
 
-/// Masks the secrets of a configuration. Each mask in a receiver has the id of the integration that holds the secret,
-/// so the secret follows its mask through renames and moves, even those made by other editors.
+/// Masks the secrets of a configuration. Each mask in a receiver has the id of the integration that holds the secret.
+/// So the secret can be restored after the integration was renamed or moved, even if another editor did that.
 ///
-/// A text that can't be parsed isn't shown.
+/// Returns an empty string if the text can't be parsed.
 pub fn mask_by_name(text: &str, revision: u64) -> String {
     let Ok(root) = parse_bounded(text) else {
         return super::mask_secrets(text);
@@ -582,7 +586,8 @@ pub fn without_typed_secrets(text: &str) -> Option<String> {
     Some(write_masked(&root, &masks))
 }
 
-/// Writes a configuration with these masks in place of some secrets, and plain ones in place of the others.
+/// Writes a configuration in which the secrets in `masks` are replaced by the given masks, and all other secrets by
+/// plain masks.
 fn write_masked(root: &Node, masks: &[(&Node, String)]) -> String {
     let replaced = masks
         .iter()

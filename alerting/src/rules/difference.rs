@@ -43,7 +43,7 @@ pub fn difference(old: Option<&RuleGroup>, new: Option<&RuleGroup>) -> String {
     out
 }
 
-/// Identifies a rule by whether it is an alerting rule, by its name, and by its number among the rules of that kind and
+/// Identifies a rule by whether it is an alerting rule, by its name, and by its index among the rules of that kind and
 /// name.
 type RuleKey<'a> = (bool, &'a str, usize);
 
@@ -60,8 +60,8 @@ fn keyed(group: Option<&RuleGroup>) -> Vec<(RuleKey<'_>, &Rule)> {
         .collect()
 }
 
-/// Appends the diff of two lists of lines to `out`. Both have their keys in the same order, so one pass finds the lines
-/// that they share.
+/// Appends the diff of two lists of lines to `out`. The YAML keys have the same order in both lists, so a single pass
+/// finds the common lines.
 fn compare(out: &mut String, old: &[String], new: &[String]) {
     let in_new: BTreeSet<&String> = new.iter().collect();
     let in_old: BTreeSet<&String> = old.iter().collect();

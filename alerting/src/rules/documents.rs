@@ -24,7 +24,7 @@ pub struct RuleFile {
     pub is_plain: bool,
 }
 
-/// The rules of one YAML document, or of one item of a `List`.
+/// The documents that were skipped because they hold no rules, such as other manifests or rule tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleDocument {
     /// The namespace that the document names: mimirtool's key, or `NAMESPACE/NAME` of a manifest.
@@ -57,8 +57,8 @@ pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diag
         file.warnings.order();
         file.slos = slos.slos;
         file.is_plain &= roots.len() <= 1 && file.warnings.is_empty();
-        // The caller may have chosen LogQL, and the text doesn't record that. So a file with LogQL groups is not plain:
-        // another reader of the text might take them for PromQL.
+        // A file with LogQL groups doesn't count as plain. The caller may have chosen LogQL without the text recording
+        // that, so another reader of the text might parse the groups as PromQL.
         let mut groups = file.documents.iter().flat_map(|document| &document.groups);
         file.is_plain &= groups.all(|group| group.language == Language::PromQl);
         file
@@ -77,8 +77,8 @@ impl RuleFile {
         let diagnostics = reader.diagnostics;
         let entry = |name| node.get(name);
         let kind = entry("kind").and_then(Node::text).or(implied_kind);
-        // A document with `groups` is never skipped. A misspelt rule file must be an error, because if it were skipped,
-        // `--prune` would delete its rules.
+        // A document with `groups` is never skipped. A rule file with a typo must cause an error, because if it were
+        // skipped, `--prune` would delete its rules.
         let has_groups = entry("groups").is_some();
         self.is_plain &= kind.is_none() && entry("namespace").is_none() && entry("slos").is_none();
         let spec_has = |key| entry("spec").and_then(|spec| spec.get(key)).is_some();
@@ -113,8 +113,8 @@ impl RuleFile {
                     self.add(item, reader, slos, implied_kind);
                 }
             }
-            // Other tools have manifests with `slos` too, so only a kind that begins with `Prometheus` counts as
-            // misspelt.
+            // Other tools have manifests with `slos` too. So an unknown kind is reported as a typo only if it begins
+            // with `Prometheus`.
             Some(kind) if spec_has("slos") && kind.starts_with("Prometheus") => {
                 diagnostics.at(
                     node,
@@ -290,7 +290,7 @@ mod tests {
         assert_eq!(file.documents[0].groups[0].query_offset_ms, Some(60_000));
         let lines: Vec<u64> = file.warnings.iter().map(|warning| warning.line).collect();
         assert_eq!((lines, file.is_plain), (vec![5, 6], false));
-        // A caller that can't show warnings refuses these keys.
+        // `read_rules` can't return warnings, so it refuses these keys.
         assert_eq!(read_rules(text, READING).unwrap_err().len(), 3);
     }
 

@@ -22,7 +22,7 @@ pub(super) struct Telegram {
     message_thread_id: Option<String>,
     message: Text,
     disable_notifications: bool,
-    /// Empty for plain text.
+    /// The markup of the message. It is empty for plain text.
     parse_mode: String,
 }
 
@@ -85,7 +85,7 @@ impl Receiver for Telegram {
         } else {
             sending.render.cut(&self.message, MESSAGE)
         };
-        // Alertmanager's library sends every parameter as a text.
+        // Every parameter is sent as a string, as Alertmanager's Telegram library does.
         let body = |text: &str, parse_mode: &str| {
             with_optional(
                 json!({"chat_id": chat_id, "text": text, "disable_web_page_preview": "true"}),
@@ -115,7 +115,7 @@ impl Receiver for Telegram {
         if let Some(seconds) = json["parameters"]["retry_after"].as_u64() {
             response.retry_after = seconds.to_string();
         }
-        // Alertmanager tries again after every refusal of Telegram.
+        // Every refusal by Telegram is retried, as in Alertmanager.
         Err(response.later(sending.now_ms))
     }
 }

@@ -1,4 +1,4 @@
-//! Text messages by Twilio.
+//! Sends text messages through Twilio.
 
 use std::sync::Arc;
 

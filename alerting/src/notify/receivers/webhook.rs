@@ -1,4 +1,4 @@
-//! Any program that takes Alertmanager's JSON, or a `payload` of the user's.
+//! Webhooks, which get Alertmanager's JSON or a user-defined `payload`.
 
 use std::sync::Arc;
 use std::time::Duration;

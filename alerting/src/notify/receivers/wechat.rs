@@ -13,9 +13,9 @@ use crate::notify::render::{Limit, Renderer, Text};
 use crate::text::escape_query;
 
 const MESSAGE: Limit = Limit::Bytes(2_048);
-/// The codes for a token that is invalid or has expired.
+/// The error codes for a token that is invalid or has expired.
 const OLD_TOKEN: [i64; 2] = [40_014, 42_001];
-/// The codes for a busy system and for too many requests.
+/// The error codes for a busy system and for too many requests.
 const BUSY: [i64; 3] = [-1, 45_009, 45_033];
 
 pub(super) struct WeChat {
@@ -139,8 +139,8 @@ fn code(response: &ServiceResponse) -> i64 {
     response.json()["errcode"].as_i64().unwrap_or_default()
 }
 
-/// Checks a response with `errcode`, which the robots of WeCom and DingTalk use too. `passing` are the codes that are
-/// retried.
+/// Checks a response that has the field `errcode`. The robots of WeCom and DingTalk use this format too. `passing`
+/// lists the codes of temporary errors, which are retried.
 pub(super) fn check_response(
     response: &ServiceResponse,
     passing: &[i64],

@@ -1,4 +1,4 @@
-//! The robot of a group in WeCom.
+//! Sends messages to a WeCom group through its robot.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::{Globals, Keys, Receiver, Sending, Verdict, wechat};
 use crate::notify::render::{Limit, Text};
 
 const MESSAGE: Limit = Limit::Bytes(4_096);
-/// The codes for a busy system and for too many messages in a minute.
+/// The error codes for a busy system and for too many messages in a minute.
 const BUSY: [i64; 3] = [-1, 45_009, 45_033];
 
 pub(super) struct WeComRobot {

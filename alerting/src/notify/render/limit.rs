@@ -1,4 +1,4 @@
-//! How long a text may be, and how a longer one is cut.
+//! Limits on the length of texts, and the truncation of texts that exceed them.
 
 use std::fmt;
 
@@ -42,7 +42,7 @@ impl Limit {
         self.size_of(text) <= self.max_size()
     }
 
-    /// Returns the beginning of `text` followed by `ending`, together within the limit.
+    /// Returns the beginning of `text` followed by `ending`, such that the result is within the limit.
     pub(super) fn cut(self, text: &str, ending: &str) -> String {
         let Some(mut room) = self.max_size().checked_sub(self.size_of(ending)) else {
             return self.cut(text, "");

@@ -1,4 +1,5 @@
-//! Renders the texts of a notification. Neither a broken template nor a large group keeps it from being sent.
+//! Renders the texts of a notification. The notification can be sent even if a template is broken or the group is very
+//! large.
 
 mod limit;
 mod text;
@@ -98,7 +99,7 @@ impl<'a> Renderer<'a> {
         self.message
     }
 
-    /// The link that acknowledges the alerts, if the notification asks for that.
+    /// Returns the link that acknowledges the alerts, if the notification asks for an acknowledgement.
     pub(super) fn wanted_acknowledge_url(&self) -> Option<String> {
         (self.templates.attention != Attention::NotWanted)
             .then(|| acknowledge_url(self.message.notification))?
@@ -121,8 +122,8 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    /// Counts memory that is derived from a rendered text against the attempt's limit. Returns `false`, and counts
-    /// nothing, if too little is left.
+    /// Counts the memory of a value that is built from a rendered text against the attempt's limit. Returns `false`,
+    /// and counts nothing, if the limit would be exceeded.
     pub(super) fn reserve(&mut self, bytes: usize) -> bool {
         let has_room = self.total_bytes + bytes <= MAX_TOTAL_BYTES;
         self.total_bytes += if has_room { bytes } else { 0 };
@@ -181,8 +182,8 @@ impl<'a> Renderer<'a> {
             .map_err(|error| Fallback(self.fallback(text, Format::Plain, limit, &error)))
     }
 
-    /// Renders a value that the service interprets, such as a colour or a priority. A broken template gives the key's
-    /// default, because the service would refuse prose.
+    /// Renders a value that the service interprets, such as a colour or a priority. If the template is broken, the
+    /// key's default is used instead of the usual list of labels, which the service would refuse.
     pub(super) fn value(&mut self, text: &Text) -> String {
         self.short_value(text, Format::Data).unwrap_or_else(|error| {
             self.warn(format!(
@@ -282,7 +283,7 @@ impl<'a> Renderer<'a> {
         })
     }
 
-    /// The plain text that replaces a broken template, so that a typo doesn't suppress an alert.
+    /// Returns the plain text that replaces a broken template, so that a typo doesn't suppress an alert.
     fn fallback(&mut self, text: &Text, format: Format, limit: Limit, error: &RenderError) -> String {
         self.warn(format!(
             "`{}` is a plain text, since its template is broken: {error}",
@@ -317,7 +318,7 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    /// Runs a template with all alerts, or with only the first ones.
+    /// Runs a template with all alerts, or with only the first few.
     fn run(
         &mut self,
         text: &Text,
@@ -377,7 +378,7 @@ impl<'a> Renderer<'a> {
                 .iter()
                 .filter(|alert| self.message.is_resolved(alert))
                 .count();
-            // Firing alerts are the last to be left out.
+            // Resolved alerts are left out first, and firing alerts only after them.
             let left_out = alerts.saturating_sub(shown);
             functions.left_out = [left_out.saturating_sub(resolved), left_out.min(resolved)];
         }
@@ -449,7 +450,7 @@ impl<'a> Renderer<'a> {
     }
 }
 
-/// Appends the number of alerts that were left out to a text.
+/// Appends a note to a text that says how many alerts were left out.
 fn and_more(mut text: String, left_out: usize, format: Format) -> String {
     let note = match (left_out, format) {
         (0, _) | (_, Format::Data | Format::Url) => return text,

@@ -68,7 +68,8 @@ impl Text {
     }
 }
 
-/// The functions that add the omitted firing or resolved alerts to a count, so that built-in headings stay true.
+/// The template functions that add the number of omitted firing or resolved alerts to a count. With them, the built-in
+/// headings show the true counts even if a text lists only some alerts.
 const COUNTS: [&str; 2] = ["__allFiring", "__allResolved"];
 
 /// The two template functions for acknowledgements. The first returns the link. The second returns the line with which
@@ -78,9 +79,9 @@ pub(in crate::notify) const ACKNOWLEDGE: [&str; 2] = ["acknowledgeURL", "__askTo
 /// The functions of notification templates, with `routeLabels`.
 pub(in crate::notify) struct RouteFunctions<'a> {
     others: NotifyFunctions,
-    /// The route's labels; `None` for one that isn't rendered yet.
+    /// The route's labels. A value is `None` if the label isn't rendered yet.
     labels: &'a BTreeMap<String, Option<String>>,
-    /// The label that a template has asked for before it was rendered.
+    /// The label that a template has asked for, but that isn't rendered yet.
     pub(super) awaited: RefCell<Option<String>>,
     /// How many firing and how many resolved alerts a shortened text leaves out.
     pub(super) left_out: [usize; 2],

@@ -1,4 +1,4 @@
-//! Acknowledges alerts, and withdraws the notifications that an acknowledgement has made needless (ALR-7).
+//! Acknowledges alerts, and withdraws the notifications that an acknowledgement has made unnecessary (ALR-7).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -175,7 +175,7 @@ impl Notifications {
         let next = Episode {
             acknowledgement: None,
             // If the last episode was acknowledged, the notification is repeated. The receivers may never have learnt
-            // that the alert resolved, and would then still take it for handled.
+            // that the alert resolved, and would then assume that somebody is still handling it.
             reopened_at_ms: last
                 .acknowledgement
                 .as_ref()
@@ -197,7 +197,8 @@ impl Notifications {
         episode.map_or(Some(0), |episode| episode.needs_attention_since_ms(id))
     }
 
-    /// Returns the fingerprints of a group's alerts that its receiver needn't attend to.
+    /// Returns the fingerprints of a group's alerts that need no attention from its receiver, such as acknowledged
+    /// alerts.
     pub(super) fn handled(&self, id: &GroupId) -> BTreeSet<u64> {
         let members = self.index.members.get(id).filter(|_| !self.episodes.is_empty());
         let alerts = members.into_iter().flat_map(|members| &members.alerts);
@@ -205,9 +206,12 @@ impl Notifications {
         handled.map(fingerprint).collect()
     }
 
-    /// Whether a notification must not be sent any more. That is so if it only repeats acknowledged alerts or escalates
-    /// an acknowledged alert. It is also so if it would wake somebody who is no longer on call, or wake the next person
-    /// on call for an alert that was acknowledged before the hand-over.
+    /// Whether a pending notification must no longer be sent. That is the case if it:
+    ///
+    /// - only repeats acknowledged alerts,
+    /// - escalates an acknowledged alert,
+    /// - would page somebody who is no longer on call, or
+    /// - would page the next person on call for an alert that was acknowledged before the hand-over.
     pub fn is_needless(&self, name: &String, context: Context<'_>) -> bool {
         // Filter first, because finding the handled alerts scans the whole group.
         let intent = self
@@ -221,7 +225,7 @@ impl Notifications {
         self.is_escalation(id) || context.has_schedule(&id.receiver)
     }
 
-    /// Returns the alerts that the receiver of a notification needn't attend to.
+    /// Returns the alerts that need no attention from the recipient of a notification.
     pub(super) fn handled_for(&self, intent: &Intent, context: Context<'_>) -> BTreeSet<u64> {
         let id = &intent.group;
         let position = intent.integration;
@@ -241,8 +245,8 @@ impl Notifications {
                 && intent.firing.intersection(handled).any(is_news))
     }
 
-    /// Withdraws a needless notification, unless an attempt is under way. The next flush of its group decides what to
-    /// send.
+    /// Withdraws a notification that is no longer needed, unless an attempt is under way. The next flush of its group
+    /// decides what to send.
     pub(super) fn withdraw(&mut self, name: &String, handled: &BTreeSet<u64>, context: Context<'_>) {
         let intent = self.intents.get(name);
         let Some(intent) =
@@ -256,7 +260,8 @@ impl Notifications {
         let mut state = IntentState::Failed;
         if intent.is_in_doubt {
             state = IntentState::Unknown;
-            // A receiver that may have been notified of an alert has to be notified when it resolves.
+            // The notification may have arrived. Mark its alerts as in doubt, so that the receiver is notified when
+            // they resolve.
             let id = intent.group.clone();
             let members = self.index.members.get(&id).into_iter();
             let alerts = members.flat_map(|members| &members.alerts);
@@ -272,8 +277,8 @@ impl Notifications {
         self.intents.change(name, |intent| intent.state = state);
     }
 
-    /// Removes an intent and adds its firing alerts to the notification log. Somebody who may have been notified of
-    /// them before a hand-over has to be notified when they resolve.
+    /// Removes an intent and adds its firing alerts to the notification log. A person who may have been notified of
+    /// these alerts before a hand-over is then notified when they resolve.
     fn log_in_doubt(&mut self, name: &String) {
         let Some(intent) = self.remove_intent(name) else {
             return;

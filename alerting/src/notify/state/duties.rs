@@ -1,8 +1,8 @@
 //! Notifies whoever is on call (ALR-9).
 //!
 //! If a group's receiver has a schedule, the group has the integrations of all people. People on call are notified as
-//! usual. The others are only notified when an alert that they already know of resolves. The receiver of an escalation
-//! is treated the same way after an acknowledgement.
+//! usual. People off call are notified only when an alert that they already know of resolves. After an alert is
+//! acknowledged, the receiver of its escalation is treated like a person off call.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -56,7 +56,7 @@ impl Duties {
 }
 
 impl Notifications {
-    /// Adds or replaces an override, or removes it.
+    /// Adds or replaces an override, or removes it if `value` is `None`.
     pub fn set_override(&mut self, id: String, value: Option<Override>, context: Context<'_>) {
         match value {
             Some(value) => self.overrides.put(id, value),
@@ -77,7 +77,7 @@ impl Notifications {
         }
     }
 
-    /// Computes who is on call, and schedules an immediate flush of the groups for which that has changed.
+    /// Computes who is on call, and schedules an immediate flush of each group whose person on call has changed.
     pub(super) fn find_duties(&mut self, context: Context<'_>) {
         let before = std::mem::replace(&mut self.duties, Duties::at(&self.overrides, context));
         if before.receivers == self.duties.receivers {
@@ -139,7 +139,8 @@ impl Notifications {
         positions
     }
 
-    /// Returns the alerts that one integration of a schedule must not be notified of, unless it knows of them already.
+    /// Returns the alerts that one integration of a schedule must not be notified of, unless it has been notified of
+    /// them before.
     pub(super) fn kept_from(&self, id: &GroupId, position: u32, context: Context<'_>) -> BTreeSet<u64> {
         if self.is_off_call(id, position, context) {
             let alerts = self
@@ -152,8 +153,8 @@ impl Notifications {
         }
         let mut handled = self.handled(id);
         if !self.is_escalation(id) {
-            // An acknowledged alert still gets its first notification. But if somebody else got that before a
-            // hand-over, the next person isn't woken for it.
+            // An acknowledged alert still gets its first notification. But if another person got that notification
+            // before a hand-over, the person who is on call now isn't paged for the alert.
             let on_call = self.duties.positions(&id.receiver, context);
             let logged = self
                 .groups

@@ -75,15 +75,16 @@ impl Notifications {
             .extend(at_ms.map(|at_ms| (at_ms, id.clone())));
     }
 
-    /// Schedules an immediate check of an alert's waits.
+    /// Schedules an immediate check of how long an alert has waited for an acknowledgement in each of its groups.
     pub(super) fn check_waits(&mut self, labels: &Labels, context: Context<'_>) {
         for target in targets(labels, context) {
             self.set_escalation_timer(&target.id, Some(context.now_ms));
         }
     }
 
-    /// Drops the escalation state that the configuration no longer has, and sets the timers. Runs after the groups were
-    /// rebuilt. An alert that has moved to other groups keeps its longest wait.
+    /// Drops the state of escalations that the configuration no longer has, and sets the escalation timers. Runs after
+    /// the groups were rebuilt. An alert that has moved to other groups carries over its longest wait from the groups
+    /// that it left.
     pub(super) fn resume_escalations(&mut self, context: Context<'_>) {
         let episodes: Vec<_> = self
             .episodes
@@ -110,8 +111,9 @@ impl Notifications {
         }
     }
 
-    /// Updates the waits of a group's alerts, and takes the steps that are due. An alert begins to wait only at a flush,
-    /// which is when the group's own receiver is notified of it.
+    /// Updates how long each of a group's alerts has waited for an acknowledgement, and takes the escalation steps that
+    /// are due. An alert begins to wait only at a flush, because that is when the group's own receiver is notified of
+    /// it.
     pub(super) fn escalate(&mut self, id: &GroupId, is_flush: bool, context: Context<'_>) {
         let known = self.index.members.get(id).zip(self.groups.get(id));
         let Some((members, group)) = known.filter(|_| self.has_escalations(id, context)) else {
@@ -192,8 +194,9 @@ impl Notifications {
             });
         });
         self.join(alert, target, context);
-        // The alert has waited long enough, so it doesn't wait for `group_interval` too. The empty change marks the
-        // group as changed, so that the new timer is stored.
+        // Flush the group now, because the alert has already waited for the escalation and shouldn't wait for
+        // `group_interval` too. The call of `change` does nothing but mark the group as changed, so that the new timer
+        // is stored.
         self.set_timer(id, context.now_ms);
         self.groups.change(id, |_| ());
         let detail = format!("not acknowledged for {}", format_duration(*after_ms));

@@ -12,11 +12,11 @@ use crate::notify::notification::Reason;
 use crate::notify::route::Route;
 use crate::text::cut;
 
-/// How long a notification may wait for its first attempt before a flush replaces it. Also how long a resolved alert is
-/// kept for a failing receiver while the tenant is near its limits.
+/// How long a notification may wait for its first attempt before a flush replaces it. While the tenant is near its
+/// limits, this is also how long a resolved alert is kept for a failing receiver.
 const MAX_PENDING_MS: i64 = 15 * 60_000;
-/// A group stores the name of the inhibiting alert for each of its inhibited alerts. The name is cut to this many
-/// characters.
+/// The maximum length, in characters, of the inhibiting alert's name that a group stores for each of its inhibited
+/// alerts.
 const MAX_SOURCE: usize = 200;
 const INHIBITED: &str = "inhibited by ";
 
@@ -51,8 +51,8 @@ pub(super) fn inhibited_by(source: &quorate_series::Labels) -> String {
     format!("{INHIBITED}{}", cut(&show_labels(source), MAX_SOURCE))
 }
 
-/// Assumes that `last`, whose outcome is unknown, was delivered, and returns why another notification would then be
-/// due. One is due if an alert that `last` reported as resolved fires again, or if any of its alerts is resolved now.
+/// Returns why another notification is due if `last`, whose outcome is unknown, was in fact delivered. A notification
+/// is due if an alert that `last` reported as resolved fires again, or if any alert of `last` is resolved now.
 fn reason_in_doubt(last: &Intent, unmuted: &Unmuted, send_resolved: bool) -> Option<Reason> {
     let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
     if !last.resolved.is_disjoint(&unmuted.firing) {
@@ -86,7 +86,7 @@ impl Notifications {
         self.flush_some(usize::MAX, context, new_id);
     }
 
-    /// Flushes and escalates groups that are due, the oldest first, until their alerts add up to `max`.
+    /// Flushes and escalates the groups that are due, oldest first. Stops when these groups have `max` alerts in total.
     pub fn flush_some(&mut self, max: usize, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
         self.follow_schedules(context);
         self.expire_acknowledgements(max, context);
@@ -118,8 +118,8 @@ impl Notifications {
         self.route_waiting(max, context);
     }
 
-    /// Returns the route whose timing a group follows, which is the first of its routes that isn't muted. If all are
-    /// muted, it is the first one.
+    /// Returns the route whose timing settings a group uses. That is the first of the group's routes that isn't muted,
+    /// or the first route if all are muted.
     pub(super) fn route_of<'a>(&self, id: &GroupId, context: Context<'a>) -> Option<(usize, &'a Route)> {
         let routes = self.index.members.get(id)?.routes.iter();
         let routes = routes.filter_map(|at| Some((*at, context.config.routes.get(*at)?)));
@@ -198,8 +198,8 @@ impl Notifications {
     }
 
     /// Returns the cut-off for repeats: a notification that was decided at or before this time is repeated.
-    /// Acknowledged alerts cause no repeat. A notification from before an alert was escalated, or before its
-    /// acknowledgement ended, is repeated at once.
+    /// Acknowledged alerts cause no repeat. If an alert was escalated, or its acknowledgement ended, after the last
+    /// notification, that notification is repeated at once.
     fn repeat_until_ms(&self, id: &GroupId, route: &Route, unmuted: &Unmuted, now_ms: i64) -> i64 {
         let firing = unmuted.alerts.iter().filter(|alert| !alert.is_resolved(now_ms));
         let since = firing.filter_map(|alert| self.needs_attention_since_ms(&alert.labels, id));
@@ -274,7 +274,8 @@ impl Notifications {
         })
     }
 
-    /// Splits the alerts of a group into those that are sent and those that are muted, each with its reason.
+    /// Splits the alerts of a group into unmuted and muted alerts. Each muted alert is returned with the reason why it
+    /// is muted.
     fn partition_muted(
         &mut self,
         id: &GroupId,
@@ -320,7 +321,7 @@ impl Notifications {
                 return true;
             };
             match known.and_then(|known| known.get(&print)) {
-                // A change from one inhibiting alert to another is not worth an event.
+                // If only the inhibiting alert has changed, keep the old reason and record no event.
                 Some(known) if known.starts_with(INHIBITED) && why.starts_with(INHIBITED) => {
                     why.clone_from(known)
                 }
@@ -359,7 +360,8 @@ impl Notifications {
         })
     }
 
-    /// Decides what one integration is sent. Returns `false` if the integration is busy with an earlier notification.
+    /// Decides which notification to send to one integration. Returns `false` if the integration is busy with an
+    /// earlier notification.
     fn decide(
         &mut self,
         id: &GroupId,
@@ -391,8 +393,8 @@ impl Notifications {
             send_resolved,
             repeat_until_ms,
         );
-        // A withdrawn escalation may have arrived, but the notification log doesn't list it. Its resolution must still
-        // be sent.
+        // A withdrawn escalation notification may have arrived, although the notification log doesn't list it. So the
+        // resolution of an escalated alert is sent even if the log doesn't list the alert as firing.
         let is_unnotified = |print| notified.is_none_or(|notified| !notified.resolved.contains(print));
         let owes_end = send_resolved && self.is_escalation(id) && unmuted.resolved.iter().any(is_unnotified);
         let reason = reason
@@ -408,7 +410,8 @@ impl Notifications {
             .and_then(|name| self.remove_intent(&name));
         let Some(reason) = reason else { return true };
         if !send_resolved && unmuted.firing.is_empty() {
-            // Nothing is sent, but the next alert that fires must cause a notification again.
+            // Nothing is sent. The notification log is still updated, so that the next alert that fires causes a
+            // notification again.
             let notified = LogEntry {
                 at_ms: now_ms,
                 firing: BTreeSet::new(),
@@ -419,8 +422,9 @@ impl Notifications {
             return true;
         }
         if in_doubt == Some(Reason::NewAlerts) {
-            // The receiver may have got a resolution for an alert that now fires again. The log entry may still list
-            // that alert as firing, so it is removed to keep the notification due if this attempt fails too.
+            // The receiver may have been notified of the resolution of an alert that now fires again. The log entry may
+            // still list that alert as firing. Remove the entry, so that the notification stays due if this attempt
+            // fails too.
             self.groups.change(id, |group| group.notified.remove(position));
         }
         let intent = Intent {

@@ -38,7 +38,7 @@ impl Target {
     }
 }
 
-/// The groups that the routing tree gives an alert.
+/// Returns the groups that the routing tree assigns an alert to.
 pub(super) fn targets(labels: &Labels, context: Context<'_>) -> Vec<Target> {
     let routes = context.config.routes.of(labels).into_iter();
     groups_at(routes.map(|at| (at, labels)), context)
@@ -83,7 +83,7 @@ pub(super) fn total_load(targets: &[Target], context: Context<'_>) -> Load {
     load_in(targets, context) + escalation_load(targets, context)
 }
 
-/// The load of all escalations of an alert in these groups.
+/// Returns the load of an alert in all groups that it can be escalated to from `targets`.
 fn escalation_load(targets: &[Target], context: Context<'_>) -> Load {
     load_in(&escalation_targets(targets, context), context)
 }
@@ -206,8 +206,8 @@ impl Notifications {
         of_routes.sum()
     }
 
-    /// Returns the memory that [`Notifications::regroup`] should get: at most `share_bytes`, unless the alerts that
-    /// receivers know of need more.
+    /// Returns how much memory [`Notifications::regroup`] should be allowed to use. The result is at most
+    /// `share_bytes`, unless more is needed to route the alerts that receivers have already been notified of.
     pub fn bytes_to_route(&self, share_bytes: usize, context: Context<'_>) -> usize {
         let most_bytes = self.most_routed(context).bytes;
         if most_bytes <= share_bytes {
@@ -220,8 +220,8 @@ impl Notifications {
         share_bytes.max(loads.sum::<Load>().bytes)
     }
 
-    /// Returns the alerts in the order in which they are routed: first those that a receiver knows of, so that they
-    /// stay routed at the limit, and then the others by urgency.
+    /// Returns the alerts in the order in which they are routed. Alerts that a receiver has been notified of come
+    /// first, so that they stay routed when the limit is reached. The remaining alerts follow in order of urgency.
     pub(super) fn in_routing_order(&self) -> Vec<&Arc<Alert>> {
         let known = self.known_alerts();
         let mut alerts: Vec<&Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert).collect();
@@ -229,7 +229,7 @@ impl Notifications {
         alerts
     }
 
-    /// The groups that the routing tree gives an alert, and those that it was escalated to.
+    /// Returns the groups that the routing tree assigns an alert to, and the groups that the alert was escalated to.
     pub(super) fn all_targets(&self, labels: &Labels, context: Context<'_>) -> Vec<Target> {
         let mut targets = targets(labels, context);
         if let Some(episode) = self
@@ -243,8 +243,8 @@ impl Notifications {
         targets
     }
 
-    /// Applies a change of the configuration. The delivery state moves with its integration. For example, a receiver's
-    /// second webhook keeps its state even if its position among all the integrations changes.
+    /// Applies a change of the configuration. Each integration keeps its delivery state. For example, a receiver's
+    /// second webhook keeps its state even if its position among all of the receiver's integrations changes.
     pub fn reconfigure(&mut self, old: &NotifyConfig, context: Context<'_>) {
         let moves = Moves::between(old, context.config);
         let new_position = |id: &GroupId, before: u32| *moves.of(&id.receiver)?.get(before as usize)?;
@@ -353,16 +353,16 @@ impl Notifications {
         }
     }
 
-    /// Puts an alert into its groups. If that would exceed the limit, it joins none: a firing alert then waits for
-    /// room, and a resolved one is removed.
+    /// Puts an alert into its groups. If that would exceed the limit, the alert joins no group: a firing alert is
+    /// queued until there is room, and a resolved alert is removed.
     fn route(&mut self, alert: &Alert, context: Context<'_>) {
         if self.try_route(alert, context) {
             self.index.unrouted.remove(&alert.labels);
         } else if alert.is_resolved(context.now_ms) {
             self.remove_alert(&alert.labels, context);
         } else {
-            // The tenant's share of the memory can grow, but `max_routed` can't. So an alert with too many (alert,
-            // integration) pairs never fits, and must not block the queue.
+            // The tenant's share of the memory can grow, but `max_routed` can't. So an alert that exceeds `max_routed`
+            // by itself, with too many (alert, integration) pairs, will never fit. It must not block the queue.
             let load = total_load(&targets(&alert.labels, context), context);
             let can_fit = load.pairs <= self.limits.max_routed.pairs;
             let had_critical = self.index.unrouted.has_critical();
@@ -408,8 +408,7 @@ impl Notifications {
             .unwrap_or_default();
         let to_reserve = escalation_load(&targets, context).beyond(reserved);
         let more = more + to_reserve;
-        // If a more urgent alert is waiting, the free capacity is reserved for it, even while that capacity is too
-        // small for it.
+        // If a more urgent alert is waiting, the free capacity is reserved for that alert, even if it doesn't fit yet.
         let first = self.index.unrouted.first();
         let is_outranked = first.is_some_and(|((severity, _), _)| *severity < rank(alert).0);
         let fits = (self.index.routed + more).is_within(self.max_routed_for(alert));
@@ -428,7 +427,8 @@ impl Notifications {
         true
     }
 
-    /// Whether a group is done with a resolved alert. Another of the alert's groups may still hold it.
+    /// Whether a group has reported an alert's resolution to all of its integrations. The alert may still be in other
+    /// groups.
     fn has_left(&self, alert: &Alert, id: &GroupId, context: Context<'_>) -> bool {
         let Some(group) = self.groups.get(id) else {
             return true;
@@ -457,16 +457,16 @@ impl Notifications {
         }
     }
 
-    /// Flushes the groups of a critical alert that has waited for room, so that it doesn't wait for `group_interval`
-    /// too.
+    /// Flushes the groups of a critical alert that had to wait for room, so that the alert doesn't also wait for
+    /// `group_interval`.
     fn hurry(&mut self, alert: &Alert, context: Context<'_>) {
         if rank(alert).0 == Severity::Critical && !self.index.unrouted.contains(&alert.labels) {
             self.flush_soon(&alert.labels, context);
         }
     }
 
-    /// Schedules a flush of the groups of resolved alerts, which count against the limit until their groups have
-    /// reported them.
+    /// Schedules a flush of all groups that have resolved alerts. This makes room, because a resolved alert counts
+    /// against the limit until its groups have reported it.
     fn flush_resolved(&mut self, context: Context<'_>) {
         let resolved = self
             .alerts
@@ -569,7 +569,8 @@ impl Notifications {
         });
     }
 
-    /// Removes alerts from a group. A group is deleted with its last alert, and an alert with its last group.
+    /// Removes alerts from a group. The group is deleted when its last alert leaves, and an alert is deleted when it
+    /// leaves its last group.
     pub(super) fn leave(&mut self, id: &GroupId, context: Context<'_>, leaves: impl Fn(&Alert) -> bool) {
         let Some(members) = self.index.members.get_mut(id) else {
             return;
@@ -585,8 +586,8 @@ impl Notifications {
         }
         for labels in gone {
             if self.episodes.get(&labels).is_some() {
-                // Without `send_resolved`, the log still lists the alert as firing, so the receiver wouldn't be
-                // notified of its next episode.
+                // Remove the alert from the notification log. Without `send_resolved`, the log still lists the alert as
+                // firing, so the receiver wouldn't be notified when it fires again.
                 let print = fingerprint(&labels);
                 self.groups.change(id, |group| {
                     for notified in group.notified.values_mut() {

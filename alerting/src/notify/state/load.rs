@@ -8,13 +8,13 @@ use quorate_series::Labels;
 use super::Context;
 use crate::notify::group::GroupId;
 
-/// The approximate memory for routing an alert to one integration.
+/// The approximate memory for routing one alert to one integration. Such a combination is called a pair.
 const BYTES_PER_PAIR: usize = 512;
-/// This many bytes of a group's key count as much memory as one pair. Keys matter because a group holds several copies
-/// of its labels.
+/// The number of bytes in a group's key that are counted like one more pair. Keys are counted because a group holds
+/// several copies of its labels.
 const KEY_BYTES_PER_PAIR: usize = 128;
 
-/// The amount of routing that some alerts need.
+/// The resources that are needed to route some alerts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
     /// The number of pairs. A pair is one alert that is routed to one integration.
@@ -62,8 +62,8 @@ impl Load {
     }
 }
 
-/// Returns the number of a receiver's integrations, and at least 1. A schedule counts like the person with the most
-/// integrations, so that a hand-over never exceeds the limit.
+/// Returns the number of a receiver's integrations, and at least 1. For a schedule, it is the number of the person with
+/// the most integrations, so that a hand-over never makes the load exceed the limit.
 pub(super) fn pairs_per_alert(receiver: &str, context: Context<'_>) -> usize {
     if context.has_schedule(receiver) {
         return context.config.on_call.most_integrations.max(1);
@@ -71,10 +71,10 @@ pub(super) fn pairs_per_alert(receiver: &str, context: Context<'_>) -> usize {
     context.integrations(receiver).len().max(1)
 }
 
-/// Returns an upper bound of the bytes that these labels add to the key of a group. That is cheaper than building the
-/// key.
+/// Returns an upper bound of the bytes that these labels add to the key of a group. Computing the bound is cheaper than
+/// building the key.
 pub(super) fn most_key_bytes(labels: &Labels) -> usize {
-    /// Quoting turns a byte into at most this many.
+    /// The maximum number of bytes that one byte takes after quoting.
     const QUOTED_PER_BYTE: usize = 4;
     let of_label =
         |(name, value): (&str, &str)| name.len() + QUOTED_PER_BYTE * value.len() + r#"="", "#.len();

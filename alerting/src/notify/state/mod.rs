@@ -39,7 +39,7 @@ use super::silences::Silences;
 use crate::rows::Rows;
 use crate::text::cut;
 
-/// What decisions depend on besides the state.
+/// The inputs of notification decisions, other than the state itself.
 #[derive(Clone, Copy, Debug)]
 pub struct Context<'a> {
     /// The configuration.
@@ -67,7 +67,8 @@ impl<'a> Context<'a> {
 pub struct Limits {
     /// The load up to which alerts are routed.
     pub max_routed: Load,
-    /// Critical alerts are routed up to this much memory, if that is more than `max_routed` allows.
+    /// The memory limit for routing critical alerts. It applies only if it is higher than the memory limit in
+    /// `max_routed`.
     pub max_critical_bytes: usize,
     /// The limit of [`Notifications::bytes`], which the caller enforces.
     pub max_bytes: usize,
@@ -83,7 +84,8 @@ impl Default for Limits {
     }
 }
 
-/// Everything about the alerts of a tenant. The rows are public so that they can be stored; only methods change them.
+/// The alerts of a tenant and the state of their notifications. The rows are public so that the caller can store them,
+/// but they must be changed only through methods.
 #[derive(Clone, Debug, Default)]
 pub struct Notifications {
     /// Alerts that fire, or whose resolution is not delivered yet.
@@ -103,7 +105,8 @@ pub struct Notifications {
     /// How much this state may hold.
     pub limits: Limits,
     index: Index,
-    /// Who is on call. This is kept when `index` is rebuilt, so that a new configuration is seen as a hand-over.
+    /// Who is on call. This field is kept when `index` is rebuilt, so that a change of the person on call by a new
+    /// configuration is detected as a hand-over.
     duties: Duties,
     takeover: Takeover,
     /// The ids of intents that were opened since [`Notifications::take_opened`].
@@ -123,12 +126,12 @@ struct Duties {
     valid_ms: std::ops::Range<i64>,
 }
 
-/// The state of a new leader while it catches up with the time before its takeover.
+/// The state of a new leader while it catches up on what was missed before it took over.
 #[derive(Clone, Debug, Default)]
 struct Takeover {
     /// When this leader began to notify, in Unix milliseconds.
     at_ms: i64,
-    /// Whether the rules have yet to evaluate the ticks that were missed.
+    /// Whether the rules still have to be evaluated for the ticks that were missed.
     awaits_rules: bool,
     /// The groups whose escalation steps are due, but wait for the rules to catch up.
     postponed: BTreeSet<GroupId>,
@@ -142,8 +145,8 @@ struct Index {
     due: BTreeSet<(i64, GroupId)>,
     /// The groups by their next escalation.
     escalations: BTreeSet<(i64, GroupId)>,
-    /// The load that each alert has reserved in `routed` for its escalations. It is reserved from the start, because
-    /// the limit must not prevent an escalation.
+    /// The load that each alert has reserved in `routed` for its escalations. The load is reserved as soon as the alert
+    /// is routed, because the limit must not prevent an escalation later.
     reserved: HashMap<Labels, Load>,
     inhibitions: Inhibitions,
     /// Alerts that are in no group, because of [`Limits::max_routed`].
@@ -159,7 +162,7 @@ struct Index {
 #[derive(Clone, Debug, Default)]
 struct Members {
     /// The indexes of the group's routes. There can be several, because routes with the same matchers and receiver
-    /// share their groups, as they share the notification log in Alertmanager.
+    /// share their groups. In Alertmanager, such routes share the notification log too.
     routes: Vec<usize>,
     alerts: BTreeSet<Labels>,
     /// The ids of the group's intents, at most one for each integration.
@@ -167,9 +170,10 @@ struct Members {
     /// Whether the last flush skipped an integration that was busy. The flush is then repeated when that integration is
     /// done.
     is_overdue: bool,
-    /// Whether the last flush changed only the timer, which is stored with the group's next real change.
+    /// Whether the last flush changed only the timer. The timer is then not stored until the group changes in another
+    /// way.
     is_timer_unsaved: bool,
-    /// Whether the group's alerts were escalated to it.
+    /// Whether the group belongs to an escalation step.
     is_escalation: bool,
     /// The group's time in [`Index::escalations`].
     escalates_at_ms: Option<i64>,
@@ -259,7 +263,8 @@ impl Notifications {
             id,
             receiver: receiver.to_owned(),
             route: route.unwrap_or_default(),
-            // Receivers that track incidents identify them by this key.
+            // The key is built from the alert's labels, because receivers that track incidents identify them by this
+            // key.
             group_key: format!("{{}}:{}", show_labels(&alert.labels)),
             group_labels: alert.labels.clone(),
             alerts: vec![alert.into()],
@@ -270,7 +275,7 @@ impl Notifications {
         }
     }
 
-    /// The receivers that an alert goes to, each with the labels of its group there.
+    /// Returns the receivers that an alert is routed to, each with the labels of the alert's group for that receiver.
     pub fn receivers_of(labels: &Labels, context: Context<'_>) -> Vec<(String, BTreeMap<String, String>)> {
         let targets = grouping::targets(labels, context);
         targets.iter().map(grouping::Target::shown).collect()

@@ -6,7 +6,8 @@ use std::rc::Rc;
 use crate::notify::config::NotifyConfig;
 use crate::notify::receivers::Integration;
 
-/// The new position of each integration, for the receivers in which any has moved or is gone.
+/// The new position of each integration, by receiver. Only receivers with an integration that has moved or was removed
+/// are listed.
 pub(super) struct Moves<'a>(HashMap<&'a str, Rc<[Option<u32>]>>);
 
 impl<'a> Moves<'a> {
@@ -25,8 +26,8 @@ impl<'a> Moves<'a> {
             let positions = match [old, new].map(|config| config.on_call.schedules.contains_key(name)) {
                 [true, true] => of_schedules.clone(),
                 [false, false] => new_positions(old.integrations(name), new.integrations(name)).into(),
-                // The receiver has gained or lost a schedule, so it now reaches other people, who haven't been notified
-                // of anything.
+                // The receiver has gained or lost a schedule, so it now reaches other people. They haven't been
+                // notified of anything, so no delivery state is carried over.
                 _ => return (name.as_str(), Rc::from([None])),
             };
             (name.as_str(), positions)

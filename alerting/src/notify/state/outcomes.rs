@@ -50,8 +50,7 @@ impl Notifications {
         open.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Claims all open intents on behalf of the previous leader, which may still be sending them, and returns their
-    /// ids.
+    /// Marks all open intents as claimed, because the previous leader may still be sending them. Returns their ids.
     pub fn hold_open_intents(&mut self) -> Vec<String> {
         let names = self.open_intents();
         for name in &names {
@@ -61,8 +60,8 @@ impl Notifications {
         names
     }
 
-    /// Releases an intent of the previous leader whose outcome is unknown, so that it is sent again. With
-    /// `on_doubt: drop`, it is given up instead if the previous leader had begun an attempt.
+    /// Releases an intent that was held for the previous leader and whose outcome is unknown, so that it is sent again.
+    /// With `on_doubt: drop`, the intent is dropped instead if the previous leader had begun an attempt.
     pub fn release(&mut self, name: &String, context: Context<'_>) {
         let Some(intent) = self.intents.get(name) else {
             return;
@@ -86,7 +85,7 @@ impl Notifications {
         let id = intent.group.clone();
         if self.is_needless(name, context) {
             self.withdraw(name, &self.handled_for(intent, context), context);
-            // The group's other alerts must not wait for `group_interval`.
+            // Flush the group now, so that its other alerts don't have to wait for `group_interval`.
             self.set_timer(&id, context.now_ms);
             return None;
         }
@@ -125,7 +124,8 @@ impl Notifications {
             id: name.clone(),
             receiver: id.receiver.to_string(),
             route: self.route_of(&id, context)?.0,
-            // Services that deduplicate by this key must open an incident for each person.
+            // For a schedule, the key includes the person's receiver, so that services that deduplicate by this key
+            // open an incident for each person.
             group_key: match owner_of(intent, context) {
                 Some(owner) => format!("{}/{owner}", id.key),
                 None => id.key.to_string(),
@@ -154,7 +154,8 @@ impl Notifications {
         Some(notification)
     }
 
-    /// Rebuilds the alerts of an intent that another leader has decided, each firing or resolved as the intent says.
+    /// Rebuilds the alerts of an intent that an earlier leader created. Each alert is firing or resolved according to
+    /// the intent.
     fn recall(&self, intent: &Intent) -> Vec<Arc<Alert>> {
         let members = self
             .index
@@ -182,7 +183,7 @@ impl Notifications {
         alerts.filter_map(as_decided).collect()
     }
 
-    /// Gives a claimed intent back without an attempt.
+    /// Releases a claimed intent for which no attempt was made.
     pub fn unclaim(&mut self, name: &String) {
         self.intents
             .change_unsaved(name, |intent| intent.is_claimed = false);
@@ -279,8 +280,8 @@ impl Notifications {
         self.groups.change(&id, |group| {
             let before = group.details.remove(position).unwrap_or_default();
             let details = DeliveryDetails {
-                // The receipt is dropped once nothing fires, because a group that fires again is a new incident with a
-                // new message.
+                // The receipt is dropped when no alert fires any more, because a group that fires again is a new
+                // incident with a new message.
                 receipt: details
                     .receipt
                     .or(before.receipt)

@@ -1,4 +1,5 @@
-//! The status of each firing alert. It is derived from the rows alone, so that any replica can respond.
+//! The status of each firing alert. The status is derived from the stored rows alone, so that any replica can answer a
+//! request for it.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -15,12 +16,13 @@ use crate::notify::episode::{Acknowledgement, NextEscalation, TakenEscalation};
 use crate::notify::group::{Group, GroupId};
 use crate::notify::inhibit::Inhibitions;
 
-/// A firing alert, and what happens to it.
+/// A firing alert, with the state of its notifications.
 #[derive(Clone, Debug)]
 pub struct AlertStatus {
     /// The alert.
     pub alert: Arc<Alert>,
-    /// The receivers that the alert's routes name or that it was escalated to, each with the labels of its group there.
+    /// The receivers that the alert was routed or escalated to, each with the labels of the alert's group for that
+    /// receiver.
     pub receivers: Vec<(String, BTreeMap<String, String>)>,
     /// The ids of the silences that match the alert.
     pub silenced_by: Vec<String>,

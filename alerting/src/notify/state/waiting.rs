@@ -1,4 +1,4 @@
-//! The alerts that wait for room below `max_routed`.
+//! The queue of alerts that can't be routed yet, because that would exceed `max_routed`.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -7,7 +7,7 @@ use quorate_series::Labels;
 use crate::notify::alert::Alert;
 use crate::notify::severity::Severity;
 
-/// The order in which waiting alerts are routed: the highest severity first, and within it the oldest.
+/// The order in which waiting alerts are routed: by severity, highest first, and then by age, oldest first.
 pub(super) type Rank = (Severity, i64);
 
 pub(super) fn rank(alert: &Alert) -> Rank {
@@ -16,8 +16,8 @@ pub(super) fn rank(alert: &Alert) -> Rank {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Waiting {
-    /// The rank of each waiting alert, or `None` for one that exceeds the limit by itself. Such an alert is not in the
-    /// queue, where it would block all others.
+    /// The rank of each waiting alert, or `None` for an alert that exceeds the limit by itself. Such an alert is kept
+    /// out of the queue, because it would block all alerts behind it.
     ranks: HashMap<Labels, Option<Rank>>,
     queue: BTreeSet<(Rank, Labels)>,
 }
@@ -40,7 +40,7 @@ impl Waiting {
         matches!(self.first(), Some(((Severity::Critical, _), _)))
     }
 
-    /// Returns whether the alert is new.
+    /// Adds an alert, and returns whether it wasn't waiting before.
     pub(super) fn insert(&mut self, alert: &Alert, can_fit: bool) -> bool {
         let is_new = !self.remove(&alert.labels);
         let rank = can_fit.then(|| rank(alert));
@@ -49,7 +49,7 @@ impl Waiting {
         is_new
     }
 
-    /// Returns whether the alert was waiting.
+    /// Removes an alert, and returns whether it was waiting.
     pub(super) fn remove(&mut self, labels: &Labels) -> bool {
         let known = self.ranks.remove(labels);
         if let Some(Some(rank)) = known {

@@ -1,4 +1,4 @@
-//! What becomes of acknowledgements and waits across failovers, outages and edits (ALR-7, ALR-8).
+//! Tests what happens to acknowledgements and escalation waits across failovers, outages and edits (ALR-7, ALR-8).
 
 use super::escalation::{A, B, CONFIG, NOTHING};
 use super::*;

@@ -1,4 +1,4 @@
-//! Acknowledgements and escalations (ALR-7, ALR-8), and the link that silences.
+//! Tests acknowledgements and escalations (ALR-7, ALR-8), and the link for silencing an alert.
 
 use super::*;
 
@@ -45,8 +45,8 @@ impl Bench {
         self.with(|state, context| state.unacknowledge(&[labels(pairs)], "ana", context))
     }
 
-    /// Delivers everything for the given time. Returns who was notified of which hosts, and when. A resolved host is
-    /// marked with a minus.
+    /// Advances the clock by `seconds` and delivers all notifications. Returns who was notified of which hosts, and
+    /// when. A host whose alert is resolved is marked with a minus.
     pub(super) fn run(&mut self, seconds: i64) -> Vec<String> {
         let mut sent = Vec::new();
         for second in 1..=seconds {
@@ -111,7 +111,8 @@ fn an_acknowledgement_stops_repeats_and_steps_but_not_other_alerts_or_the_end() 
     assert_eq!((bench.ack(A), bench.ack(A), bench.next()), (1, 0, None));
     bench.fail_over();
     assert_eq!(bench.run(7_200), NOTHING);
-    // An alert that joins the older group has its own wait, and the boss is never notified of the acknowledged one.
+    // An alert that joins the existing group waits for its escalation separately. The boss is never notified of the
+    // alert that was acknowledged.
     bench.put(B, false);
     assert_eq!(bench.run(960), ["60s team a b", "360s lead a b", "960s boss b"]);
     bench.put(A, true);
@@ -210,7 +211,7 @@ fn time_in_which_an_alert_is_muted_does_not_count() {
         } else {
             bench.put(source, true)
         }
-        // The flushes at 120 s and at 1,320 s have paused and resumed the wait.
+        // The wait was paused by the flush at 120 s, and resumed by the flush at 1,320 s.
         assert_eq!(bench.run(300), ["240s lead a"]);
     }
     let mut bench = Bench::new(CONFIG);

@@ -3,7 +3,7 @@
 use super::escalation::{A, B, NOTHING};
 use super::*;
 
-/// The tests begin at 22:13:20, so Ann hands over to Bob after 100 s, and he to her an hour later.
+/// The tests begin at 22:13:20, so Ann hands over to Bob after 100 s, and Bob hands back to Ann an hour later.
 const CONFIG: &str = "
 route: {receiver: db, group_by: [alertname], group_wait: 10s, group_interval: 5m, repeat_interval: 4h}
 people: [{name: ann, receiver: ann}, {name: bob, receiver: bob}, {name: cy, receiver: cy}]
@@ -19,7 +19,7 @@ receivers:
 ";
 
 impl Bench {
-    /// Like [`Bench::run`], with the person in place of the schedule.
+    /// Like [`Bench::run`], but the result names the person on call instead of the schedule.
     fn pages(&mut self, seconds: i64) -> Vec<String> {
         let mut pages = Vec::new();
         for second in 1..=seconds {

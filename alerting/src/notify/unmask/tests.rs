@@ -17,7 +17,8 @@ receivers:
   opsgenie_configs: [{message: m}]
 ";
 
-/// The secrets that the stored configuration has after an edit of its masked form, in their order.
+/// Applies `edits` to the masked form of the stored configuration, and restores its secrets. Returns the secrets of the
+/// result in their order.
 fn after(edits: &[(&str, &str)]) -> Result<String, String> {
     let mut text = mask_secrets(STORED);
     for (old, new) in edits {

@@ -35,7 +35,7 @@ pub(super) async fn send(
         body: format!("{code} from {}: {message}", call.service.to_uppercase()),
         ..response
     };
-    // AWS reports its rate limits with status 400.
+    // AWS reports rate limiting with status 400, so the error code decides whether to retry.
     if code.contains("Throttl") {
         return Err(response.later(sending.now_ms));
     }

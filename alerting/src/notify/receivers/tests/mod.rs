@@ -1,5 +1,5 @@
-//! Receivers against a transport that records their requests. The expected values are those of Alertmanager 0.34's
-//! source, and of the services' manuals.
+//! Tests the receivers against a transport that records their requests. The expected values come from the source of
+//! Alertmanager 0.34 and from the services' manuals.
 
 mod bodies;
 mod configuration;
@@ -56,8 +56,8 @@ const KINDS: &[(&str, &str)] = &[
     ),
 ];
 
-/// A fake service. It returns the responses that a test has queued, and then one that every receiver reads as a
-/// success.
+/// A fake service. It returns the responses that a test has queued. When none is left, it returns a response that every
+/// receiver treats as a success.
 #[derive(Default)]
 struct Service {
     answers: Mutex<VecDeque<ServiceResponse>>,

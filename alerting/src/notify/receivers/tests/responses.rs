@@ -1,4 +1,4 @@
-//! What the responses of services mean.
+//! Tests how the responses of services are interpreted.
 
 use std::time::Duration;
 

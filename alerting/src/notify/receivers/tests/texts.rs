@@ -1,4 +1,4 @@
-//! Broken templates, large groups and the limits of services.
+//! Tests broken templates, large groups and the length limits of services.
 
 use serde_json::json;
 
