@@ -77,7 +77,7 @@ pub(crate) fn base64(bytes: &[u8]) -> String {
     base64::engine::general_purpose::STANDARD.encode(bytes)
 }
 
-/// Percent-encodes all but letters, digits and `-_.~`, as RFC 3986 has it.
+/// Percent-encodes everything except letters, digits and `-_.~`, as RFC 3986 specifies.
 pub(crate) fn escape_path(text: &str) -> String {
     escape_query(text).replace('+', "%20")
 }

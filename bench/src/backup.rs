@@ -1,4 +1,4 @@
-//! Backs a large node up to a directory while it takes writes, and restores it.
+//! Backs up a large node to a directory while the node takes writes, and then restores it.
 
 use std::fmt;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::load::post;
 use crate::measure::{memory_bytes, now_ms, peak_memory_bytes, reset_peak_memory};
 use crate::wire::{encode_labels, put_series};
 
-/// The first backup has this many days.
+/// The number of days of samples in the first backup.
 const DAYS: i64 = 7;
 const HOSTS: usize = 40;
 const SCRAPE_INTERVAL_MS: i64 = 15_000;
@@ -44,8 +44,8 @@ pub struct Measured {
     pub restore_peak_bytes: u64,
 }
 
-/// The latencies of steady writes, each measured from the time at which the write was due. One stall delays all writes
-/// that become due during it, so it can decide the percentile of a short run.
+/// The latencies of steady writes, each measured from the time at which the write was due. A single stall delays all
+/// writes that become due during it, so in a short run one stall can determine the percentile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WriteTimes {
     /// The 99th percentile.

@@ -1,5 +1,5 @@
-//! Generates the history of pods that are replaced again and again. It is sent by remote write, oldest first and faster
-//! than real time.
+//! Generates the samples of pods that are replaced again and again. The samples are sent by remote write, oldest first
+//! and faster than real time.
 
 use std::ops::Range;
 
@@ -10,16 +10,17 @@ use crate::load::{REQUEST_TIMEOUT, Refused, post};
 use crate::random::Random;
 use crate::wire::{encode_labels, put_series};
 
-/// The metrics of a container and of its HTTP server, and `kube_pod_info`.
+/// The number of series of a pod: the metrics of its container and of its HTTP server, and `kube_pod_info`.
 pub const SERIES_PER_POD: usize = 30;
 /// The number of pods in a service. A pod's name ends in its index within the service, from 0.
 pub const REPLICAS: usize = 5;
 const NAMESPACES: usize = 10;
 const NODES: u64 = 12;
-/// The first services have far more errors than the others, so that the top five are the same however a server
-/// extrapolates its rates.
+/// The number of services that have far more errors than the rest. They make sure that the top five services are the
+/// same no matter how a server extrapolates rates.
 const FAILING_SERVICES: usize = 5;
-/// A request has 7,500 series. For comparison, Prometheus sends 2,000 at a time, and VictoriaMetrics's agent 10,000.
+/// The number of pods in a request, which gives 7,500 series. For comparison, Prometheus sends 2,000 series at a time,
+/// and VictoriaMetrics's agent 10,000.
 const PODS_PER_REQUEST: usize = 250;
 const BOUNDS: [&str; 10] = [
     "0.005", "0.01", "0.025", "0.05", "0.1", "0.25", "0.5", "1", "2.5", "+Inf",
@@ -28,9 +29,9 @@ const BOUNDS: [&str; 10] = [
 /// Which targets the series belong to.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum Targets {
-    /// One kubelet has the series of all pods, and they are all replaced at once.
+    /// One kubelet has the series of all pods, and all pods are replaced at the same time.
     One,
-    /// Each pod is a target, and they are replaced one after another.
+    /// Each pod is a target, and the pods are replaced one after another.
     EachPod,
 }
 
@@ -43,7 +44,7 @@ pub struct Churn {
     pub targets: Targets,
     /// Scrapes in the life of a pod.
     pub life_scrapes: u32,
-    /// Scrapes in all.
+    /// The total number of scrapes.
     pub scrapes: u32,
     /// How many samples of each series a request has.
     pub scrapes_per_request: u32,
@@ -64,23 +65,23 @@ pub struct Refusals {
     pub first: Option<String>,
 }
 
-/// Sends a history, in as many parts as wanted.
+/// Sends the generated samples. The caller can send them in several stages.
 #[derive(Debug)]
 pub struct Player {
     churn: Churn,
     shapes: Vec<Shape>,
     pods: Vec<Pod>,
     next_scrape: u32,
-    /// The refusals of all parts so far.
+    /// The refusals of all stages so far.
     pub refusals: Refusals,
 }
 
 #[derive(Debug, Clone, Copy)]
 enum Values {
     One,
-    /// Whole numbers between this value and an eighth more.
+    /// A gauge of whole numbers between this value and 9/8 of it.
     Gauge(u64),
-    /// Grows by this much in a scrape, or up to an eighth more.
+    /// A counter that grows by between this value and 9/8 of it in each scrape.
     Counter(u64),
     /// Like `Counter`, but in hundredths.
     Seconds(u64),
@@ -97,7 +98,7 @@ struct Shape {
 
 #[derive(Debug)]
 struct Pod {
-    /// How many earlier pods this one has replaced.
+    /// How many earlier pods have occupied this pod's slot.
     generation: u32,
     errors_per_scrape: u64,
     labels: Vec<Vec<u8>>,
@@ -134,7 +135,8 @@ impl Player {
         }
     }
 
-    /// Sends the scrapes before `until` that weren't sent yet to each of the servers, `host:port`.
+    /// Sends the scrapes before `until` that haven't been sent yet. They go to each of `servers`, which are given as
+    /// `host:port`.
     pub fn play(&mut self, until: u32, servers: &[&str]) -> Result<()> {
         let config = ureq::Agent::config_builder()
             .timeout_global(Some(REQUEST_TIMEOUT))
@@ -238,7 +240,7 @@ impl Pod {
         let node = encode_labels([("node", format!("node-{}", random.below(NODES)).as_str())]);
         let pod = encode_labels([("pod", name.as_str())]);
         let labels = shapes.iter().enumerate().map(|(at, shape)| {
-            // Only `kube_pod_info`, the first, says where the pod runs.
+            // Only the first series, `kube_pod_info`, has the label `node`.
             let node: &[u8] = if at == 0 { &node } else { &[] };
             [
                 &shape.before_instance,
@@ -299,7 +301,8 @@ fn shapes() -> Vec<Shape> {
             )
         }));
     }
-    // Each bucket grows faster than the one below it by more than an eighth, so it never falls behind.
+    // The buckets stay cumulative despite their random increments: each bucket's increment is more than an eighth
+    // larger than that of the bucket below it, and the random part is at most an eighth.
     all.extend(BOUNDS.into_iter().zip(1..).map(|(bound, rank)| Shape {
         before_namespace: encode_labels([("le", bound)]),
         ..shape(

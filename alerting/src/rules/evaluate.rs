@@ -15,7 +15,7 @@ use super::group::{Rule, RuleGroup, RuleKind};
 use super::lines::LinesBySeries;
 use crate::{Annotations, alert_bytes};
 
-/// The value that ends a series.
+/// Prometheus's stale marker, which ends a series.
 pub const STALE: f64 = f64::from_bits(STALE_NAN_BITS);
 
 /// The prefix of the text that replaces a failed template.
@@ -59,7 +59,7 @@ pub struct ActiveAlert {
     pub active_at_ms: i64,
     /// When the alert began to fire, or 0 if it hasn't yet.
     pub fired_at_ms: i64,
-    /// Since when the alert fires only because of `keep_firing_for`, or 0.
+    /// The time since which the alert has fired only because of `keep_firing_for`, or 0 if that isn't the case.
     pub keep_firing_since_ms: i64,
 }
 
@@ -69,7 +69,7 @@ impl ActiveAlert {
         alert_bytes(&self.labels, &self.annotations)
     }
 
-    /// Returns the first label or annotation that holds the error of its template.
+    /// Returns the first label value or annotation that holds an error message because its template failed.
     pub fn template_error(&self) -> Option<&str> {
         let labels = self.labels.iter().map(|(_, value)| value);
         let mut texts = labels.chain(self.annotations.values().map(String::as_str));
@@ -80,9 +80,9 @@ impl ActiveAlert {
 /// The size of the alerts that an evaluation has produced so far.
 #[derive(Clone, Copy, Debug)]
 pub struct AlertsSize {
-    /// How many alerts the rule will have at least.
+    /// A lower bound of the number of alerts that the rule will have.
     pub alerts: usize,
-    /// How many of them have been produced.
+    /// How many of these alerts have been produced so far.
     pub made: usize,
     /// The sum of their [`ActiveAlert::bytes`].
     pub bytes: usize,
@@ -204,8 +204,8 @@ impl Compiled {
         self.shows_lines
     }
 
-    /// Returns the series of a result whose alerts fire at `time_ms`. No template is expanded, so series that differ
-    /// only in labels which the rule sets can't be distinguished.
+    /// Returns those series of a result whose alerts fire at `time_ms`. This doesn't expand templates, so it can't
+    /// distinguish series that differ only in labels that the rule overwrites.
     pub fn firing_series<'a>(
         &self,
         time_ms: i64,
@@ -228,8 +228,9 @@ impl Compiled {
             .collect()
     }
 
-    /// Turns the result of the expression at `time_ms` into samples and alerts. `before` are the alerts of the last
-    /// evaluation. After an error the caller keeps them, unless the error is that the group's `limit` was exceeded.
+    /// Turns the result of the expression at `time_ms` into samples and alerts. `before` holds the alerts of the
+    /// previous evaluation. After an error, the caller keeps those alerts, unless the error is that the group's `limit`
+    /// was exceeded.
     pub fn evaluate(
         &self,
         time_ms: i64,
@@ -241,8 +242,9 @@ impl Compiled {
         self.evaluate_within(time_ms, result, before, query, context, &mut |_| Ok(()))
     }
 
-    /// Like [`Compiled::evaluate`], but calls `admit` before the first alert is made and after each one. `admit` can
-    /// end the evaluation, because a rule can make alerts of any size and number.
+    /// Like [`Compiled::evaluate`], but calls `admit` before the first alert is made and after each alert. `admit` can
+    /// abort the evaluation by returning an error. This is needed because a rule can produce any number of alerts of
+    /// any size.
     pub fn evaluate_within(
         &self,
         time_ms: i64,
@@ -312,8 +314,8 @@ impl Compiled {
         };
         admit(size)?;
         let mut holding: BTreeMap<Labels, (f64, Annotations)> = BTreeMap::new();
-        // Unchanged annotations are shared with the previous alerts at once, so that a large rule doesn't need twice
-        // its memory.
+        // Each alert reuses the annotations of the previous evaluation right away if they are unchanged, so that a
+        // large rule doesn't temporarily need twice its memory.
         let known: HashMap<&Labels, &Annotations> = before
             .iter()
             .map(|alert| (&alert.labels, &alert.annotations))
@@ -367,7 +369,7 @@ impl Compiled {
                     alert.state = AlertState::Firing;
                     alert.fired_at_ms = time_ms;
                 }
-                // The rule's `for` was raised.
+                // The rule's `for` was increased, so the alert goes back to pending.
                 (AlertState::Firing, false) => {
                     alert.state = AlertState::Pending;
                     alert.fired_at_ms = 0;
@@ -383,7 +385,8 @@ impl Compiled {
         })
     }
 
-    /// Whether an alert has been active for as long as the rule's `for`. A clock that goes back doesn't undo that.
+    /// Whether an alert has been active for as long as the rule's `for`. A firing alert stays due even if the clock is
+    /// set back.
     fn is_due(&self, time_ms: i64, alert: &ActiveAlert) -> bool {
         let latest_ms = match alert.state {
             AlertState::Firing => time_ms.max(alert.fired_at_ms),
@@ -392,7 +395,7 @@ impl Compiled {
         latest_ms - alert.active_at_ms >= self.for_ms
     }
 
-    /// The alert that `keep_firing_for` keeps after its expression has stopped holding, if any.
+    /// Returns the alert if `keep_firing_for` keeps it firing although its expression no longer holds.
     fn kept(&self, time_ms: i64, alert: &ActiveAlert) -> Option<ActiveAlert> {
         if alert.state != AlertState::Firing || self.keep_firing_for_ms == 0 {
             return None;
@@ -482,7 +485,7 @@ fn template_data(sample: &VectorSample, context: GroupContext<'_>) -> (Value, Ve
     (Value::structure(DATA, values), variables.collect())
 }
 
-/// `ALERTS` and `ALERTS_FOR_STATE` of an alert.
+/// Returns the samples of `ALERTS` and `ALERTS_FOR_STATE` for an alert.
 fn samples_of(alert: &ActiveAlert) -> [RuleResult; 2] {
     let mut labels = LabelsBuilder::from(&alert.labels);
     let for_state = labels.set("__name__", "ALERTS_FOR_STATE").build();
@@ -497,7 +500,7 @@ fn samples_of(alert: &ActiveAlert) -> [RuleResult; 2] {
     [sample(labels.build(), 1.0), sample(for_state, active_at_seconds)]
 }
 
-/// The series that alerts of the last evaluation wrote.
+/// Returns the series that were written for the alerts of the last evaluation.
 pub fn series_of_alerts(alerts: &[ActiveAlert]) -> impl Iterator<Item = Labels> + '_ {
     alerts.iter().flat_map(samples_of).map(|sample| sample.labels)
 }

@@ -19,7 +19,7 @@ pub(super) const VARIABLES: [&str; 4] = ["$labels", "$externalLabels", "$externa
 /// about 10 MB.
 pub const MAX_RULE_BYTES: usize = 16 << 20;
 
-/// Keys that groups have in Thanos and Mimir, and what happens here instead.
+/// The group keys of Thanos and Mimir that Quorate ignores, each with a description of what Quorate does instead.
 const KEYS_OF_OTHER_RULERS: [(&str, &str); 4] = [
     (
         "partial_response_strategy",
@@ -36,7 +36,7 @@ const KEYS_OF_OTHER_RULERS: [(&str, &str); 4] = [
 /// How strictly a file is read.
 #[derive(Clone, Copy, Debug)]
 pub struct Reading {
-    /// Which experimental parts of PromQL are known.
+    /// Which experimental PromQL features are enabled.
     pub features: Features,
     /// Whether unknown keys are accepted.
     pub ignores_unknown_keys: bool,
@@ -87,7 +87,7 @@ pub(super) fn gather<T>(
     Diagnostics::gather("", |_, diagnostics| read(&roots, diagnostics))
 }
 
-/// A group whose language is not settled, so that its expressions and templates are not checked yet.
+/// A group whose language is not decided yet, so its expressions and templates haven't been checked.
 struct GroupDraft<'n> {
     node: &'n Node,
     /// The group without its rules.
@@ -118,7 +118,8 @@ impl GroupDraft<'_> {
 pub(super) struct Reader<'a> {
     pub(super) diagnostics: &'a Diagnostics,
     reading: Reading,
-    /// `None` if the caller can't show warnings. Keys without effect are errors then.
+    /// The warnings so far. `None` if the caller can't show warnings, in which case keys without effect are reported as
+    /// errors.
     warnings: Option<Vec<Diagnostic>>,
 }
 
@@ -131,7 +132,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A reader that warns of the keys of other rulers.
+    /// Creates a reader that reports the keys of other rulers as warnings instead of errors.
     pub(super) fn lenient(diagnostics: &'a Diagnostics, reading: Reading) -> Reader<'a> {
         Reader {
             diagnostics,
@@ -166,9 +167,10 @@ impl<'a> Reader<'a> {
             drafts.push(draft);
         }
         self.end(file);
-        // Choose the language for groups that are valid in both. It is LogQL only if some group without a stated
-        // language is clearly LogQL, and none is clearly PromQL. So a file that is valid PromQL throughout stays
-        // PromQL, and so does a group that was exported next to groups that state LogQL.
+        // Choose the language for groups that are valid in both languages. Only groups without a stated language
+        // influence the choice: it is LogQL if at least one of them is clearly LogQL and none is clearly PromQL. So a
+        // file that is valid PromQL throughout stays PromQL. An exported PromQL group also stays PromQL if it is next
+        // to groups that state LogQL.
         let unstated = drafts.iter().filter(|draft| draft.stated.is_none());
         let usual = unstated
             .filter_map(GroupDraft::detected)
@@ -180,8 +182,8 @@ impl<'a> Reader<'a> {
             .collect()
     }
 
-    /// Decides the language of a group, and checks what depends on it. A group that is valid in both languages gets
-    /// `usual`.
+    /// Decides the language of a group, and checks the parts of the group that depend on the language. A group that is
+    /// valid in both languages gets the language `usual`.
     fn finish(&mut self, draft: GroupDraft<'_>, usual: Language) -> RuleGroup {
         let known = draft.stated.or_else(|| draft.detected());
         let language = known.unwrap_or(usual);
@@ -373,7 +375,7 @@ pub(super) fn errors_of(rule: &Rule, language: Language) -> Vec<String> {
     wrong
 }
 
-/// Reads a label or an annotation of an alert. It may call `lines` if `has_lines`.
+/// Parses the template of an alert's label or annotation. The template may call `lines` only if `has_lines` is true.
 pub(super) fn template(alert: &str, text: &str, has_lines: bool) -> Result<Template, TemplateError> {
     let functions = RuleFunctions {
         lines: has_lines.then_some(&[][..]),

@@ -1,4 +1,4 @@
-//! What templates in rules may call, besides Go's own functions.
+//! The functions that templates in rules may call, besides Go's built-in ones.
 
 use jiff::Timestamp;
 use quorate_go_template::go::{format_significant, show_time, title};
@@ -55,7 +55,8 @@ const NAMES: &[&str] = &[
 /// Evaluates the expression of a template's `query`, in the language of its group.
 pub type QueryFn<'a> = &'a dyn Fn(&str) -> Result<Vec<VectorSample>, QueryError>;
 
-/// Why a [`QueryFn`] failed. Its type depends on who runs the query; the template only shows it.
+/// Why a [`QueryFn`] failed. The error is boxed, because its type depends on who runs the query, and the template only
+/// needs to display it.
 pub type QueryError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The functions for one evaluation.
@@ -71,7 +72,7 @@ pub struct RuleFunctions<'a> {
 }
 
 impl RuleFunctions<'_> {
-    /// Functions that serve only for parsing templates.
+    /// Returns functions that are only meant for parsing templates, not for running them.
     pub fn for_reading() -> RuleFunctions<'static> {
         RuleFunctions {
             query: &|_| Ok(Vec::new()),
@@ -273,7 +274,7 @@ fn path_of(url: &str) -> &str {
     path.split(['?', '#']).next().unwrap_or_default()
 }
 
-/// `host:port` and `[host]:port`, as Go splits them.
+/// Splits `host:port` or `[host]:port` as Go does.
 fn split_port(address: &str) -> Option<(&str, &str)> {
     let (host, port) = address.rsplit_once(':')?;
     match host.strip_prefix('[') {

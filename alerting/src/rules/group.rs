@@ -1,4 +1,5 @@
-//! Rule groups, and their binary encoding. It is used to store a group, to send it, and to compute its revision.
+//! Rule groups and their binary encoding. The encoding is used to store a group, to send it, and to compute its
+//! revision.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -55,9 +56,9 @@ pub enum RuleKind {
     Alerting,
 }
 
-/// The language and the query offset. In postcard, the first two variants are encoded like the `Option<i64>` that
-/// format level 6 has in this position. So a PromQL group keeps its bytes and its revision, and an earlier release
-/// can't mistake LogQL for PromQL.
+/// The language and the query offset of a group, as they are serialised. In postcard, the first two variants are
+/// encoded like the `Option<i64>` that format level 6 has in this position. So the bytes and the revision of a PromQL
+/// group are the same as at level 6, and an earlier release can't mistake LogQL for PromQL.
 #[derive(Serialize, Deserialize)]
 enum Querying {
     PromQl,

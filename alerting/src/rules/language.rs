@@ -28,8 +28,8 @@ impl Language {
     /// All languages.
     pub const ALL: [Language; 2] = [Language::PromQl, Language::LogQl];
 
-    /// Returns the name as it is written in the key and the field `language`. `Display` gives the spelling for use in a
-    /// sentence.
+    /// Returns the name as it is written in the `language` key of a file and the `language` field of the API. `Display`
+    /// gives the spelling for use in a sentence.
     pub fn as_str(self) -> &'static str {
         match self {
             Language::PromQl => "promql",
@@ -75,13 +75,14 @@ enum AsLogQl {
     Invalid(QueryError),
 }
 
-/// The results of parsing an expression in both languages. Some, such as `rate({app="shop"}[5m])`, are valid in both.
+/// The results of parsing an expression in both languages. Some expressions, such as `rate({app="shop"}[5m])`, are
+/// valid in both.
 pub(super) struct Validity {
     promql: Result<(), ParseError>,
     logql: AsLogQl,
     /// Whether a `|` follows a selector, as in a pipeline.
     has_pipe: bool,
-    /// Whether the expression has selectors, and names no metric in them.
+    /// Whether the expression has selectors, none of which names a metric.
     is_nameless: bool,
 }
 

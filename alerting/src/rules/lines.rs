@@ -12,7 +12,8 @@ use crate::text::cut;
 
 /// The maximum number of log lines that an alert shows.
 pub const MAX_ALERT_LINES: usize = 3;
-/// A longer line is cut to this many characters, so that the lines of an alert fit into a chat message.
+/// The maximum length of a line in characters. Longer lines are truncated, so that the lines of an alert fit into a
+/// chat message.
 const MAX_TEXT_CHARS: usize = 500;
 /// The size limit for all labels of a line. Labels that don't fit are left out.
 const MAX_LABELS_BYTES: usize = 1 << 10;
@@ -77,7 +78,7 @@ pub fn inert(text: &str) -> String {
     let mut before = ' ';
     while let Some(char) = chars.next() {
         if char == '\x1b' && chars.next_if_eq(&'[').is_some() {
-            // A terminal's control sequence ends with a character of this range.
+            // Skip the rest of the terminal control sequence, which ends with a character in this range.
             chars.find(|char| ('@'..='~').contains(char));
             continue;
         }

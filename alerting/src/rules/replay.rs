@@ -30,7 +30,8 @@ pub struct Replay {
 impl Replay {
     /// Creates a replay that begins without alerts.
     pub fn new(group: &RuleGroup, rule: &Rule) -> Replay {
-        // Annotations don't decide whether an alert fires, and they cost the most.
+        // Annotations are left out, because they don't affect whether an alert fires and are the most expensive part of
+        // an evaluation.
         let bare = Rule {
             annotations: BTreeMap::new(),
             ..rule.clone()
@@ -55,7 +56,8 @@ impl Replay {
             .evaluate(tick_ms, Value::Vector(result), &self.active, query, context);
         let (alerts, error) = match evaluated {
             Ok(evaluation) => (evaluation.alerts, None),
-            // As in the cluster, a rule keeps its alerts when it fails, unless it has too many.
+            // As in the ruler, a rule keeps its alerts when its evaluation fails, unless the failure is that the rule
+            // exceeds its `limit`.
             Err(error @ RuleError::Limit { .. }) => (Vec::new(), Some(error)),
             Err(error) => return (Vec::new(), Some(error)),
         };
@@ -71,7 +73,7 @@ impl Replay {
         (ended.collect(), error)
     }
 
-    /// The periods that haven't ended.
+    /// Ends the replay, and returns the periods that are still open.
     pub fn finish(self) -> impl Iterator<Item = ActivePeriod> {
         self.active.into_iter().map(|alert| ActivePeriod {
             alert,
@@ -80,8 +82,8 @@ impl Replay {
     }
 }
 
-/// Whether an expression calls a function that refers to the whole range in a range query, but to a single tick in a
-/// rule.
+/// Whether an expression calls `start()`, `end()`, `step()` or `range()`. In a range query, these functions refer to
+/// the whole range, but in a rule they refer to a single tick.
 pub fn sees_the_range(expr: &str) -> bool {
     let text: String = expr.to_lowercase().split_whitespace().collect();
     ["start()", "end()", "step()", "range()"]

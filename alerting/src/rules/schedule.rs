@@ -6,7 +6,7 @@ const STEP_MS: u64 = 1_000;
 
 /// The offset of a group's evaluations within its interval. `name` should be unique in the cluster.
 pub fn offset_ms(name: &str, interval_ms: i64) -> i64 {
-    // FNV-1a: specified, and the same in every version.
+    // The hash is FNV-1a, because its result is specified and so is the same in every version.
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     for byte in name.bytes() {
         hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);

@@ -57,7 +57,7 @@ fn an_alert_fires_only_while_it_has_been_active_for_as_long_as_the_rule_asks() {
     };
     assert_eq!(state_at(100, "2s"), (AlertState::Pending, 0));
     assert_eq!(state_at(102, "2s"), (AlertState::Firing, 102));
-    // The clock of a new leader is behind.
+    // The time goes back, as it does if the clock of a new leader is behind. The alert keeps firing.
     assert_eq!(state_at(101, "2s"), (AlertState::Firing, 102));
     assert_eq!(state_at(110, "10s"), (AlertState::Firing, 102));
     assert_eq!(state_at(111, "1m"), (AlertState::Pending, 0));

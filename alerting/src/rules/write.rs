@@ -1,4 +1,4 @@
-//! Rule groups as YAML, as the ruler's HTTP API gives them back.
+//! Writes rule groups as YAML, in the form that the ruler's HTTP API returns.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,10 @@
-//! Compares who is notified of what at which second, for 1,000 random alerts with silences: by this crate in virtual
-//! time, and by a real Alertmanager with the same configuration.
+//! Compares the notifications of this crate, run in virtual time, with those of a real Alertmanager that has the same
+//! configuration. The input is 1,000 random alerts with silences. The comparison covers who is notified of what at
+//! which second.
 //!
-//! `notifications.txt` is from Debian's Alertmanager 0.25. `QUORATE_ALERTMANAGER_SEED=N` runs a real one for a minute
-//! instead, over other alerts; with the seed 1 it writes that file anew.
+//! `notifications.txt` was recorded from Debian's Alertmanager 0.25. With `QUORATE_ALERTMANAGER_SEED=N`, the test
+//! instead runs a real Alertmanager for a minute, on the alerts of that seed. With the seed 1, it also rewrites that
+//! file.
 
 mod real;
 mod scenario;

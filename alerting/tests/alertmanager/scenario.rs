@@ -1,4 +1,4 @@
-//! Random incidents. Everything happens at steps of two seconds.
+//! Generates random incidents. All times are multiples of two seconds.
 
 use quorate_alerting::notify::{Alert, Silence, SilenceMatcher, parse_matchers};
 use quorate_series::Labels;
@@ -52,9 +52,9 @@ impl Scenario {
             .filter(move |alert| alert.updated_at_ms == time_ms)
     }
 
-    /// Adds a family of alerts, whose first member fires until the others have begun. So no shared group is emptied and
-    /// filled again, which matters because Alertmanager keeps an empty group's timer for an unpredictable time of up to
-    /// 30 s.
+    /// Adds a family of alerts, whose first member fires until all other members have begun. This way, a group that the
+    /// members share is never emptied and filled again. That matters because Alertmanager keeps the timer of an empty
+    /// group for an unpredictable time of up to 30 s.
     fn add_family(&mut self, cluster: usize, first: usize, from_ms: i64) {
         let alertname = self.pick(&["Down", "Slow", "DiskFull", "DiskBroken", "Errors", "Hot"]);
         let severity = self.pick(&["critical", "warning", "info"]);
@@ -78,7 +78,7 @@ impl Scenario {
                 continue;
             }
             let mut starts_at_ms = from_ms + self.steps_ms(0, 3);
-            // Only alerts that share their groups fire again.
+            // Only alerts that share their group with other alerts fire more than once.
             let times = if alertname.starts_with("Disk") { 1 } else { 3 };
             for _ in 0..times {
                 let ends_at_ms = starts_at_ms + self.steps_ms(1, 5);

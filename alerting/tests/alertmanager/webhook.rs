@@ -1,4 +1,4 @@
-//! What a webhook gets.
+//! Captures the body that a webhook would receive.
 
 use std::pin::pin;
 use std::sync::OnceLock;

@@ -53,7 +53,7 @@ fn all_kinds_of_nesting_share_one_depth() {
             );
             assert!(!error.is_over_budget());
         }
-        // The most deeply nested value is printed at the deepest nesting of the template.
+        // Print a value of the maximum nesting depth from the most deeply nested part of a template.
         let deepest = format!(
             "{{{{$x := 1}}}}{{{{range 248}}}}{{{{$x = list $x}}}}{{{{end}}}}{}",
             nested(

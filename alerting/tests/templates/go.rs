@@ -1,4 +1,4 @@
-//! The cases of `go.txt`, here and in Go.
+//! Runs the cases of `go.txt` with this crate's template engine and with Go's.
 
 use std::process::Command;
 
@@ -57,7 +57,7 @@ fn values_that_no_escape_makes_safe_are_left_out() {
     }
 }
 
-/// The time zone of a process is set from outside, so this test runs itself again in a new process.
+/// The time zone of a process can only be set when it starts, so this test runs itself again in a new process.
 #[test]
 fn local_time_is_that_of_tz() {
     const ZONE: &str = "Asia/Tokyo";

@@ -1,4 +1,4 @@
-//! Templates write what Go's write, and no template takes more than its budget.
+//! Tests that templates give the same output as in Go, and that no template exceeds its budget.
 
 mod budget;
 mod go;

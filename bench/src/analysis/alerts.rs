@@ -1,4 +1,5 @@
-//! Turns the times at which a rule's expression held into alerts, and compares those with labelled windows.
+//! Turns the times at which a rule's expression held into alerts, and compares the alerts with the labelled anomaly
+//! windows.
 
 use std::ops::{AddAssign, RangeInclusive};
 
@@ -6,7 +7,7 @@ use super::queries::{HOUR_S, MINUTE_S, WEEK_S};
 
 /// The `for` of every rule.
 pub(super) const FOR_S: i64 = 15 * MINUTE_S;
-/// Alerts that are less than this apart count once.
+/// Alerts that are less than this far apart count as one alert.
 const SAME_ALERT_S: i64 = HOUR_S;
 
 /// What a rule achieved on some series.
@@ -17,8 +18,8 @@ pub(super) struct Count {
     pub(super) found: usize,
     /// Alerts that were never firing in a window.
     pub(super) false_alerts: usize,
-    /// How long alerts were firing outside of windows. It exposes a rule that has few false alerts only because its
-    /// alerts don't end.
+    /// How long alerts were firing outside of the windows. This figure exposes a rule that has few false alerts only
+    /// because its alerts never end.
     pub(super) firing_outside_s: i64,
     pub(super) evaluated_s: i64,
 }

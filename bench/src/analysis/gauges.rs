@@ -10,7 +10,7 @@ use crate::random::Random;
 use crate::tenant::Tenant;
 use crate::wire::{encode_labels, put_series};
 
-/// One in this many series is unusually high from some time on.
+/// One in this many series becomes unusually high at some time, and stays high.
 pub(super) const UNUSUAL_ONE_IN: usize = 1_000;
 const SAMPLES_PER_REQUEST: usize = 120_000;
 const SCRAPES_PER_REQUEST: usize = 480;

@@ -12,7 +12,8 @@ pub(super) const HOUR_S: i64 = 3_600;
 pub(super) const DAY_S: i64 = 86_400;
 pub(super) const WEEK_S: i64 = 7 * DAY_S;
 
-/// A long range is asked for in parts, so that each stays within the node's limits on steps and time.
+/// The maximum number of steps in one request. A longer range is split, so that each request stays within the node's
+/// limits on steps and time.
 const STEPS_PER_REQUEST: i64 = 2_000;
 
 pub(super) type Labels = BTreeMap<String, String>;

@@ -1,4 +1,4 @@
-//! Where a diagnosis lists the culprit.
+//! Measures at which rank a diagnosis lists the culprit, which is the service that caused a fault.
 
 use anyhow::Result;
 use serde::Deserialize;
@@ -7,10 +7,10 @@ use super::queries::Labels;
 use super::report::{self, percent, row};
 use crate::tenant::Tenant;
 
-/// Hit rates are computed for these numbers of top lines.
+/// The values of N for which the top-N hit rate is computed.
 const TOPS: [usize; 3] = [1, 3, 5];
 const MIN_IN_FIRST_THREE: f64 = 0.75;
-/// Enough lines to hold five services.
+/// The number of result lines to ask for, which is enough to cover five services.
 const LIMIT: &str = "20";
 
 #[derive(Debug, Default, Deserialize)]
@@ -38,7 +38,8 @@ pub(super) struct Pattern {
 
 impl Logs {
     /// Finds the pattern of `service` that contains `words`, and returns two ranks, counted from 1. The first is the
-    /// pattern's own rank. The second also accepts a pattern that lists it as similar.
+    /// rank of that pattern itself. The second is the rank of the first pattern that either is that pattern or lists it
+    /// as similar.
     pub(super) fn ranks(&self, service: &str, words: &str) -> (Option<usize>, Option<usize>) {
         let is_it = |one: &Pattern| one.service == service && one.pattern.contains(words);
         let has_it = |one: &Pattern| is_it(one) || one.similar.iter().any(is_it);
@@ -67,7 +68,7 @@ pub(super) struct Line {
     correlation: f64,
 }
 
-/// Who caused a fault, and who showed its symptom.
+/// The service that caused a fault, and the service that showed its symptom.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Truth<'t> {
     /// The label that names the service of a series.
@@ -79,9 +80,10 @@ pub(super) struct Truth<'t> {
 /// The culprit's rank, counted from 1, for three ways to read a diagnosis.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Ranks {
-    /// The first line whose own series is the culprit's. The bar applies to this one.
+    /// The rank of the first line whose main series belongs to the culprit. The benchmark's target applies to this
+    /// rank.
     pub(super) own: Option<usize>,
-    /// The first line that is the culprit's or lists one of its series as similar.
+    /// The rank of the first line that has a series of the culprit, either as its main series or as a similar one.
     pub(super) folded: Option<usize>,
     /// The culprit's rank among the distinct services of the lines, not counting the service that alerts. Research
     /// papers count this way.
@@ -176,7 +178,7 @@ pub(super) fn share(trials: &[Trial], top: usize, rank: fn(&Ranks) -> Option<usi
     trials.iter().filter(is_hit).count() as f64 / trials.len() as f64
 }
 
-/// Prints the hit rates and the bar.
+/// Prints the hit rates and their target.
 pub(super) fn summarize(trials: &[Trial]) {
     let rates = |name: &str, rate: &dyn Fn(usize) -> f64| {
         [row![name], TOPS.map(|top| percent(rate(top))).to_vec()].concat()

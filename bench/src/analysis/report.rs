@@ -1,4 +1,4 @@
-//! The tables of a run, which are printed as they become known.
+//! The result tables of a run. Each is printed as soon as its figures are known.
 
 use crate::table;
 

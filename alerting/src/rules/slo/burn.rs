@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use super::{DAY_MS, DEFAULT_WINDOW_MS, HOUR_MS, MINUTE_MS};
 
-/// The shortest range of any condition. A rate needs a few samples.
+/// The shortest range that any condition may have. It can't be shorter, because `rate` needs a few samples.
 pub(super) const SHORTEST_MS: i64 = 5 * MINUTE_MS;
 
 /// An SLO whose window is at least this long uses the workbook's ranges unchanged.
 const FOUR_WEEKS_MS: i64 = 28 * DAY_MS;
 
 /// A condition that holds while the budget burns faster than `rate` in both ranges. The long range makes sure that the
-/// errors matter, and the short one that they are still happening.
+/// errors are significant, and the short range makes sure that they are still happening.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Condition {
     pub(super) long_ms: i64,
@@ -28,9 +28,9 @@ pub(super) struct Conditions {
 }
 
 impl Conditions {
-    /// Returns the conditions with the workbook's burn rates. A window of less than four weeks gets shorter ranges, so
-    /// that an alert fires after the same share of the budget. Lowering the rates instead would page for a burn that
-    /// the budget can bear.
+    /// Returns the conditions with the workbook's burn rates. For a window of less than four weeks, the ranges are
+    /// shortened, so that an alert still fires after the same share of the budget is used. Lowering the rates instead
+    /// would page for burn rates that don't endanger the budget.
     pub(super) fn of(window_ms: i64) -> Conditions {
         let scaled = |range_ms: i64, least_ms: i64| {
             if window_ms >= FOUR_WEEKS_MS {

@@ -155,7 +155,7 @@ fn read_alert(fields: &mut Fields<'_>, key: &str) -> Option<Texts> {
     }
 }
 
-/// Warns if the target is so low that even a total outage doesn't reach the burn rates of a page.
+/// Warns if the target is so low that even a total outage doesn't reach the burn rates at which the SLO pages.
 fn warn_of_silent_alerts(node: &Node, slo: &Definition, reader: &mut SloReader<'_>) {
     let mut conditions = slo.conditions.page.iter();
     if slo.page.is_some() && conditions.all(|condition| condition.rate * slo.budget() >= 1.0) {

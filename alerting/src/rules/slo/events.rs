@@ -1,4 +1,4 @@
-//! The keys `good`, `errors` and `total` of an SLO: what counts its events.
+//! The keys `good`, `errors` and `total` of an SLO, which name the series that count its events.
 
 use quorate_promql::ast::{AggregateOp, Expr, Grouping, ValueType};
 use quorate_promql::parse::format_duration;
@@ -46,7 +46,7 @@ impl Events {
         }
     }
 
-    /// The labels that a `sum by` around the whole expression keeps.
+    /// Returns the labels of the `by` clause if the whole expression is an aggregation such as `sum by`.
     pub(super) fn grouping(&self) -> Vec<String> {
         let expr = self.expr(SHORTEST_MS).ok().flatten();
         match expr.as_ref().map(Expr::without_parens) {
@@ -64,7 +64,7 @@ impl Events {
         expr.is_some_and(|expr| expr.calls(|function| function.name == "increase"))
     }
 
-    /// Returns an expression for the events in a range, which still has to be summed by the labels `by`.
+    /// Returns an expression for the events in a range. The caller still has to sum it by the labels `by`.
     pub(super) fn summands(&self, range_ms: i64, by: &[String]) -> Result<String, QueryError> {
         let expr = match self {
             Events::Counter(selector) => {
@@ -72,8 +72,8 @@ impl Events {
             }
             Events::Rate(query, features) => parse_with(&query.over(range_ms)?, *features)?,
         };
-        // The generated sum replaces the user's, so that it keeps the right labels and NaN can be dropped before
-        // summing.
+        // Strip the user's outer `sum`, which the generated sum replaces. That way the result keeps the right labels,
+        // and NaN can be dropped before summing.
         let summands = match expr.without_parens() {
             Expr::Aggregate(outer) if matches!(outer.grouping, Grouping::Without(_)) && by.is_empty() => {
                 return Err(QueryError::Without);

@@ -1,7 +1,7 @@
-//! The rules of an SLO in Quorate's own format.
+//! Generates the rules of an SLO in Quorate's own format.
 //!
-//! Alerts read the user's counters, so they are exact from the first evaluation on. The budget reads two recorded
-//! series, so its cost doesn't depend on how many series count the events.
+//! Alerts are computed from the user's counters, so they are exact from the first evaluation on. The budget is computed
+//! from two recorded series, so its cost doesn't depend on how many series count the events.
 
 use std::collections::BTreeMap;
 
@@ -18,8 +18,8 @@ const ALERT: &str = "ErrorBudgetBurn";
 const EVENTS: &str = "slo:sli_events:rate5m";
 const ERRORS: &str = "slo:sli_errors:rate5m";
 
-/// The interval of the rules that read days of samples. Queries stop seeing a series five minutes after its last
-/// sample. Those five minutes must cover this interval, a query offset and one skipped evaluation.
+/// The evaluation interval of the rules that read days of samples. Queries stop seeing a series five minutes after its
+/// last sample. So this interval, a query offset and one skipped evaluation must together fit into five minutes.
 const SLOW_INTERVAL_MS: i64 = 2 * MINUTE_MS;
 
 /// Which events an SLO counts besides the total.
@@ -29,7 +29,7 @@ pub(super) enum Counted {
     Errors,
 }
 
-/// An SLO whose keys are checked.
+/// The validated definition of an SLO.
 pub(super) struct Definition {
     pub(super) name: String,
     pub(super) service: Option<String>,
@@ -67,8 +67,8 @@ const TICKET: Urgency = Urgency {
     pace: "steadily",
 };
 
-/// Returns two groups: one with the rules that a page needs, and one with the rules over long ranges, which must not
-/// delay the first.
+/// Returns two rule groups. The first has the rules that are needed for paging. The second has the rules over long
+/// ranges, which are separate so that they can't delay a page.
 pub(super) fn groups(slo: &Definition) -> Vec<RuleGroup> {
     let labels = slo.series_labels();
     let budget = slo.budget();
@@ -163,8 +163,8 @@ impl Definition {
         self.aggregate("sum", expr)
     }
 
-    /// Returns an expression that reads a recorded series with only the labels of `by`. It aggregates, because just
-    /// after a change of `labels` there are two of each series.
+    /// Returns an expression that reads a recorded series with only the labels of `by`. The expression aggregates,
+    /// because right after a change of `labels` each series exists twice, with the old and the new labels.
     fn read(&self, metric: &str) -> String {
         self.aggregate("max", &self.selector(metric))
     }
@@ -174,12 +174,12 @@ impl Definition {
         record(&error_ratio(range_ms), expr, labels)
     }
 
-    /// Returns the rule for the share of failed events, which is from 0 to 1, and 0 without traffic.
+    /// Returns the rule for the share of failed events. The share is between 0 and 1, and is 0 without traffic.
     fn ratio_rule(&self, range_ms: i64) -> Rule {
         let part = self.sum(&self.part[&range_ms]);
         let total = self.sum(&self.total[&range_ms]);
         let expr = match self.counted {
-            // If there are events but no series of good ones, all have failed.
+            // If there are events but no series of good events, all events count as failed.
             Counted::Good => format!("clamp_min(1 - {part}\n  / ({total} > 0), 0)\nor {total} > bool 0"),
             Counted::Errors => {
                 let events = self.read(EVENTS);
@@ -189,8 +189,9 @@ impl Definition {
         self.record_ratio(range_ms, expr)
     }
 
-    /// Returns the rule that divides the failed events of the window by all its events. The steps of the subqueries
-    /// give each event the same weight, however often the rules were evaluated or backfilled.
+    /// Returns the rule that divides the failed events in the window by all events in the window. It uses subqueries
+    /// with a fixed step, so that each event has the same weight no matter how often the rules were evaluated or
+    /// backfilled.
     fn period_rule(&self) -> Rule {
         let [window, step] = [self.window_ms, SLOW_INTERVAL_MS].map(format_duration);
         let [errors, events] =
@@ -207,12 +208,13 @@ impl Definition {
                 let budget = self.budget();
                 format!("max without ({}) ({ratio}) > {rate} * {budget}", series::WINDOW)
             });
-            // The short range comes first, because the alert gets the value of the left operand, and that range shows
-            // how bad it is now.
+            // The short range comes first, because the alert gets the value of the left operand, and the short range
+            // shows the current error ratio.
             format!("(\n  {short}\n  and\n  {long}\n)")
         };
         let mut labels = merged([&self.id_label(), &texts([(series::SEVERITY, urgency.kind)])]);
-        // The alert inherits the SLO's labels from its series. A `severity` among them must not be overridden.
+        // The alert inherits the SLO's labels from its series. So the default `severity` is set only if the SLO has no
+        // such label.
         if !self.labels.contains_key("severity") {
             labels.insert("severity".to_owned(), urgency.severity.to_owned());
         }

@@ -1,4 +1,4 @@
-//! Service level objectives: their definitions in rule files, and the rules that these stand for.
+//! Service level objectives: their definitions in rule files, and the rules that are generated from them.
 //!
 //! An SLO exists only in its file. The cluster gets ordinary rule groups.
 
@@ -78,7 +78,8 @@ pub(super) struct SloReader<'a> {
     diagnostics: &'a Diagnostics,
     reading: Reading,
     ids: BTreeSet<String>,
-    /// The size of the rules so far. A short file can generate very many rules.
+    /// The size of the rules that were generated so far. It is tracked because a short file can generate very many
+    /// rules.
     bytes: usize,
     pub(super) slos: Vec<Slo>,
     pub(super) warnings: Vec<Diagnostic>,
@@ -104,7 +105,8 @@ impl<'a> SloReader<'a> {
         self.warnings.push(Diagnostic { line, column, what });
     }
 
-    /// Checks the rules of the SLO at `node` like those of any file, and returns its groups that have rules.
+    /// Validates the rules that were generated for the SLO at `node`, in the same way as rules in a file. Returns the
+    /// groups that aren't empty.
     fn accept(
         &mut self,
         node: &Node,

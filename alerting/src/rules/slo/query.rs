@@ -29,7 +29,7 @@ pub(super) enum QueryError {
     DropsLabel(String),
 }
 
-/// A query that can be written for any range.
+/// A query template that can be rendered for any range.
 pub(super) struct Query(Template);
 
 impl Query {

@@ -1,4 +1,5 @@
-//! The series of an SLO. They have Sloth's names in every format, so that one dashboard shows them all.
+//! The series of an SLO. They have Sloth's names whatever the format of the definition, so that one dashboard can show
+//! all SLOs.
 
 use quorate_promql::parse::{format_duration, label_text, quote};
 
@@ -38,7 +39,7 @@ pub(super) fn error_ratio(range_ms: i64) -> String {
     format!("slo:sli_error:ratio_rate{}", format_duration(range_ms))
 }
 
-/// The label that the series of [`error_ratio`] have besides those of their SLO.
+/// Returns the label that the series of [`error_ratio`] have in addition to the labels of their SLO.
 pub(super) fn window_label(range_ms: i64) -> Texts {
     texts([(WINDOW, &format_duration(range_ms))])
 }

@@ -1,4 +1,5 @@
-//! Which rules the files of SLOs generate, and what is refused. The crate `rule-tests` evaluates the rules.
+//! Tests which rules are generated from SLO files, and which files are refused. The crate `rule-tests` evaluates the
+//! generated rules.
 
 use quorate_promql::Features;
 
@@ -103,7 +104,7 @@ fn generated_rules_read_back_as_a_file_of_prometheus() {
     let ids: Vec<&str> = file.slos.iter().map(|slo| slo.id.as_str()).collect();
     assert_eq!(ids, ["shop", "cart", "shop-orders", "shop-orders-0"]);
     assert_eq!(file.warnings, []);
-    // A node gets the rules, not the definition.
+    // SLO files are not plain rule files, because a node must get the generated rules and not the definition.
     assert!(!read(OWN).is_plain && !read(SLOTH).is_plain && !read("slos: []").is_plain);
     assert!(
         read_rules(OWN, READING).unwrap_err()[0]
@@ -243,7 +244,7 @@ fn mistakes_are_reported_at_their_line() {
     assert_refused(&OPEN_SLO.replace("Day", "Week"), "6:17: the time window needs");
 }
 
-/// With `--prune`, a skipped file would lose its rules.
+/// If such a file were skipped, `--prune` would delete its rules.
 #[test]
 fn a_misspelt_file_of_slos_is_never_skipped() {
     assert_refused(

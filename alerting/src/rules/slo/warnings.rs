@@ -1,4 +1,4 @@
-//! Warns of queries that are valid, but probably make an SLO silently wrong.
+//! Warns of queries that are valid, but probably make an SLO report wrong results without any error.
 
 use quorate_promql::{Features, parse_with};
 use quorate_series::{COUNTER_SUFFIXES, MatchOp};
@@ -22,8 +22,8 @@ pub(super) fn of_whole_bounds(groups: &[RuleGroup], features: Features) -> Optio
     ))
 }
 
-/// Warns if a selector's metric isn't named like a counter. The rate of a gauge, such as that of a probe which always
-/// fails, counts no events.
+/// Warns if a selector's metric isn't named like a counter. The rate of a gauge doesn't count events. For example, the
+/// gauge of a probe that always fails has a rate of 0.
 pub(super) fn of_gauge(key: &str, selector: &str) -> Option<String> {
     let name = selector.split('{').next().filter(|name| !name.is_empty())?;
     (!COUNTER_SUFFIXES.iter().any(|ending| name.ends_with(ending))).then(|| {

@@ -1,7 +1,7 @@
 //! Faults whose cause shows only in the logs. Metrics show which service fails or is slow, but not why.
 //!
-//! A model invented the faults. Those that count for the result were written before the ranking of patterns, and must
-//! not be used to tune it.
+//! The faults were written by a language model. The faults that count for the result were written before the code that
+//! ranks patterns, and must not be used to tune that code.
 
 /// When the culprit logs the cause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

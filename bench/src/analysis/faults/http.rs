@@ -10,7 +10,8 @@ use super::sync::Shared;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_IDLE_CONNECTIONS: usize = 32;
-/// The pause after a failed `accept`, which fails at once for as long as the process has no file descriptor left.
+/// The pause after a failed `accept`. Without it the loop would spin, because `accept` fails immediately for as long as
+/// the process has no file descriptor left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Reads the head of a message, and returns its first line and the value of one header.

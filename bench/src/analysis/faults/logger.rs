@@ -13,14 +13,14 @@ use crate::random::Random;
 
 /// The file to which all services append their lines, in JSON Lines format. It is next to the services' folders.
 pub(super) const LINES_FILE: &str = "lines";
-/// A request or a call that takes longer is logged as slow.
+/// The duration above which a request or a call is logged as slow.
 const SLOW: Duration = Duration::from_millis(300);
 const USERS: [&str; 9] = [
     "ann", "bob", "carla", "deniz", "emil", "fatma", "gus", "hana", "ivo",
 ];
 
-/// What healthy requests log besides their access line: the frequency per 1,000 requests, the level and the message.
-/// The rarest messages often look new by chance.
+/// The messages that healthy requests log besides their access line. Each has a frequency per 1,000 requests, a level
+/// and a text. The rarest messages often look like new patterns by chance.
 const ORDINARY: [(u64, &str, &str); 9] = [
     (100, "info", "session of USER refreshed for # s"),
     (20, "warn", "client 10.2.#.#:# closed the connection early"),
@@ -101,10 +101,10 @@ impl Logger {
                 format!("{now} {} 10.2.0.{} \"GET {path} HTTP/1.1\" {status} {ms}ms", level.to_uppercase(), self.below(250))
             }
         };
-        // The node has to find the level in the text.
+        // The line has no field for the level, so the node has to detect the level in the text.
         let line = json!({"time": now.to_string(), "service_name": self.service, "text": text});
-        // A single write keeps the lines of different services from interleaving. If the disk is full, the diagnosis
-        // counts as a miss.
+        // A single write keeps the lines of different services from interleaving. An error such as a full disk is
+        // ignored: the line is then missing, and the diagnosis counts as a miss.
         let _written = (&self.file).write(format!("{line}\n").as_bytes());
     }
 

@@ -22,7 +22,7 @@ pub(super) struct Metrics {
     numbers: Shared<BTreeMap<Key, f64>>,
     /// The cumulative buckets and the sum.
     histograms: Shared<BTreeMap<Key, ([u64; BOUNDS.len()], f64)>>,
-    /// `/proc` files that stay open (this field and the next), so that a process without free file descriptors can
+    /// This field and the next are `/proc` files that stay open, so that a process without free file descriptors can
     /// still measure itself.
     stat: File,
     descriptors: Shared<Dir>,
@@ -71,7 +71,7 @@ impl Metrics {
         );
         let mut descriptors = self.descriptors.lock();
         descriptors.rewind();
-        // The directory also lists `.` and `..`.
+        // Subtract 2, because the directory also lists `.` and `..`.
         self.set("process_open_fds", descriptors.by_ref().count() as f64 - 2.0);
         Ok(())
     }

@@ -29,7 +29,7 @@ pub(super) struct Shop {
     pub(super) addresses: BTreeMap<&'static str, SocketAddr>,
     /// How much of the file of lines has been read.
     read_bytes: u64,
-    /// The visitors keep coming for as long as this is held.
+    /// The simulated visitors keep sending requests for as long as this value is held.
     _visitors: Option<Arc<Client>>,
 }
 
@@ -118,7 +118,8 @@ impl Drop for Shop {
     }
 }
 
-/// Sends requests at random times, at a rate that rises and falls, however slowly they are answered.
+/// Sends requests at random times, at a rate that rises and falls. The rate doesn't depend on how quickly the requests
+/// are answered.
 fn visit(frontend: SocketAddr, mut random: Random) -> Arc<Client> {
     let client = Arc::new(Client::new(frontend, "visitor"));
     let weak = Arc::downgrade(&client);

@@ -16,7 +16,7 @@ use crate::servers::{Product, Running, until};
 const QUIET: Duration = Duration::from_secs(3);
 /// How long to wait for the replicas to drop the data that a backup has archived, before the next backup is made.
 const DROP: Duration = Duration::from_secs(3);
-/// Archiving fails after this many backups in a row that have moved nothing.
+/// The number of consecutive backups that archive nothing, after which archiving counts as failed.
 const MAX_IDLE_BACKUPS: u32 = 5;
 /// The column family of RocksDB with the labels of series.
 const INDEX_FAMILY: &str = "series";
@@ -45,7 +45,8 @@ impl<'a> Member<'a> {
     }
 
     pub(super) fn start(node: Node<'a>, mut flags: Vec<String>) -> Result<Member<'a>> {
-        // A local retention needs a schedule. Its first backup begins at once, and the run is over before the next.
+        // A local retention can only be set together with a backup schedule. With this interval, the first scheduled
+        // backup begins at once, and the benchmark ends before the second.
         flags.push("--backup-interval=7d".to_owned());
         let mut member = Member {
             node,
@@ -64,7 +65,8 @@ impl<'a> Member<'a> {
         self.running.take().map_or(Ok(()), Running::stop)
     }
 
-    /// Empties the cache of the archive. Returns the milliseconds from the start until the first query was answered.
+    /// Restarts the node, which empties the cache of the archive. Returns the milliseconds from the start until the
+    /// first query was answered.
     pub(super) fn restart(&mut self) -> Result<f64> {
         self.stop()?;
         let began = Instant::now();
@@ -96,7 +98,7 @@ impl<'a> Member<'a> {
     /// The size of RocksDB's tables with samples and their index. The rest of the data folder is logs, space that is
     /// reserved for them, and the cache.
     pub(super) fn table_bytes(&self) -> Result<u64> {
-        // The node runs, so a file may vanish while they are counted.
+        // Retry on errors, because the running node may delete a file while the files are being counted.
         let space = until(QUIET, || Space::of(Product::QuorateServer, &self.node.data_dir))?;
         Ok(space.data_bytes)
     }

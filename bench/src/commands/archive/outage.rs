@@ -100,7 +100,8 @@ pub(super) fn measure(
         );
         report.note("the slowest of them, ms", attempts.slowest_ms);
     }
-    // The query that had to wait may fail, but it must not return a partial result as if it were complete.
+    // The query that was blocked by the outage may fail, but it must not return a partial result as if it were
+    // complete.
     for answer in answer_old.into_iter().chain([ask(old)?]) {
         let problem = difference(&answer, &expected_old, false);
         report

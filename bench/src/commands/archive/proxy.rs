@@ -1,7 +1,7 @@
-//! A proxy in front of a bucket, which delays and counts its requests.
+//! A proxy in front of a bucket, which delays and counts the requests to the bucket.
 //!
-//! The proxy relays raw bytes, because the signature of a request covers its headers. An HTTP/1.1 client sends a
-//! request only after the previous response, so each request arrives at the start of a read.
+//! The proxy relays raw bytes, because the signature of a request covers its headers. It can still find the requests:
+//! an HTTP/1.1 client sends a request only after the previous response, so each request arrives at the start of a read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read as _, Write as _};
@@ -90,7 +90,7 @@ impl Proxy {
 impl Drop for Proxy {
     fn drop(&mut self) {
         self.shared.is_dropped.store(true, Ordering::Relaxed);
-        // The listener looks at the flag when a client connects.
+        // Connect once to wake the listener, which checks the flag only when a client connects.
         let _woken = TcpStream::connect(self.address);
     }
 }
@@ -144,8 +144,8 @@ fn copy(mut from: &TcpStream, mut to: &TcpStream, inspect: impl Fn(&[u8])) {
     }
 }
 
-/// Returns the method and the path if the bytes are the start of a request. Bodies are encrypted, so none starts like a
-/// request.
+/// Returns the method and the path if the bytes are the start of a request. A body can't be mistaken for a request,
+/// because bodies are encrypted.
 fn request_line(bytes: &[u8]) -> Option<(&'static str, String)> {
     let mut words = bytes.split(|byte| b" ?".contains(byte));
     let first = words.next()?;

@@ -1,4 +1,5 @@
-//! The figures of one part, each beside its bar, and the answers that have changed.
+//! The report of one part of the benchmark: its figures, each with its target (*bar*), and the query results that have
+//! changed.
 
 use crate::commands::months::{mebibytes, yes_or_no};
 use crate::differential::compare::{Answer, difference};
@@ -9,7 +10,7 @@ pub(super) struct Report {
     /// What was stored, in a sentence.
     pub(super) load: String,
     figures: Vec<Figure>,
-    /// Any of these fails the run.
+    /// The problems that were found. Any problem makes the run fail.
     pub(super) problems: Vec<String>,
 }
 
@@ -23,7 +24,7 @@ struct Figure {
 #[derive(Debug)]
 struct Bar {
     text: String,
-    /// `None` if the figure is not known.
+    /// Whether the figure meets its bar, or `None` if the figure is not known.
     is_met: Option<bool>,
 }
 
@@ -74,7 +75,8 @@ impl Report {
         self.problems.extend(step.err().map(|error| format!("{error:#}")));
     }
 
-    /// Compares the answers to the same queries. Equal refusals prove nothing, and neither do answers that are all empty.
+    /// Compares two sets of answers to the same queries. It is also reported as a problem if a query was refused
+    /// before, or if all answers are empty, because equal answers would then prove nothing.
     pub(super) fn compare(&mut self, what: &str, before: &[Named], after: &[Named]) {
         let mut same = 0;
         for ((name, before), (_, after)) in before.iter().zip(after) {

@@ -1,4 +1,4 @@
-//! Bytes on disk at rest, for the same pages of real exporters.
+//! Measures the disk space that each product needs at rest for the same recorded pages of real exporters.
 
 use std::num::NonZero;
 use std::time::Duration;

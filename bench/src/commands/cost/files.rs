@@ -1,4 +1,4 @@
-//! The disk space of a stopped server, by what its files are for.
+//! The disk space of a stopped server, broken down by the purpose of its files.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -7,13 +7,13 @@ use anyhow::Result;
 
 use crate::servers::Product;
 
-/// The properties of a RocksDB table are in its last bytes, and are not compressed.
+/// How many bytes at the end of a RocksDB table are read to find its properties, which are not compressed.
 const TABLE_TAIL_BYTES: usize = 16 << 10;
-/// The bytes that mark a table of a Raft column family. They join the end of the property name
-/// `rocksdb.column.family.name` to the start of its value, `raft-entries` or `raft-state`.
+/// The bytes that identify a table of a Raft column family. They are the end of the property name
+/// `rocksdb.column.family.name`, followed by the start of its value, which is `raft-entries` or `raft-state`.
 const RAFT_FAMILY: &[u8] = b"nameraft-";
 
-/// Allocated bytes, so that preallocated space counts too.
+/// Disk space by purpose. The figures are allocated bytes, so preallocated space counts too.
 #[derive(Debug, Default)]
 pub(crate) struct Space {
     /// Samples and index.

@@ -12,7 +12,7 @@ use super::server::{Server, await_leaders, is_quorate};
 use crate::measure;
 use crate::servers::{Product, Running, start_nodes};
 
-/// A peer has finished its startup work after this time.
+/// How long to wait for another product (a *peer*) to finish its startup work.
 const PEER_START: Duration = Duration::from_secs(5);
 
 /// A product, with the number of shards if it is [`Product::Quorate`].
@@ -52,7 +52,7 @@ struct Started {
     subject: Subject,
     processes: Vec<Running>,
     at: Instant,
-    /// The last field, so that the directory is deleted after the processes have ended.
+    /// This must be the last field, so that the directory is deleted after the processes have ended.
     _directory: TempDir,
 }
 
@@ -103,7 +103,7 @@ fn measure_all(args: &Args, subjects: &[Subject], length: Duration) -> Result<Ve
     eprintln!("measuring for {length:?} ...");
     let results = in_parallel(&all, |started| measure_one(started, length))?;
     for started in all {
-        // The last nodes of a cluster would wait for a majority before they shut down.
+        // Kill the processes, because in a graceful shutdown the last nodes of a cluster would wait for a majority.
         started.processes.into_iter().try_for_each(Running::kill)?;
     }
     Ok(results)

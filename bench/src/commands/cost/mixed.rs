@@ -1,4 +1,4 @@
-//! What shards cost when each request mixes many targets, and so touches most of them.
+//! Measures the cost of shards when each request mixes many targets, and so touches most shards.
 
 use std::num::NonZero;
 use std::time::Instant;
@@ -86,7 +86,7 @@ fn measure_all(args: &Args, shards: &[u32], load: LoadOptions) -> Result<Vec<Cos
         measure(nodes, *shards, load)
     })?;
     for (nodes, _directory) in clusters {
-        // The last nodes of a cluster would wait for a majority before they shut down.
+        // Kill the nodes, because in a graceful shutdown the last nodes of a cluster would wait for a majority.
         nodes.into_iter().try_for_each(Running::kill)?;
     }
     Ok(costs)

@@ -1,4 +1,5 @@
-//! What a sample costs: the same loads for three quorate nodes and for single servers.
+//! Measures the cost of a sample, by sending the same loads to a Quorate cluster of three nodes and to single servers
+//! of other products.
 
 mod args;
 mod disk;

@@ -14,9 +14,10 @@ use crate::load::{LoadOptions, Pace};
 use crate::measure::now_ms;
 use crate::servers::Product;
 
-/// The first scrape creates the series, and the second fills the caches that admit only known series.
+/// The number of scrapes before the measurement. The first scrape creates the series, and the second fills the caches
+/// that admit only known series.
 pub(super) const WARM_UP_SCRAPES: u32 = 2;
-/// VictoriaMetrics writes what it has in memory to disk within this time.
+/// The time within which VictoriaMetrics writes its in-memory data to disk.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
 
 pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
@@ -39,7 +40,7 @@ pub(crate) fn run(args: &Args, kind: Kind) -> Result<()> {
     })
 }
 
-/// Returns the load that is measured. Its first scrape has just ended, so that no sample is in the future.
+/// Returns the load that is measured. It starts one interval in the past, so that no sample is in the future.
 fn options(args: &Args, kind: Kind) -> LoadOptions {
     let (series, batch) = match kind {
         Kind::PacedMany => (1_000_000, 2_000),
@@ -71,7 +72,8 @@ fn measure(args: &Args, kind: Kind, products: &[Product]) -> Result<Vec<Usage>> 
         start_ms: load.start_ms - i64::from(WARM_UP_SCRAPES) * INTERVAL_MS,
         ..load
     };
-    // At full speed, servers would take the cores from each other, and their queues would grow.
+    // Warm the servers up one after another. The warm-up runs at full speed, so servers in parallel would compete for
+    // the cores, and their queues would grow.
     let mut fleets: Vec<Vec<Hosts>> = Vec::new();
     for server in &servers {
         let running = &server.running;

@@ -11,7 +11,8 @@ pub(crate) trait Figures: Sized {
     /// Returns the cells of the row. All products have the same columns.
     fn columns(&self) -> Vec<Column>;
 
-    /// Fills in what depends on the other products of the run, and returns a remark for below the table.
+    /// Fills in the figures that depend on the other products of the run, and returns a remark to print below the
+    /// table.
     fn conclude(_results: &mut [Self]) -> Option<String> {
         None
     }
@@ -43,7 +44,8 @@ impl Column {
     }
 }
 
-/// Returns the baseline that the other products are compared with: VictoriaMetrics, or else Prometheus.
+/// Returns the baseline that the other products are compared with: VictoriaMetrics if it is in the results, and
+/// otherwise Prometheus.
 fn base<F: Figures>(results: &[F]) -> Option<&F> {
     let of = |product: Product| results.iter().find(|figures| figures.product() == product.name());
     of(Product::VictoriaMetrics).or_else(|| of(Product::Prometheus))
@@ -56,9 +58,11 @@ pub(crate) fn show_run<F: Figures>(results: &[F]) -> String {
     render(&rows)
 }
 
-/// The medians of several runs. A ratio is taken within each run, because the machine's speed drifts between them.
+/// Formats the medians of several runs. Ratios are computed within each run, because the machine's speed drifts between
+/// runs.
 pub(crate) fn show_medians<F: Figures>(runs: &[Vec<F>]) -> String {
-    // A run in which the base has failed gives no ratios, rather than ratios to another product.
+    // Use the same baseline product for all runs. A run in which that product has failed gives no ratios, rather than
+    // ratios to another product.
     let bases: Vec<&F> = runs
         .iter()
         .filter_map(|results| base(results.as_slice()))

@@ -60,7 +60,8 @@ impl Runs {
     }
 }
 
-/// Calls `work` for all items in parallel. `work` must not start servers, because they would end with its thread.
+/// Calls `work` for all items in parallel. `work` must not start servers, because a server ends when the thread that
+/// started it ends.
 pub(crate) fn in_parallel<I: Send, T: Send>(
     items: impl IntoIterator<Item = I>,
     work: impl Fn(I) -> Result<T> + Sync,

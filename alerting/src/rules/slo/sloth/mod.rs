@@ -39,7 +39,7 @@ impl Objective {
     }
 }
 
-/// A query for each range of the alerts, and for the window.
+/// The queries by range: one for each range that the alerts use, and one for the SLO's window.
 type Queries = BTreeMap<i64, String>;
 
 /// How an SLO measures failures: by queries for the failed events and for all events, or by a query for their ratio.
@@ -55,7 +55,8 @@ struct Alert {
 }
 
 impl SloReader<'_> {
-    /// Writes a query for each range of an SLO with this window. Errors are reported at `node`, as those of `key`.
+    /// Renders the query `text` for each range that an SLO with this window uses. Errors are reported at `node`, and
+    /// name `key`.
     fn queries(&self, node: &Node, key: &str, text: &str, window_ms: i64) -> Option<Queries> {
         let write = || -> Result<Queries, QueryError> {
             let query = Query::parse(text)?;
@@ -70,8 +71,8 @@ impl SloReader<'_> {
         write().map_err(report).ok()
     }
 
-    /// Warns of the keys that weren't read. They aren't errors, because Sloth ignores unknown keys and working files
-    /// have some, but one may be misspelt.
+    /// Warns of the keys that weren't read, because they may be typos. They aren't errors, because Sloth ignores
+    /// unknown keys, and some files that work with Sloth have such keys.
     fn warn_of_rest(&mut self, fields: Fields<'_>) {
         if self.reading.ignores_unknown_keys {
             return;

@@ -1,4 +1,4 @@
-//! The SLO plugins that are built into Sloth: the steps that make and change the rules of an SLO.
+//! The SLO plugins that are built into Sloth. Each plugin is a step that creates or changes the rules of an SLO.
 
 use quorate_promql::parse_duration;
 use quorate_sorting::Order as _;
@@ -15,7 +15,7 @@ const MAX_PLUGINS: usize = 32;
 /// A plugin with its configuration.
 #[derive(Clone)]
 enum Step {
-    /// A plugin that only logs, or that checks what is checked anyway.
+    /// A plugin that has no effect here, because it only logs or only checks something that Quorate checks anyway.
     Nothing,
     Ratios {
         averages_window: bool,

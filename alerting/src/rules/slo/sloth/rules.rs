@@ -116,7 +116,7 @@ impl Objective {
             });
             format!("(\n    {short}\n    and\n    {long}\n)\n")
         };
-        // Receivers' templates and users' tests of rules rely on these texts.
+        // These texts must be exactly Sloth's, because receivers' templates and users' rule tests rely on them.
         let subject = "{{$labels.sloth_service}} {{$labels.sloth_slo}} SLO error budget burn rate is";
         let usual = texts([
             ("title", &format!("({kind}) {subject} too fast.")),

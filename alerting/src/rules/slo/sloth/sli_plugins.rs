@@ -4,7 +4,7 @@
 
 use crate::rules::slo::Texts;
 
-/// Why a plugin has no query.
+/// Why the query of a plugin can't be built.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PluginError {
     #[error(
@@ -17,7 +17,7 @@ pub(super) enum PluginError {
     Invalid(&'static str, &'static str),
 }
 
-/// The matcher of responses that count as failed in most plugins, without its label.
+/// The operator and value of the matcher that selects failed responses in most plugins. The caller adds the label name.
 const FAILED: &str = r#"=~"(5..|429)""#;
 
 /// The options of a plugin, and the matchers that all its selectors have.
@@ -154,8 +154,8 @@ pub(super) fn error_ratio_query(id: &str, options: &Texts) -> Result<String, Plu
             let errors = of.rate("prometheus_rule_evaluation_failures_total", "");
             format!("{errors} / {}", of.rate("prometheus_rule_evaluations_total", ""))
         }
-        // In Sloth's query, the division applies only to the fallback `vector(0)`, so that query returns a count. This
-        // query returns the share that Sloth's plugin describes.
+        // This differs from Sloth on purpose. In Sloth's query, the division applies only to the fallback `vector(0)`,
+        // so it returns a count. This query returns the share that the plugin's documentation describes.
         "prometheus/targets/availability" => {
             let count = |expr: String| format!("sum(count_over_time(({expr})[{{{{.window}}}}:]))");
             let up = of.selector("up", "");
