@@ -17,12 +17,14 @@ use crate::wire::{encode_labels, put_series};
 
 pub(crate) const DAY_MS: i64 = 86_400_000;
 const SERIES: u64 = 100;
-/// A leader keeps 512 entries after a flush. With more requests than that, a new replica needs a snapshot.
+/// The minimum number of write requests. It must exceed the 512 entries that a leader keeps after a flush, so that a
+/// new replica needs a snapshot.
 const MIN_REQUESTS: u64 = 1_000;
 const MAX_SAMPLES_PER_REQUEST: u64 = 50_000;
-/// The limit for each wait, apart from the time that the transfer has to take.
+/// The timeout of each wait, not counting the time that the transfer is expected to take.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
-/// Longer than the pause before a node begins a compaction that is due.
+/// How long a node must be without compactions to count as at rest. This is longer than the delay before a node begins
+/// a compaction that is due.
 const QUIET: Duration = Duration::from_secs(3);
 pub(crate) const STORED: &str = "quorate_group_stored_bytes";
 pub(crate) const SAMPLES: &str = "quorate_group_stored_samples";

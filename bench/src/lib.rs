@@ -1,5 +1,6 @@
-//! Load and measurement for benchmarks of whole servers: a deterministic scrape load over remote write, and its
-//! cost for the processes that took it. Also random queries, to compare the answers of two servers.
+//! Load generators and measurements for benchmarks of whole servers. The crate sends a deterministic scrape load over
+//! remote write, and measures the resources that the servers use for it. It also generates random queries, to compare
+//! the answers of two servers.
 
 pub mod analysis;
 pub mod backup;

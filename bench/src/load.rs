@@ -9,7 +9,8 @@ use ureq::tls::{Certificate, TlsConfig};
 
 use crate::fleet::{Hosts, SERIES_PER_HOST, Stamps};
 
-/// A request with a retryable refusal is retried at most this often, each time after `RETRY_PAUSE`.
+/// The maximum number of retries of a request that was refused with a retryable error. Each retry waits for
+/// `RETRY_PAUSE`.
 const MAX_RETRIES: u32 = 500;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,13 +34,13 @@ pub struct LoadOptions {
     pub start_ms: i64,
     /// Which timestamps the samples of a scrape have.
     pub stamps: Stamps,
-    /// Series replaced by new ones before each scrape but the first, in percent.
+    /// The percentage of series that are replaced by new series before each scrape except the first.
     pub churn_percent: u32,
-    /// Samples per second; `None`: as many as the servers take.
+    /// The rate in samples per second, or `None` to send as fast as the servers accept.
     pub rate: Option<f64>,
 }
 
-/// Real time: each connection spreads the requests of a scrape evenly over the interval.
+/// Settings for sending in real time, where each connection spreads the requests of a scrape evenly over the interval.
 #[derive(Debug, Clone, Copy)]
 pub struct Pace {
     /// When the first request is due.
@@ -272,7 +273,7 @@ pub(crate) fn post_with(
         }
         let mut response = request.send(body).with_context(|| format!("POST {url}"))?;
         let status = response.status().as_u16();
-        // Read to its end, so that the connection can be used again.
+        // The body is read to its end, so that the connection can be reused.
         let text = response.body_mut().read_to_string()?;
         match status {
             200..=299 => return Ok(retries),

@@ -8,7 +8,8 @@ use quorate_test_support::ports;
 use serde_json::json;
 
 const LOOPBACK: &str = "127.0.0.1";
-/// Lines may be this old, and stay in the ingester for this long unless their chunk is full.
+/// The maximum age of the lines that Loki accepts. Lines also stay in the ingester for this long, unless their chunk is
+/// full.
 const MAX_AGE: &str = "48h";
 const QUERY_TIMEOUT: &str = "5m";
 /// A limit that no load or query reaches.

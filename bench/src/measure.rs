@@ -1,4 +1,4 @@
-//! What processes used, and what a directory holds.
+//! Measures the resources that processes have used, and the disk space of directories.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -13,9 +13,11 @@ pub fn now_ms() -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// CPU time that a process has used so far, user and system, in seconds. Threads that have ended are included.
+/// Returns the user and system CPU time that a process has used so far, in seconds. Threads that have ended are
+/// included.
 ///
-/// The process's CPU clock counts nanoseconds. `/proc` counts in steps of 10 ms, and an idle node uses few of those.
+/// This reads the process's CPU clock, which counts nanoseconds. `/proc` counts in steps of 10 ms, which is too coarse
+/// for an idle node.
 #[expect(unsafe_code, reason = "rustix can't read the CPU clock of another process")]
 pub fn cpu_seconds(pid: u32) -> Result<f64> {
     let process = libc::pid_t::try_from(pid)?;

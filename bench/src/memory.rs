@@ -1,4 +1,5 @@
-//! The anonymous memory of processes over time. The kernel's own peak includes mapped files, so this one is sampled.
+//! Measures the anonymous memory of processes over time. The peak is found by sampling, because the peak that the
+//! kernel reports includes mapped files.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::JoinHandle;

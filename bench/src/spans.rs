@@ -12,7 +12,7 @@ pub const TRACE_SPANS: u64 = 15;
 pub const REQUEST_SPANS: usize = 512;
 /// The service of every root span.
 pub const GATEWAY: &str = "service-00";
-/// One trace in a hundred takes at least this long, and the others less than half of it.
+/// One trace in a hundred takes at least this long. All other traces take less than half as long.
 pub const SLOW: Duration = Duration::from_secs(2);
 const SERVICES: u64 = 20;
 const PODS_PER_SERVICE: u64 = 10;
@@ -50,7 +50,7 @@ pub fn trace_id(number: u64) -> u128 {
     u128::from(random.bits()) << 64 | u128::from(random.bits())
 }
 
-/// The attribute `user.id` of the root of this trace. Few other traces have the same.
+/// Returns the attribute `user.id` of the root span of this trace. Few other traces have the same value.
 pub fn user_of(number: u64) -> String {
     format!("user-{}", trace_id(number) % 50_000)
 }
@@ -65,7 +65,8 @@ fn operation(route: usize) -> String {
 }
 
 impl Traces {
-    /// The bodies of all requests, in OTLP's protobuf. As from a collector, each has the spans of many pods.
+    /// Returns the bodies of all requests, in OTLP's protobuf. Each request has the spans of many pods, like a request
+    /// from a collector.
     pub fn requests(&self) -> Vec<Vec<u8>> {
         let resources = Vec::from_iter((0..SERVICES * PODS_PER_SERVICE).map(resource));
         let scope = message(1, &[&text("io.opentelemetry.http")]);

@@ -8,7 +8,8 @@ use quorate_test_support::ports;
 use serde_json::json;
 
 const LOOPBACK: &str = "127.0.0.1";
-/// Spans may be this old. Tempo would otherwise store older ones in blocks that no query of their time reads.
+/// The maximum age of spans that Tempo is configured for. Without this setting, Tempo would store old spans in blocks
+/// that a query for their time doesn't read.
 const MAX_AGE: &str = "6h";
 const QUERY_TIMEOUT: &str = "2m";
 /// A limit in bytes that no load reaches.
@@ -38,7 +39,7 @@ pub(crate) fn configure(command: &mut Command, data: &Path, address: &str) -> Re
         "backend_scheduler": {"local_work_path": data.join("work")},
         "storage": {"trace": {
             "backend": "local", "local": {"path": data.join("blocks")}, "wal": wal("wal"), "blocklist_poll": "5s",
-            // The default format has no `span:childCount`.
+            // This format is needed because the default format has no `span:childCount`.
             "block": {"version": "vParquet5"},
         }},
         "overrides": {"defaults": {"ingestion": {

@@ -123,7 +123,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let measured = measure(&program, directory.path(), 16_000_000, 3_000_000, false).unwrap();
         assert!(measured.skipped_bytes > measured.size_bytes / 3.0, "{measured:?}");
-        // Data that is in flight at the kill is sent twice, and that is a large part of so small a shard.
+        // The margin is wide, because data that is in flight at the kill is sent twice, and in such a small shard that
+        // is a large share.
         assert!(measured.sent_bytes < measured.size_bytes * 1.4, "{measured:?}");
         assert!(measured.bytes_per_second < 4_000_000.0, "{measured:?}");
     }

@@ -1,4 +1,4 @@
-//! A webhook on loopback that notes which alerts it was notified of and when.
+//! A webhook on loopback that records which alerts it was notified of and when.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -116,7 +116,7 @@ impl Shared {
             is_held
         });
         drop(held);
-        // A node that is killed breaks its connections.
+        // An incomplete request is ignored. It happens when the sending node is killed.
         let Some(request) = incoming.blocking_read() else {
             return Ok(());
         };

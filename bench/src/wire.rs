@@ -4,7 +4,8 @@
 pub(crate) fn put_series(body: &mut Vec<u8>, labels: &[u8], samples: impl Iterator<Item = (i64, f64)>) {
     let mut series = labels.to_vec();
     for (t, value) in samples {
-        // The second byte is the sample's length, which is always below 128.
+        // The second byte is filled in below with the sample's length. One byte is enough, because the length is always
+        // below 128.
         let start = series.len();
         let [a, b, c, d, e, f, g, h] = value.to_le_bytes();
         series.extend_from_slice(&[0x12, 0, 0x09, a, b, c, d, e, f, g, h, 0x10]);

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
 
-/// Two numbers count as equal if they differ by at most this much, relative to the larger one or to 1. The servers add
-/// up sums in different orders.
+/// The tolerance for comparing two numbers, relative to the larger of them or to 1. It is needed because the servers
+/// add up sums in different orders.
 const TOLERANCE: f64 = 1e-9;
 
 /// What a server answered.
@@ -45,7 +45,7 @@ impl Answer {
                     };
                     // Keys of JSON objects are sorted when parsed.
                     let mut name = series["metric"].to_string();
-                    // A second series with the same labels must not hide the first.
+                    // Make the name unique, so that a second series with the same labels doesn't replace the first.
                     while values.contains_key(&name) {
                         name.push_str(" again");
                     }

@@ -73,8 +73,8 @@ pub(super) fn generate(seed: u64, start_ms: i64) -> Vec<Series> {
     all
 }
 
-/// Gives the values the times of scrapes. No time is on a whole second, so that no window ends exactly at a sample.
-/// Some scrapes fail, and after some failures the series gets a stale marker.
+/// Assigns a scrape time to each value. No time is on a whole second, so that no window ends exactly at a sample. Some
+/// scrapes fail, and after some failures the series gets a stale marker.
 fn scraped(values: Vec<f64>, start_ms: i64, random: &mut Random) -> Vec<(i64, f64)> {
     let offset_ms = random.below(10) as i64 * 1_000 + 7;
     let mut samples = Vec::with_capacity(values.len());

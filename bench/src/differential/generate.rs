@@ -2,22 +2,25 @@
 //!
 //! Debian's Prometheus is version 2.42. The queries avoid everything that version 3 answers differently on purpose:
 //!
-//! - Windows are closed on the left in 2 and open in 3, so no sample and no subquery step may lie where a window
-//!   begins. Samples are never on whole seconds. Evaluations are 7 s after a multiple of 15 s, subquery ranges are 4 s
-//!   longer than such a multiple, and subquery steps are multiples of 15 s.
-//! - The deviation of a single NaN or infinity is 0 in 2 and NaN in 3, so `stddev` and `stdvar` get only finite
-//!   numbers.
-//! - Sums that overflow are NaN in 2 and infinite in 3, sums that cancel out are exact only in 3, and the sum of -0
-//!   alone is -0 in 2. So samples are neither huge nor -0.
-//! - `atan2` keeps the metric name in 2, so neither operand has one.
-//! - In 2, `predict_linear` moves its window with the steps even if `@` pins it, so it gets no `@`.
-//! - In 2, a pair that a comparison filters out doesn't count as a match. So comparisons that filter only match one to
-//!   one, by all labels.
-//! - In 2, an average isn't computed as a sum divided by a count, and differs in the last bits. So averages are
+//! - Windows are closed on the left in version 2 and open in version 3, so no sample and no subquery step may lie at
+//!   the start of a window. Samples are never on whole seconds. Evaluations are 7 s after a multiple of 15 s, subquery
+//!   ranges are 4 s longer than such a multiple, and subquery steps are multiples of 15 s.
+//! - The deviation of a single NaN or infinity is 0 in version 2 and NaN in version 3, so `stddev` and `stdvar` get
+//!   only finite numbers.
+//! - A sum that overflows is NaN in version 2 and infinite in version 3. Sums that cancel out are exact only in version
+//!   3, and the sum of a single -0 is -0 in version 2. So samples are neither huge nor -0.
+//! - `atan2` keeps the metric name in version 2, so neither operand has a metric name.
+//! - In version 2, `predict_linear` moves its window with the steps even if `@` pins the window, so it is never used
+//!   with `@`.
+//! - In version 2, a pair of series that a comparison filters out doesn't count as a match. So filtering comparisons
+//!   use only one-to-one matching by all labels.
+//! - In version 2, an average isn't computed as a sum divided by a count, and differs in the last bits. So averages are
 //!   rounded, and so is the input of `count_values`.
 //! - Deviations of large numbers, such as times, depend on the order of the series, so they are rounded too.
-//! - In 2, `count_values by` loses labels that sort after its own label, so that label sorts last.
-//! - In 2, rates extrapolate a counter back to zero over more than half an interval, so counters stay far from zero.
+//! - In version 2, `count_values by` loses labels that sort after the label that it adds, so the added label has a name
+//!   that sorts last.
+//! - In version 2, rates extrapolate a counter back to zero over more than half an interval, so counters stay far from
+//!   zero.
 
 use crate::random::Random;
 
@@ -103,7 +106,7 @@ pub(super) struct Generator {
 }
 
 impl Generator {
-    /// Queries of a seed, about times around `at_s`.
+    /// Creates a generator of queries about the time around `at_s`. The same seed gives the same queries.
     pub(super) fn new(seed: u64, at_s: i64) -> Generator {
         Generator {
             random: Random::new(seed),
@@ -131,8 +134,8 @@ impl Generator {
         self.random.pick::<&'static str>(from)
     }
 
-    /// Returns a different unit on each call, because an average of rounded values may lie halfway between two
-    /// multiples of their unit.
+    /// Returns the next rounding unit. Successive calls return different units, because an average of values that were
+    /// rounded to one unit may lie halfway between two multiples of that unit.
     fn unit(&mut self) -> &'static str {
         self.units += 1;
         UNITS[self.units % UNITS.len()]
@@ -339,7 +342,8 @@ impl Generator {
     fn joined(&mut self, depth: u64) -> String {
         let left = self.vector(depth - 1);
         let mut right = self.vector(depth - 1);
-        // Sometimes both sides share an expression, because a repeated expression is evaluated only once.
+        // Sometimes use the same expression on both sides. This tests the optimisation that evaluates a repeated
+        // expression only once.
         match self.random.below(10) {
             0 => right.clone_from(&left),
             1 => right = format!("sum without (code) ({left})"),

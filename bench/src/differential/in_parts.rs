@@ -14,10 +14,11 @@ use crate::random::Random;
 
 /// The number of queries, unless `QUORATE_TEST_QUERIES` sets another.
 const QUERIES: u64 = 4_000;
-/// Queries of one seed, and of one set of series.
+/// The number of queries for each seed. Each seed has its own set of series.
 const QUERIES_PER_SEED: u64 = 500;
 const SHARDS: usize = 5;
-/// The difference that results may have, relative to the larger one or to 1, because sums are added in another order.
+/// The tolerance for comparing two results, relative to the larger of them or to 1. It is needed because sums are added
+/// up in a different order.
 const TOLERANCE: f64 = 1e-12;
 
 /// Generates native histograms with an occasional float among them. They have the same labels as `temperature`.

@@ -76,7 +76,7 @@ impl TempoApi {
             .limit(1 << 28)
             .read_to_string()?;
         if !response.status().is_success() {
-            // Only a refusal of the query itself may count as an answer that both servers share.
+            // An unsuccessful response counts as a refusal, which is compared like any other answer.
             return Ok(Answer::Refused(response.status().to_string(), body));
         }
         let json: Value = serde_json::from_str(&body).with_context(|| format!("not JSON: {body:.200}"))?;
@@ -115,7 +115,8 @@ fn number(value: &Value) -> Result<f64> {
     }
 }
 
-/// Normalizes an id, because Tempo leaves out the leading zeros of some. A missing id equals none of Quorate's.
+/// Normalizes an id, because Tempo leaves out the leading zeros of some ids. A missing id becomes a text that equals no
+/// real id.
 fn id(value: &Value) -> &str {
     value.as_str().unwrap_or("nothing").trim_start_matches('0')
 }
@@ -153,7 +154,7 @@ fn series(json: &Value) -> Result<Matrix> {
         let samples = series.get("samples").map_or(std::slice::from_ref(series), list);
         let sample = |sample: &Value| Ok((number(&sample["timestampMs"])? as i64, number(&sample["value"])?));
         let samples = samples.iter().map(sample).collect::<Result<_>>()?;
-        // A second series with the same labels must not hide the first.
+        // Make the name unique, so that a second series with the same labels doesn't replace the first.
         let mut name = labels.join(",");
         while all.contains_key(&name) {
             name.push_str(" again");

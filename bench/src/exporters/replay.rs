@@ -10,8 +10,8 @@ use crate::load::{REQUEST_TIMEOUT, post};
 use crate::random::Random;
 use crate::wire::{encode_labels, put_series};
 
-/// A request covers ten minutes. Prometheus refuses samples that are an hour older than its newest, so the hosts
-/// advance together.
+/// The number of scrapes in a request, which covers ten minutes. All hosts are sent for one such period before the
+/// next, because Prometheus refuses samples that are an hour older than its newest sample.
 const SCRAPES_PER_REQUEST: usize = 40;
 
 /// The samples on the pages of one exporter.
@@ -54,7 +54,7 @@ impl Recording {
 /// need `hosts + scrapes - 1` pages.
 #[derive(Debug)]
 pub struct Replay {
-    /// What each host shows.
+    /// The recordings of the exporters that each host runs.
     pub recordings: Vec<Recording>,
     /// The number of hosts.
     pub hosts: usize,

@@ -11,9 +11,9 @@ use anyhow::{Result, anyhow};
 use crate::batches::Batch;
 use crate::wire::{message, put_varint};
 
-/// The lines of a request.
+/// The number of lines in a request.
 pub(crate) const REQUEST_LINES: u64 = 1_000;
-/// The default of the program `zstd`.
+/// The compression level, which is the default of the program `zstd`.
 const ZSTD_LEVEL: i32 = 3;
 pub(crate) const SECOND_NS: u64 = 1_000_000_000;
 
@@ -36,7 +36,8 @@ pub(crate) trait Source: Sync {
     /// The line with a number below [`Source::count`].
     fn line(&self, number: u64) -> Line;
 
-    /// The request with this number, or `None` after the last. It has only the lines of the streams that pass the test.
+    /// Returns the request with this number, or `None` if the number is beyond the last request. The request has only
+    /// the lines of the streams for which `is_sent` is true.
     fn request(&self, number: usize, is_sent: &dyn Fn(&str) -> bool) -> Option<Batch<'static>> {
         let first = number as u64 * REQUEST_LINES;
         let lines = (first..self.count().min(first + REQUEST_LINES)).map(|number| self.line(number));

@@ -89,8 +89,8 @@ impl Buffer {
         self.waiting.is_empty() || self.bytes + disk_bytes(request_bytes) <= self.max_bytes
     }
 
-    /// Writes a request, and queues it if `commit` then succeeds. `commit` receives the sequence number of the request
-    /// plus one.
+    /// Writes a request to disk, calls `commit`, and queues the request if `commit` succeeds. `commit` receives the
+    /// sequence number that the next request will get.
     pub(crate) fn push_if(
         &mut self,
         request: &[u8],
@@ -130,7 +130,7 @@ impl Buffer {
             match fs::read(self.path(number)).as_deref().map(request_in) {
                 Ok(Some(request)) => return Some((number, request.to_vec())),
                 Ok(None) => self.discard(number, "the file is corrupt or has an unknown version"),
-                // The process is out of file descriptors. The file itself is intact.
+                // The process is out of file descriptors. The file itself is intact, so it is kept for a later attempt.
                 Err(error) if rustix::io::Errno::from_io_error(error) == Some(rustix::io::Errno::MFILE) => {
                     return None;
                 }
@@ -155,7 +155,7 @@ impl Buffer {
     fn write(&self, number: u64, request: &[u8]) -> io::Result<()> {
         let mut file = File::create(self.path(number))?;
         let written = file.write_all(&[HEAD, &crc32c::crc32c(request).to_le_bytes(), request].concat());
-        // On a full disk, a partly written request would take up space that smaller requests need.
+        // Remove a partly written request, because on a full disk it would take up space that smaller requests need.
         written.inspect_err(|_| drop(fs::remove_file(self.path(number))))?;
         file.sync_all()?;
         self.sync()
@@ -231,7 +231,8 @@ mod tests {
         assert_eq!(buffer.lost, 2);
         assert!(Buffer::open(folder.path(), 0, "samples").is_err());
         fs::write(buffer.path(3), "QAG").unwrap();
-        // A child that another test has forked may still hold the descriptor, so closing doesn't release the lock.
+        // Unlock explicitly. Closing wouldn't release the lock if a child that another test has forked still holds the
+        // descriptor.
         buffer._lock.unlock().unwrap();
 
         let mut buffer = Buffer::open(folder.path(), u64::MAX, "samples").unwrap();

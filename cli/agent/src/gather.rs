@@ -31,7 +31,7 @@ impl<T: Send + 'static> BlockingSource<T> {
         let running = self.0.get_or_insert_with(|| tokio::task::spawn_blocking(read));
         let ended = within(timeout, running).await?;
         self.0 = None;
-        // The result of an earlier read is out of date.
+        // The result of an earlier read is out of date, so it is discarded.
         ended.ok().filter(|_| fresh)
     }
 }

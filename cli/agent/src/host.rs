@@ -53,8 +53,8 @@ const TRANSIENT_MOUNTS: [&str; 3] = [
     "/var/lib/docker/",
     "/var/lib/containers/storage/",
 ];
-/// Parts of the paths of the mounts that each pod has. These mounts are left out if the agent runs in a container and
-/// reads the host's mounts.
+/// Substrings of the paths of the mounts that Kubernetes creates for each pod. These mounts are left out if the agent
+/// runs in a container and reads the host's mounts.
 const POD_MOUNTS: [&str; 4] = [
     "/kubelet/pods/",
     "/kubelet/plugins/",

@@ -1,4 +1,4 @@
-//! The loads that are sent as fast as a server takes them.
+//! The loads that are sent as fast as a server accepts them.
 
 use std::num::NonZero;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::servers::{Product, Running};
 
 /// How long requests are sent at half of a server's highest rate.
 const AT_HALF: Duration = Duration::from_secs(10);
-/// The most scrapes that are sent at half of the rate.
+/// The maximum number of scrapes that are sent at half of the server's highest rate.
 const AT_HALF_SCRAPES: u32 = 60;
 /// How long a server that has settled gets no requests, to measure its idle CPU time.
 const IDLE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(10));
@@ -40,7 +40,7 @@ struct Cost {
     /// Bytes written to disk for each copy of a sample, logs included.
     written_bytes_per_sample: f64,
     disk_bytes: u64,
-    /// CPU of a process that has all these series and nothing to do, in percent of a core.
+    /// The CPU use of an idle process that holds all these series, in percent of a core.
     idle_percent: Option<f64>,
 }
 
@@ -199,7 +199,8 @@ fn sum<T: std::iter::Sum>(running: &Running, of: impl Fn(u32) -> Result<T>) -> R
     running.pids.iter().map(|pid| of(*pid)).sum()
 }
 
-/// What encryption adds to the CPU time. A product that is named several times counts with its mean.
+/// Returns by how many percent TLS increases the CPU time. If a product was run several times, the mean of its runs is
+/// used.
 fn tls_percent(results: &[Cost]) -> Option<f64> {
     let mean = |product: Product| {
         let runs = results.iter().filter(|cost| cost.product == product.name());

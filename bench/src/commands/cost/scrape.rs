@@ -22,22 +22,25 @@ const BETWEEN_PAGES: Duration = Duration::from_millis(250);
 /// The name of the scrape configuration. Prometheus finds it in its directory, and the other products are given the
 /// same file.
 pub(crate) const CONFIG_FILE: &str = "prometheus.yml";
-/// On a slow machine, a Prometheus with a million new series takes minutes to catch up.
+/// How long to wait for all targets to be up. On a slow machine, a Prometheus with a million new series takes minutes
+/// to catch up.
 const ALL_UP: Duration = Duration::from_secs(300);
-/// Quorate stores each of a target's first two scrapes in two writes, so the third is the first typical one.
+/// The number of scrapes before the measurement. Quorate stores each of a target's first two scrapes in two writes, so
+/// the third scrape is the first typical one.
 const WARM_UP_SCRAPES: u32 = 3;
 const VISIBLE: Duration = Duration::from_secs(30);
-/// Scrapes at the edges of the measurement may fall on either side, and VictoriaMetrics drops samples that are NaN.
+/// The relative tolerance when checking that all samples were stored. It is needed because scrapes at the edges of the
+/// measurement may fall on either side, and because VictoriaMetrics drops samples that are NaN.
 const TOLERANCE: f64 = 0.03;
-/// Each target has a listener, and a connection from each node of each product.
+/// The number of file descriptors that a target needs: a listener, and a connection from each node of each product.
 const FILES_PER_TARGET: u64 = 16;
 
 /// Targets on loopback, which serve until the process ends.
 pub(crate) struct Targets {
     pub(crate) count: usize,
-    /// The mean number of samples on a page. Those that scrapers add, such as `up`, are not counted.
+    /// The mean number of samples on a page. Samples that scrapers add, such as `up`, are not counted.
     pub(crate) samples: f64,
-    /// The configuration of a Prometheus that scrapes them.
+    /// The configuration with which Prometheus scrapes the targets.
     pub(crate) config: serde_json::Value,
 }
 

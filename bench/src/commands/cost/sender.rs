@@ -1,5 +1,6 @@
-//! A real sender scrapes a real node_exporter's pages, and writes the samples to all products at once, while a dashboard
-//! refreshes at each. Quorate evaluates its standard rules, and the run lasts until every shard has been flushed.
+//! Measures the products under a real sender. The sender scrapes the pages of a real node_exporter and writes the
+//! samples to all products at once, while a dashboard keeps querying each product. Quorate evaluates its standard
+//! rules, and the run lasts until every shard has been flushed.
 
 use std::num::NonZero;
 use std::time::Instant;
@@ -50,7 +51,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             measure(args, &targets, products, intervals, (sender, batch))
         })
     });
-    // A sender that fails doesn't keep the next one from running.
+    // Run all senders before returning the first error, so that a failing sender doesn't keep the next one from
+    // running.
     outcomes.collect::<Vec<_>>().into_iter().collect()
 }
 
@@ -65,7 +67,7 @@ fn measure(
         Server::start(args, *product, args.data.directory()?, |command| {
             with_standard_rules(command);
             if *product == Product::VictoriaMetrics {
-                // Quorate answers the dashboard from its query cache too.
+                // Turn VictoriaMetrics's cache back on, because Quorate answers the dashboard from its query cache too.
                 command.arg("-search.disableCache=false");
             }
         })

@@ -1,4 +1,4 @@
-//! A fresh server for a load that is not at full speed, and the waits until it is fit to be measured.
+//! Starts a fresh server for a load that is below full speed, and waits until the server is ready to be measured.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -9,19 +9,22 @@ use tempfile::TempDir;
 use super::args::Args;
 use crate::servers::{Product, Running};
 
-/// With these flags, VictoriaMetrics shows the newest samples to the queries that check a run, and finishes them: at a
-/// million series on a busy machine, they can take longer than its default limit of 30 s.
+/// The flags that VictoriaMetrics needs for the queries that verify a run. They make the newest samples visible, and
+/// raise the query timeout: at a million series on a busy machine, the queries can take longer than the default of 30
+/// s.
 const PEER_FLAGS: [&str; 3] = [
     "-search.disableCache",
     "-search.latencyOffset=1ms",
     "-search.maxQueryDuration=10m",
 ];
-/// Nodes begin to move leaders some seconds after their start, so a cluster has never settled before this age.
+/// The minimum age at which a cluster can count as settled, because nodes begin to move leaders only some seconds after
+/// their start.
 const MIN_AGE: Duration = Duration::from_secs(12);
-/// A node moves one leader a second. After this time without an election, it has none left to move.
+/// After this time without an election, a node is assumed to have no more leaders to move. While it has any, it moves
+/// one each second.
 const WITHOUT_ELECTIONS: Duration = Duration::from_secs(3);
 const LEADERS_LIMIT: Duration = Duration::from_secs(600);
-/// Polling costs the server CPU time and memory, so it is rare.
+/// The interval at which a server is polled. It is long, because polling costs the server CPU time and memory.
 pub(crate) const POLL: Duration = Duration::from_secs(1);
 const RULE_FILES: &str = "QUORATE_ALERTING_RULE_FILES";
 
@@ -29,7 +32,7 @@ pub(crate) struct Server {
     pub(crate) product: Product,
     pub(crate) running: Running,
     pub(crate) started: Instant,
-    /// The last field, so that the directory is deleted after the server has ended.
+    /// This must be the last field, so that the directory is deleted after the server has ended.
     pub(crate) directory: TempDir,
 }
 
@@ -48,7 +51,8 @@ impl Server {
             if product == Product::VictoriaMetrics {
                 command.args(PEER_FLAGS);
             }
-            // `quorate dev` would evaluate its example rules over the load's hosts. The peers evaluate none.
+            // Turn off the example rules that `quorate dev` would evaluate over the load's hosts, because the other
+            // products evaluate no rules.
             if is_quorate(product) && std::env::var_os(RULE_FILES).is_none() {
                 command.env(RULE_FILES, "");
             }
@@ -62,7 +66,8 @@ impl Server {
         })
     }
 
-    /// Waits until the leaders of a cluster stay where they are. Other products have none.
+    /// Waits until the leaders of a Quorate cluster have stopped moving. Does nothing for other products, which have no
+    /// leaders.
     pub(crate) fn await_leaders(&self) -> Result<()> {
         if !is_quorate(self.product) {
             return Ok(());

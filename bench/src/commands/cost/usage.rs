@@ -1,4 +1,4 @@
-//! What a server uses while samples arrive at their own pace.
+//! Measures the resources that a server uses while samples arrive in real time.
 
 use std::time::{Duration, Instant};
 

@@ -12,8 +12,8 @@ use crate::measure::median;
 use crate::servers::{Product, Running};
 
 pub(crate) const HOUR_S: u64 = 3_600;
-/// How many times a read is timed. A slow read stops earlier, once it has run [`MIN_REPEATS`] times and taken
-/// [`ENOUGH`] in total.
+/// How many times a read is timed. A slow read is repeated less often: it stops after it has run [`MIN_REPEATS`] times
+/// and has taken [`ENOUGH`] in total.
 const REPEATS: u64 = 11;
 const MIN_REPEATS: u64 = 3;
 const ENOUGH: Duration = Duration::from_secs(3);
@@ -21,7 +21,8 @@ const ENOUGH: Duration = Duration::from_secs(3);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Shape {
     Newest,
-    /// All lines that match. VictoriaLogs gets no limit, which would make it look for the newest ones.
+    /// Returns all lines that match. The query for VictoriaLogs has no limit, because a limit would make it look for
+    /// the newest lines.
     Search,
     ByMinute,
     Total,
@@ -110,12 +111,12 @@ pub(crate) const READS: [Read; 9] = [
 pub(crate) struct Timed {
     pub(crate) name: &'static str,
     pub(crate) median_ms: f64,
-    /// The lines that it returned or counted.
+    /// The number of lines that the read returned or counted.
     lines: u64,
 }
 
 impl Timed {
-    /// Fails unless the peer has found as many lines.
+    /// Fails unless the other product has found the same number of lines.
     pub(crate) fn check(&self, theirs: &Timed, peer: Product) -> Result<()> {
         let name = self.name;
         let peer = peer.name();

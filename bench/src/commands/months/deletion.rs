@@ -1,4 +1,4 @@
-//! How much of its data folder a node gives back when four of five pods are deleted.
+//! Measures how much disk space a node frees when four out of five pods are deleted.
 
 use std::time::{Duration, Instant};
 

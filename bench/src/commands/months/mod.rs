@@ -1,4 +1,5 @@
-//! What months of short-lived series cost, played in fast motion. `QUORATE_BIN` names another build to measure.
+//! Measures the cost of months of short-lived series, which are sent much faster than real time. `QUORATE_BIN` names
+//! another build to measure.
 
 mod deletion;
 pub(super) mod quarter;

@@ -12,10 +12,12 @@ use crate::servers::Running;
 use crate::table;
 use crate::tenant::Tenant;
 
-/// The node keeps up if it takes at most this many times as long as the peer, or at most [`MARGIN_MS`] more.
+/// The node meets the target if it takes at most this many times as long as VictoriaMetrics, or at most [`MARGIN_MS`]
+/// longer.
 const MAX_RATIO: f64 = 1.2;
 const MARGIN_MS: f64 = 2.0;
-/// A query is no longer repeated once it has run for this long in total, and at least [`MIN_TIMES`] times.
+/// A query is no longer repeated after it has run for this long in total, provided that it has run at least
+/// [`MIN_TIMES`] times.
 const ENOUGH: Duration = Duration::from_secs(4);
 const MIN_TIMES: u32 = 3;
 
@@ -227,18 +229,18 @@ impl Question {
     fn agree(&self, ours: usize, theirs: usize) -> bool {
         match self.query {
             Query::Range(_) | Query::Values(_) => ours > 0 && ours == theirs,
-            // VictoriaMetrics lists the pods of whole days.
+            // VictoriaMetrics may return more values, because it lists the pods of whole days.
             Query::ValuesOf(..) => (1..=theirs).contains(&ours),
         }
     }
 }
 
-/// Whether `ours_ms` meets the bar that `theirs_ms` sets.
+/// Whether `ours_ms` is fast enough compared with `theirs_ms`.
 pub(crate) fn keeps_up(ours_ms: f64, theirs_ms: f64) -> bool {
     ours_ms <= (theirs_ms * MAX_RATIO).max(theirs_ms + MARGIN_MS)
 }
 
-/// Returns a description of the bar that [`keeps_up`] applies.
+/// Returns a description of the target that [`keeps_up`] checks.
 pub(crate) fn bar() -> String {
     format!("within {MAX_RATIO} times or {MARGIN_MS} ms")
 }

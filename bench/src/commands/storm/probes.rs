@@ -1,4 +1,4 @@
-//! The requests that tenants make during the storm, and how long they wait for them.
+//! The requests that tenants make during an alert storm, and how long the tenants wait for the responses.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -59,7 +59,7 @@ impl Worst {
     }
 }
 
-/// Measures from the first attempt to the first success.
+/// Retries a request until it succeeds, and returns the time span from the first attempt to the success.
 pub(crate) fn timed<T>(request: impl FnMut() -> Result<T>) -> Result<Span> {
     let from_ms = now_ms();
     until(WAIT_LIMIT, request)?;
@@ -96,11 +96,11 @@ fn repeat(is_over: &AtomicBool, request: impl Fn(usize) -> Result<Span>) -> Resu
     Ok(waits)
 }
 
-/// Returns the waits of a tenant whose rule starts a new alert in every tick. Each alert is numbered by the second of
-/// its tick.
+/// Returns how long a tenant waited for its notifications. The tenant's rule starts a new alert in every tick, and each
+/// alert is numbered by the second of its tick.
 ///
-/// A condition that begins just after one tick is known once an alert of any later tick has arrived. So a wait includes
-/// the interval, and skipped ticks count too.
+/// A wait starts at a tick, and ends when an alert of any later tick arrives. That is how long it takes to learn of a
+/// condition that begins just after the tick. So a wait includes the evaluation interval and any skipped ticks.
 pub(crate) fn alert_waits(notified: &NotifiedAlerts, storm: Span) -> Vec<Span> {
     let mut ticks: Vec<(i64, i64)> = notified
         .iter()

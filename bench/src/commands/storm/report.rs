@@ -1,4 +1,4 @@
-//! The figures of storms, and their table.
+//! The figures of alert storms, and the table that shows them.
 
 use super::probes::Worst;
 use super::{Grouping, Kill};
@@ -11,7 +11,7 @@ pub(crate) struct Figures {
     pub kill: Kill,
     pub delivered: u64,
     pub missing: u64,
-    /// Deliveries beyond an alert's first.
+    /// The number of repeated deliveries, which are all deliveries of an alert after its first.
     pub repeated: u64,
     /// Seconds since the tick, like `last_s` and `killed_s`.
     pub first_s: Option<f64>,

@@ -1,4 +1,4 @@
-//! One storm on a new cluster.
+//! Runs one alert storm on a new cluster.
 
 use std::fmt::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,7 +24,7 @@ const SERIES_PER_REQUEST: u64 = 10_000;
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
 /// Probes begin this long before the tick, and the rule is applied at least this long before it.
 const LEAD_MS: i64 = 1_500;
-/// Measuring continues this long after the next tick, which may repeat alerts, and after the rule's deletion.
+/// How long measuring continues after the next tick, in which alerts may be repeated, and after the rule is deleted.
 const AFTERMATH_MS: i64 = 4_000;
 
 struct Storm<'a> {
@@ -91,7 +91,8 @@ impl Storm<'_> {
             tenant.configure_notifications(&self.routing(STORM_PATH, group_by, "1s"))
         })?;
         other.configure_notifications(&self.routing(OTHER_PATH, "...", "0s"))?;
-        // A group keeps its ticks when it is edited, so this rule shows when the storm can begin.
+        // This rule records the times of the group's ticks. A group keeps its ticks when it is edited, so they are also
+        // the times at which the storm can begin.
         self.put_rule(&json!({"record": "storm:tick", "expr": "vector(time())"}))?;
         for from in (0..self.args.alerts).step_by(SERIES_PER_REQUEST as usize) {
             store_series(tenant, from..self.args.alerts.min(from + SERIES_PER_REQUEST))?;

@@ -1,4 +1,4 @@
-//! Varied and awkward lines, and the requests that send them.
+//! Generates varied log lines with many edge cases, and the requests that send them.
 
 use serde_json::json;
 
@@ -37,8 +37,8 @@ const MESSAGES: [&str; 10] = [
     "two\nrows",
     "panicked at a.rs",
 ];
-/// Unusual and malformed JSON. No filter names the duplicate key, because Loki would test its first value and return
-/// its last.
+/// Unusual and malformed JSON. No filter uses the key that occurs twice, because Loki would test the key's first value
+/// but return its last value.
 const ODD_JSON: [&str; 14] = [
     r#"{"level":"error","msg":"cut off","status":50"#,
     r#"{"level":"info","status":200} and more"#,
@@ -77,7 +77,8 @@ impl Data {
         let is_dev = |stream: usize| ENVIRONMENTS[stream % ENVIRONMENTS.len()] == "dev";
         for second in start_s..start_s + LENGTH_S {
             let app = *random.pick(&[0, 0, 0, 1, 1, 2, 2, 3, 4, OTLP]);
-            // OTLP has no label `env` by which a query could leave out equal times.
+            // OTLP lines are never in `dev`, the environment with equal timestamps, because they have no label `env` by
+            // which a query could exclude them.
             let environments = ENVIRONMENTS.len() - usize::from(app == OTLP);
             let text = text_of(APPS[app], random);
             let mut line = Line {
@@ -94,7 +95,8 @@ impl Data {
             };
             let last = lines.iter().rev().find(|last| is_dev(last.stream));
             if let Some(last) = last.filter(|_| is_dev(line.stream) && random.percent(40)) {
-                // Loki would drop a line that equals another.
+                // Reuse the timestamp only if no line with that timestamp has the same text, because Loki would drop
+                // such a duplicate.
                 let at_once = lines.iter().filter(|other| other.time_ns == last.time_ns);
                 if at_once.map(|other| &other.text).all(|text| *text != line.text) {
                     line.time_ns = last.time_ns;
@@ -128,7 +130,8 @@ impl Data {
 
 fn metadata(text: &str, random: &mut Random) -> Vec<(&'static str, String)> {
     let mut fields = Vec::new();
-    // Loki 3.4 misreads the levels of these texts, which docs/reference/logs.md lists as a difference.
+    // These lines get an explicit level, because Loki 3.4 misreads the level in their text. docs/reference/logs.md
+    // lists this as a difference.
     if text.starts_with(['\x1b', '[', '=']) {
         fields.push(("severity", "warn".to_owned()));
     }
@@ -141,8 +144,8 @@ fn metadata(text: &str, random: &mut Random) -> Vec<(&'static str, String)> {
     if random.percent(30) {
         fields.push(("attempt", random.below(5).to_string()));
     }
-    // A parser also extracts the name `zone` from these lines. All of them get the metadata field, because Loki decides
-    // how to handle the name by the first line that it reads.
+    // A parser also extracts a label `zone` from these lines. Every such line gets the metadata field too, because Loki
+    // decides how to handle the name collision from the first line that it reads.
     if text.contains("zone") {
         fields.push(("zone", "sent".to_owned()));
     }
@@ -185,7 +188,8 @@ fn text_of(app: &str, random: &mut Random) -> String {
             r#"{address} - - [01/Jan/2026:00:00:00 +0000] "{method} {path} HTTP/1.1" {status} {bytes} "-" "curl/8.5.0" {duration}"#
         ),
         "packed" if random.percent(15) => json!({"container": user, "status": status}).to_string(),
-        // Without a field for the level, Loki would find no level, and Quorate would use the one within `_entry`.
+        // The line has a field for the level. Without it, the results would differ: Loki would find no level, and
+        // Quorate would use the level inside `_entry`.
         "packed" => json!({
             "_entry": logfmt, "container": user, "service_name": "inner", "n": 1, "severity": level,
         })

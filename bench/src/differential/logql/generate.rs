@@ -1,7 +1,8 @@
-//! Random LogQL queries whose answers are defined.
+//! Generates random LogQL queries whose results are deterministic.
 //!
-//! Only `env="dev"` has lines with equal times, so a query leaves it out if the order of such lines would affect the
-//! result. `topk` ranks values that are all different, and vectors are compared only if their values are whole numbers.
+//! Only `env="dev"` has lines with equal timestamps, so a query excludes that environment if the order of such lines
+//! would affect the result. `topk` is applied only to values that are all different, and comparison operators are
+//! applied to two vectors only if their values are whole numbers.
 
 use super::data::LENGTH_S;
 use super::stages::{
@@ -22,8 +23,8 @@ const OF_LINES: [&str; 6] = [
     "bytes_rate",
     "absent_over_time",
 ];
-/// The range aggregations over unwrapped values. Those before `avg_over_time` take no grouping. Loki's `rate_counter`
-/// is too low, so it is not compared.
+/// The range aggregations over unwrapped values. The ones listed before `avg_over_time` accept no grouping.
+/// `rate_counter` is left out, because Loki's results for it are too low.
 const OF_VALUES: [&str; 11] = [
     "rate",
     "sum_over_time",
@@ -160,7 +161,8 @@ impl Generator {
             48..70 => {
                 let query = self.metric();
                 let sort = self.pick(&["sort", "sort_desc"]);
-                // Loki doesn't define where NaN sorts, and a division may return it.
+                // Queries with an operator are not sorted, because a division may return NaN, and Loki doesn't define
+                // where NaN sorts.
                 let sorts = self.random.percent(10) && !query.names().contains(&"operator");
                 (
                     if sorts {
@@ -173,7 +175,7 @@ impl Generator {
             }
             _ => {
                 let step_s = *self.random.pick(&[1, 15, 30, 60, 77]);
-                // Loki's frontend would move other times to multiples of the step.
+                // Align the start with the step, because Loki's frontend would do so anyway.
                 let from_s = from_s / step_s * step_s;
                 let request = Request::range("", from_s, from_s + step_s * (1 + self.random.below(8)));
                 (self.metric(), request.with("step", step_s))
@@ -209,7 +211,8 @@ impl Generator {
                 _ => self.line_filter(),
             });
         }
-        // Loki drops one of two lines that have the same time and are formatted to the same text.
+        // With `line_format`, lines with equal timestamps must be excluded too. Loki drops one of two such lines if
+        // they are formatted to the same text.
         let needs_order = needs_order || stages.iter().any(|stage| stage.names() == ["line_format"]);
         let more = if needs_order { r#", env!="dev""# } else { "" };
         stages.insert(0, text(format!("{{{matchers}{more}}}")));
@@ -266,7 +269,7 @@ impl Generator {
         Query::Row(String::new(), pieces)
     }
 
-    /// A line with an error fails a metric query, so most queries leave such lines out.
+    /// Usually returns a stage that drops lines with errors, because a single such line makes a metric query fail.
     fn without_errors(&mut self) -> Query {
         if self.random.percent(90) {
             optional("", r#" | __error__="""#.to_owned())
@@ -300,7 +303,8 @@ impl Generator {
             self.pipeline(needs_order, 100),
         ];
         let operand = self.pick(UNWRAPPED);
-        // The variance of large and nearly equal numbers depends on the order of the additions.
+        // Use `ratio` instead of bytes here, because the variance of large and nearly equal numbers depends on the
+        // order of the additions.
         let operand = if function.starts_with("std") && operand.starts_with("bytes") {
             "ratio"
         } else {
@@ -344,7 +348,8 @@ impl Generator {
             0 => self.ranked(),
             1..4 => self.of_two_vectors(),
             4..6 => {
-                // No sum is so close to these numbers that rounding would decide a comparison.
+                // The numbers are chosen so that no sum is close enough to them for rounding errors to decide a
+                // comparison.
                 let operator = self.pick(&["+", "-", "*", "/", ">", "<=", "> bool", "!="]);
                 let number = self.pick(&["0.01371", "2.000137", "-1.37e2"]);
                 if self.random.percent(70) {

@@ -14,7 +14,8 @@ pub(super) const KNOWN: [Known; 2] = [
 const PARSERS: &[&str] = &["json", "logfmt", "named logfmt", "pattern", "regexp", "unpack"];
 
 /// Known differences that are recognized by a query's operators and stages. A query matches if it has one name from
-/// each list, in order. Use this only on minimized queries, in which the difference goes away if any piece is removed.
+/// each list, in order. Use this only on minimized queries, from which no piece can be removed without the difference
+/// going away.
 const IN_QUERIES: [(&str, &[&[&str]]); 4] = [
     (
         "a line filter that Loki moves before decolorize",
@@ -36,7 +37,8 @@ const IN_QUERIES: [(&str, &[&[&str]]); 4] = [
 
 /// Returns the known cause of a difference, if there is one. `names` are the pieces of the minimized query.
 pub(super) fn cause(names: &[&str]) -> Option<&'static str> {
-    // The grouping of a range aggregation follows its stages, but acts like a `sum` around it.
+    // Put the grouping of a range aggregation first. It is written after the stages, but acts like a `sum` around the
+    // aggregation.
     let grouping = names.iter().filter(|name| **name == "grouping");
     let has = |pieces: &[&[&str]]| {
         let mut rest = grouping.clone().chain(names);

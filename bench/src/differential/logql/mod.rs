@@ -25,16 +25,16 @@ const DAY_S: u64 = 86_400;
 /// The result of some requests.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
-    /// How many had each outcome, apart from differences.
+    /// The number of requests with each outcome, not counting requests whose answers differ.
     pub(crate) outcomes: BTreeMap<String, u64>,
-    /// Requests with different answers and what differs, by kind.
+    /// The requests whose answers differ, each with a description of the difference, by kind of difference.
     pub(crate) differences: BTreeMap<String, Vec<(Request, String)>>,
 }
 
 enum Outcome {
     /// The answers are equal, or differ for a known cause. The string is the name under which the outcome is counted.
     Known(String),
-    /// How the answers differ, in a word and in full.
+    /// The answers differ. The fields are the kind of the difference and its full description.
     Different(&'static str, String),
 }
 
@@ -47,7 +47,8 @@ pub(crate) struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    /// Sends the lines of a seed to each server that lacks them. Their times stay the same for a day.
+    /// Sends the lines that `seed` generates to each server that doesn't have them yet. A seed gives the same
+    /// timestamps throughout a day.
     pub(crate) fn load(apis: [&'a LokiApi; 2], seed: u64) -> Result<Comparison<'a>> {
         let start_s = (now_ms().cast_unsigned() / 1_000 - 2 * LENGTH_S) / DAY_S * DAY_S;
         let all =
@@ -75,8 +76,8 @@ impl<'a> Comparison<'a> {
         Ok(Comparison { apis, seed, start_s })
     }
 
-    /// Sends `count` random queries. If the answers to a query differ, it is simplified for as long as they differ in
-    /// the same way. The difference is then classified by the features that the simplified query uses.
+    /// Sends `count` random queries. If the answers to a query differ, the query is simplified for as long as they keep
+    /// differing in the same way. The difference is then classified by the features that the simplified query uses.
     pub(crate) fn generated(&self, count: u64) -> Result<Report> {
         let mut generator = Generator::new(self.seed, self.start_s);
         let mut report = Report::default();
@@ -158,7 +159,7 @@ impl<'a> Comparison<'a> {
             let change = |json: &mut Value| causes.iter().for_each(|(_, remove)| remove(json));
             anyhow::Ok((ours.answer(request, &change)?, theirs.answer(request, &change)?))
         };
-        // Each round removes one more of the known causes.
+        // Compare repeatedly, and remove the effect of one more known cause in each round.
         let mut causes = &KNOWN[..0];
         loop {
             let (ours, theirs) = answers(causes)?;
@@ -188,8 +189,8 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// Describes a line or series that only Quorate returned, to help explain one that Quorate lacks. It prefers one with
-/// the same timestamp as the missing one.
+/// Describes a line or series that only Quorate returned, which helps to explain why another one is missing from
+/// Quorate's answer. A line or series with the same timestamp as the missing one is preferred.
 fn first_surplus(ours: &Answer, theirs: &Answer) -> String {
     let (Answer::Values(ours), Answer::Values(theirs)) = (ours, theirs) else {
         return String::new();

@@ -1,6 +1,7 @@
 //! The pieces of generated pipelines. They name the labels and texts of the lines in `data`.
 
-/// Selectors, each with the parsers that suit its lines. The first seven have most of the labels that filters name.
+/// Selectors, each with the parsers that suit its lines. The lines of the first seven selectors have most of the labels
+/// that the generated filters use.
 pub(super) const SELECTORS: [(&str, &[&str]); 12] = [
     (r#"app="api""#, JSON),
     (r#"app="api", env="prod""#, JSON),

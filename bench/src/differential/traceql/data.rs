@@ -1,6 +1,6 @@
-//! Random traces with every shape and type of value that TraceQL tells apart.
+//! Generates random traces with every shape and type of value that TraceQL distinguishes.
 //!
-//! No attribute has more than ten values, so `compare()` needs to break no ties by default.
+//! No attribute has more than ten values, so `compare()` with its default limit never has to break ties.
 
 use std::sync::Arc;
 
@@ -11,10 +11,10 @@ use crate::random::Random;
 use crate::spans::trace_id;
 
 pub(super) const TRACES: u64 = 120;
-/// Traces begin within this time.
+/// The length of the period in which all traces begin.
 pub(super) const LENGTH_S: u64 = 600;
-/// Many spans start or end at a multiple of this, or one nanosecond away from it. The ranges and steps of many queries
-/// are aligned with it too.
+/// Many spans start or end at a multiple of this number of seconds, or one nanosecond away from such a multiple. The
+/// ranges and steps of many queries are multiples of it too.
 pub(super) const EDGE_S: u64 = 30;
 pub(super) const SERVICES: [&str; 4] = ["shop", "cart", "bank", "mail"];
 pub(super) const NAMES: [&str; 5] = ["get", "put", "query", "get cart", "Get"];
@@ -141,7 +141,8 @@ fn attributes(random: &mut Random) -> Vec<Attribute> {
         ),
     ];
     let mut attributes = some_of(random, all);
-    // Tempo keeps the first of these in a column of its own, and the second with all other attributes.
+    // The same value is set under two keys, because Tempo stores them differently: `http.method` in a column of its
+    // own, and `http.verb` with all other attributes.
     if random.percent(75) {
         let method = *random.pick(&METHODS);
         attributes.extend(["http.method", "http.verb"].map(|key| Attribute::new(key, method)));

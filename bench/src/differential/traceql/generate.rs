@@ -1,7 +1,8 @@
-//! Random TraceQL queries. Spaces surround every name and operator, so that a query can be rewritten word by word.
+//! Generates random TraceQL queries. Spaces surround every name and operator, so that a query can be rewritten word by
+//! word.
 //!
-//! What the reference lists as refused by one of the two is not asked. Nor are the values of `nestedSetLeft` and
-//! `nestedSetRight` themselves, which depend on the order in which siblings are stored.
+//! The queries avoid features that Quorate or Tempo refuses according to the reference. They also don't depend on the
+//! exact values of `nestedSetLeft` and `nestedSetRight`, which vary with the order in which sibling spans are stored.
 
 use super::data::{EDGE_S, EVENTS, FLOATS, INTEGERS, LENGTH_S, LINKED_SPAN, METHODS, NAMES, SERVICES, WORDS};
 use crate::differential::tempo_api::{Request, Route};

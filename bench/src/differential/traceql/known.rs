@@ -1,24 +1,27 @@
 //! The known differences from Tempo, which `docs/reference/traceql.md` lists.
 //!
-//! No difference is excused by the text of the query alone. Its cause is removed, and the answers must then be equal.
+//! A difference is never accepted just because the query uses a certain feature. Instead, the known cause is removed
+//! from the query or the answers, and the answers must then be equal.
 
 use std::collections::BTreeSet;
 
 use super::generate::{Query, STRUCTURAL};
 use Remedy::{Equivalent, Narrower, Without};
 
-/// How a cause is removed. No remedy changes a query that the cause can't affect.
+/// How the cause of a known difference is removed. A remedy changes only queries that the cause can affect.
 #[derive(Clone, Copy)]
 pub(super) enum Remedy {
-    /// Rewrites the query to an equivalent one. Only Tempo is asked again, so the difference is excused only if Tempo
-    /// contradicts its own first answer.
+    /// Rewrites the query to an equivalent query. Only Tempo is asked again, so the difference is accepted only if
+    /// Tempo contradicts its own first answer.
     Equivalent(fn(&Query) -> Query),
-    /// The new query avoids the spans or the stage that the cause concerns. Both are asked again.
+    /// Rewrites the query so that it avoids the spans or the stage that the cause affects. Both servers are asked
+    /// again.
     Narrower(fn(&Query) -> Query),
     /// Some attributes of `compare()` are not compared. The predicate gets the part of the query before `compare()`,
     /// the attribute, and the name of the series.
     Without(fn(&str, &str, &str) -> bool),
-    /// If Tempo has returned a series of zeros, both are asked for a range that begins before the first span.
+    /// If Tempo has returned a series of zeros, both servers are asked again for a range that begins before the first
+    /// span.
     Earlier,
 }
 
@@ -134,7 +137,7 @@ fn with_operands(query: &Query, call: &str, test: &str) -> Query {
 
 fn with_rooted_spans(query: &Query) -> Query {
     let text = query.to_string();
-    // `compare()` counts `span:childCount`.
+    // `compare()` is affected too, because it counts the values of `span:childCount`.
     if is_structural(query)
         || ["nestedSetLeft", "childCount", "compare("]
             .iter()

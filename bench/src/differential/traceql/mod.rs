@@ -21,7 +21,8 @@ use crate::servers::Product;
 use generate::{Generator, Query};
 use known::{KNOWN, Known, Remedy};
 
-/// Tempo answers from its blocks alone if a range ended a quarter of an hour ago, and writes a block within a minute.
+/// The age of the generated spans. They are this old so that Tempo answers from its blocks alone, which it does if a
+/// range ended at least 15 minutes ago. It writes a block within a minute.
 const AGE_S: u64 = 3_600;
 const COMPARE: &str = "compare(";
 const VISIBLE: Duration = Duration::from_secs(300);
@@ -31,11 +32,11 @@ const VISIBLE: Duration = Duration::from_secs(300);
 pub struct Report {
     /// Queries with equal answers.
     pub equal: Count,
-    /// Queries whose answers are equal once the causes of known differences are removed.
+    /// Queries whose answers are equal after the causes of known differences are removed.
     pub excused: Count,
     /// The excused queries by cause. A query may need several causes.
     pub causes: BTreeMap<&'static str, Count>,
-    /// All other queries, also those that both have refused.
+    /// All other queries, including those that both servers have refused.
     pub differences: Vec<Difference>,
 }
 
@@ -63,7 +64,8 @@ pub fn run(
     (tempo, directory): (&Path, &Path),
     look: impl FnOnce(&[Report; 2], &str, &str),
 ) -> Result<[Report; 2]> {
-    // Every step divides this, so a seed gives the same results at any time.
+    // The start is aligned with this period, which is a multiple of every step. So a seed gives the same results
+    // whenever it is run.
     const PERIOD_S: u64 = 2_100;
     let start_s = (now_ms().cast_unsigned() / 1_000 - AGE_S) / PERIOD_S * PERIOD_S;
     let spans = data::generate(seed, start_s);
@@ -111,8 +113,8 @@ pub fn run(
     Ok(reports)
 }
 
-/// Sends a query to one of the two servers, either over the query's own range or over one that begins before the first
-/// span.
+/// Sends a query to the server with the given index. The flag selects a range that begins before the first span,
+/// instead of the query's own range.
 type Ask<'a> = &'a dyn Fn(usize, &Query, bool) -> Result<Answer>;
 
 const OURS: usize = 0;
@@ -128,7 +130,8 @@ fn mismatch(ours: &Answer, theirs: &Answer) -> Option<String> {
 }
 
 impl Report {
-    /// Counts the query, or returns a difference that is not known.
+    /// Compares the answers to a query. Counts the query if the answers are equal or their difference is known, and
+    /// otherwise returns the difference.
     fn compare(&mut self, query: &Query, ask: Ask<'_>) -> Result<Option<String>> {
         let mut answers = BTreeMap::new();
         let mut ask = |side: usize, query: &Query, is_earlier: bool| {
@@ -208,7 +211,7 @@ fn rewritten(query: &Query, causes: &[&Known]) -> Option<[Query; 2]> {
     Some([ours, theirs])
 }
 
-/// The answer without the series of `compare()` that the causes concern.
+/// Returns the answer without the series of `compare()` that the causes affect.
 fn compared_part(mut answer: Answer, query: &Query, causes: &[&Known]) -> Answer {
     let text = query.to_string();
     if let (Answer::Values(all), Some((before, _))) = (&mut answer, text.split_once(COMPARE)) {
