@@ -76,7 +76,7 @@ impl TempoApi {
             .limit(1 << 28)
             .read_to_string()?;
         if !response.status().is_success() {
-            // An unsuccessful response counts as a refusal, which is compared like any other answer.
+            // Any unsuccessful status is returned as a refusal and not as an error, so that the caller can compare it.
             return Ok(Answer::Refused(response.status().to_string(), body));
         }
         let json: Value = serde_json::from_str(&body).with_context(|| format!("not JSON: {body:.200}"))?;

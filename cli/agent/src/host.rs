@@ -497,7 +497,7 @@ mod tests {
             line.clear();
         }
         let mut text = String::new();
-        // The log line comes just before the port is bound.
+        // Retry, because the log line is printed just before the port is bound.
         for _ in 0..1_000 {
             if let Ok(mut response) = ureq::get(format!("http://{address}/metrics")).call() {
                 response.body_mut().as_reader().read_to_string(&mut text).unwrap();
@@ -556,7 +556,8 @@ mod tests {
                 "{metric} is not as node_exporter has it"
             );
         }
-        // We export all of its metrics in the families that we cover, except those that need netlink or udev.
+        // The agent must export all of node_exporter's metrics in the families that it covers, except those that need
+        // netlink or udev.
         let families = [
             "node_cpu_",
             "node_memory_",

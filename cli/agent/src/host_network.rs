@@ -4,8 +4,8 @@ use std::fs::read_to_string;
 
 use super::points::Points;
 
-/// The counters of `/proc/net/{netstat,snmp,snmp6}` that node_exporter keeps by default, besides all `InErrors` and
-/// `InErrs`. A name that ends in `*` is a prefix.
+/// The counters of `/proc/net/{netstat,snmp,snmp6}` that node_exporter keeps by default, in addition to every
+/// `InErrors` and `InErrs`. A name that ends in `*` is a prefix.
 const NETSTAT_FIELDS: [(&[&str], &[&str]); 6] = [
     (&["Ip"], &["Forwarding"]),
     (&["Ip6", "IpExt"], &["InOctets", "OutOctets"]),
@@ -53,7 +53,8 @@ const SOFTNET_COLUMNS: [(usize, &str); 5] = [
     (9, "node_softnet_received_rps_total"),
     (10, "node_softnet_flow_limit_count_total"),
 ];
-/// Since Linux 5.10, this column has the number of the CPU. An offline CPU has no line.
+/// The column with the number of the CPU, which exists since Linux 5.10. The line number can't be used instead, because
+/// an offline CPU has no line.
 const SOFTNET_CPU_COLUMN: usize = 12;
 
 /// Returns the content of a file, or an empty string if it can't be read. A kernel without IPv6 lacks the files for

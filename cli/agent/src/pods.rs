@@ -1,4 +1,4 @@
-//! The labels that the pods of a Kubernetes Node give their log lines.
+//! The labels that the log lines of the pods on a Kubernetes Node get from their pods.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -11,11 +11,12 @@ use quorate_scrape_discovery::kubernetes::{
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 
-/// How long the reading of logs waits for the first list of pods. Lines are more important than their labels.
+/// How long the agent waits for the first list of pods before it starts reading logs anyway. Lines are more important
+/// than their labels.
 const FIRST_LIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a deleted pod is remembered. The file of a short-lived pod may be found only after the pod is deleted.
 const KEEP_DELETED: Duration = Duration::from_secs(300);
-/// Labels that controllers add, and that nobody searches by.
+/// Pod labels that are left out, because controllers add them and nobody searches by them.
 const INTERNAL: [&str; 5] = [
     "pod-template-hash",
     "pod-template-generation",

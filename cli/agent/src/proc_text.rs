@@ -82,7 +82,7 @@ pub(super) fn meminfo(text: &str) -> Vec<(String, f64)> {
 pub(super) fn file_nr(text: &str) -> Option<(f64, f64)> {
     let mut words = text.split_ascii_whitespace();
     let allocated = words.next()?.parse().ok()?;
-    // The second column has been 0 since Linux 2.6.
+    // Skip the second column, which has been 0 since Linux 2.6.
     let maximum = words.nth(1)?.parse().ok()?;
     Some((allocated, maximum))
 }

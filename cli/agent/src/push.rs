@@ -13,8 +13,8 @@ use super::gather::{Gatherer, Host};
 use super::points::Points;
 use super::process::Target;
 
-/// How many collections may wait for their acknowledgement, for example during an election. Further ones are dropped and
-/// counted.
+/// The maximum number of collections that may wait for their acknowledgement, for example during an election. Further
+/// collections are dropped and counted.
 const MAX_PUSHES_IN_FLIGHT: usize = 60;
 
 /// How long a stopping collector waits for pushes in flight.
@@ -59,7 +59,7 @@ pub struct Collector {
 }
 
 impl Collector {
-    /// Starts to gather and push. `targets` are the node processes to watch, as they change.
+    /// Starts to collect and push metrics. `targets` holds the current list of node processes to watch.
     pub fn start(client: Client, targets: watch::Receiver<Vec<Target>>, options: CollectorOptions) -> Self {
         let counters = Arc::new(Counters::default());
         let (stop, stopped) = watch::channel(false);
@@ -81,7 +81,7 @@ impl Collector {
     /// Stops after a short wait for pushes in flight.
     pub async fn stop(self) {
         self.stop.send_replace(true);
-        // A panic in the loop has been reported by the panic hook.
+        // An error is ignored, because the panic hook has already reported a panic in the loop.
         let _ended = self.task.await;
     }
 }

@@ -32,12 +32,12 @@ pub(crate) enum Attempt {
         is_too_large: bool,
         error: String,
     },
-    /// The request should be retried, and may have been stored. Wrong credentials and wrong URLs count as this too,
+    /// The request should be retried, and may have been stored. Wrong credentials and wrong URLs have this outcome too,
     /// because an operator can fix them.
     Failed,
 }
 
-/// Sends requests of one protocol, and stays with a node until that fails.
+/// Sends requests of one protocol. It keeps using the same node until a request to that node fails.
 pub(crate) struct Sender {
     remote: RemoteWrite,
     has_lines: bool,

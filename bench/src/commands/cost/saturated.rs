@@ -18,7 +18,8 @@ use crate::servers::{Product, Running};
 const AT_HALF: Duration = Duration::from_secs(10);
 /// The maximum number of scrapes that are sent at half of the server's highest rate.
 const AT_HALF_SCRAPES: u32 = 60;
-/// How long a server that has settled gets no requests, to measure its idle CPU time.
+/// The durations for measuring a server's idle CPU use: first the time in which the server settles, and then the length
+/// of the measurement.
 const IDLE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(10));
 
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use quorate_series::varint::{self, Reader};
 
 use super::clock::Clock;
 
-/// A request is sent once it has this size.
+/// The size at which a request counts as full and is sent.
 const FULL_BYTES: usize = 1 << 20;
 /// The default of `max_line_bytes` on a node. A longer text is split.
 pub(super) const MAX_LINE_BYTES: usize = 256 << 10;
@@ -67,8 +67,8 @@ impl Batch {
                 end -= 1;
             }
             let mut given_ns = clock.distinct(time_ns);
-            // A node recognizes a repeated request only if one of its times is finer than a millisecond. So the first
-            // line of a request is shifted off a whole millisecond.
+            // A node recognizes a repeated request only if at least one of its timestamps isn't a whole millisecond. So
+            // the timestamp of a request's first line is shifted if it is a whole millisecond.
             while self.lines == 0 && given_ns.is_multiple_of(1_000_000) {
                 given_ns = clock.distinct(time_ns);
             }

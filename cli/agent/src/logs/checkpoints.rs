@@ -11,11 +11,11 @@ use super::clock::Clock;
 
 /// Magic and version.
 const HEAD: &[u8] = b"QAGP\x01";
-/// The file is rewritten when the appended changes exceed both this size and four times the file's size after its last
-/// rewrite.
+/// The minimum size of the appended changes before the file is rewritten. The changes must also exceed four times the
+/// size that the file had after its last rewrite.
 const MIN_REWRITE_BYTES: usize = 1 << 20;
 
-/// What identifies a file as long as it exists.
+/// The identity of a file, which stays the same for as long as the file exists.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct FileKey {
     pub device: u64,
@@ -52,7 +52,7 @@ pub(super) struct Position {
 /// The identity of one followed file, and the agent's position in it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Checkpoint {
-    /// The path that a glob has matched, from which the labels come.
+    /// The path that a glob has matched. The file's labels are derived from this path.
     #[serde(with = "path_bytes")]
     pub path: PathBuf,
     /// `path` after resolving symbolic links. Rotated files are in the same directory as this path.
@@ -85,7 +85,8 @@ pub(super) enum Change {
 /// The state that results from applying all records of the file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct State {
-    /// The sequence number of the next request. The earlier requests contain all lines up to the stored read positions.
+    /// The sequence number of the next request. The requests with lower numbers contain all lines up to the stored read
+    /// positions.
     pub next_request: u64,
     pub files: BTreeMap<u64, Checkpoint>,
     /// The globs that have been expanded before.
@@ -120,8 +121,8 @@ impl State {
         [HEAD, &record(self.next_request, &changes)].concat()
     }
 
-    /// Decodes the records up to the first one that a crash has torn. The file's first record can't be torn, because it
-    /// is written to a temporary file that is then renamed.
+    /// Decodes the records, and stops at the first record that was only partly written because of a crash. That can't
+    /// happen to the file's first record, because it is written to a temporary file that is then renamed.
     fn decoded(content: &[u8]) -> Option<State> {
         let mut rest = content.strip_prefix(HEAD)?;
         let mut state = None::<State>;
@@ -148,7 +149,7 @@ fn next_record(rest: &mut &[u8]) -> Option<(u64, Vec<Change>)> {
     is_intact.then(|| postcard::from_bytes(content).ok())?
 }
 
-/// The file of the checkpoints, whose name is `places`, with the state that it holds.
+/// The checkpoint file, which is named `places`, and the state that it holds.
 pub(super) struct CheckpointFile {
     folder: PathBuf,
     pub state: State,
@@ -229,7 +230,8 @@ mod tests {
 
     use super::*;
 
-    /// Builds a change in which each field has a different value, so that the golden file reveals if two are swapped.
+    /// Builds a change in which each field has a different value, so that the golden file reveals if two fields are
+    /// swapped.
     fn change(kind: u8, id: u64, number: u64) -> Change {
         let at = |step: u64| number.wrapping_add(step);
         let mark = |step| Mark {

@@ -1,5 +1,5 @@
-//! Gives the lines of one stream distinct times, so that a node never mistakes two equal lines for one line that was
-//! resent.
+//! Gives the lines of one stream distinct timestamps, so that a node never mistakes two equal lines for a single line
+//! that was sent twice.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// The largest shift that is applied to the time of a line that arrives out of order.
 const MAX_SHIFT_NS: u64 = 999_999;
 
-/// The times that a stream has used.
+/// Tracks the timestamps that were assigned to the lines of a stream.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Clock {
     /// The latest original time of any line, before any shift.
@@ -34,8 +34,8 @@ impl Clock {
             self.given_ns += 1;
             return self.given_ns;
         }
-        // The line is out of order. Moving it after the latest line could falsify its time by hours, so it gets a shift
-        // of less than a millisecond, which differs from that of recent lines.
+        // The line is out of order. Moving it after the latest line could change its time by hours. So it is shifted by
+        // less than a millisecond instead, and the shift differs from the shifts of recent lines.
         time_ns + 1 + self.shifted % MAX_SHIFT_NS
     }
 

@@ -69,7 +69,7 @@ pub(super) struct JournalSource {
     pub start: Start,
 }
 
-/// Where to begin reading the content that already exists when a source is first used.
+/// Where to begin reading the content that already exists when a source is used for the first time.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Start {
     #[default]

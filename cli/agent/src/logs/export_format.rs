@@ -1,6 +1,6 @@
 //! Reads systemd's journal export format as it arrives.
 
-/// The fields that are used. `journalctl` prints the first two without being asked.
+/// The journal fields that the agent uses. `journalctl` always prints the first two, even if they aren't requested.
 pub(super) const FIELDS: [&str; 8] = [
     "__CURSOR",
     "__REALTIME_TIMESTAMP",

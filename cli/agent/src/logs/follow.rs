@@ -12,12 +12,12 @@ use super::queue::{Queue, Stall};
 
 /// How often a batch that isn't full is stored.
 const COMMIT: Duration = Duration::from_secs(1);
-/// Each request takes up a file, so once this many are waiting, a batch that isn't full is stored only every
-/// `BACKLOG_COMMIT`.
+/// The number of waiting requests from which on a batch that isn't full is stored only every `BACKLOG_COMMIT`. This
+/// limits the number of files, because each request takes one.
 const BACKLOG_REQUESTS: usize = 30;
 const BACKLOG_COMMIT: Duration = Duration::from_secs(10);
-/// How often a stall is reported at most. If the cluster accepts lines more slowly than the files grow, reading stalls
-/// again and again.
+/// The minimum interval between two reports of a stall. If the cluster accepts lines more slowly than the files grow,
+/// reading stalls again and again.
 const STALL_REPORT: Duration = Duration::from_secs(60);
 
 struct Follower<'a> {
@@ -82,7 +82,7 @@ pub(super) fn follow(options: &LogsOptions, queue: &Queue, checkpoints: Checkpoi
             POLL
         };
         if stop.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
-            // Lines that can't be stored now are read again at the next start.
+            // A failure is ignored, because lines that can't be stored now are read again at the next start.
             let _is_stored = follower.commit();
             return;
         }

@@ -20,7 +20,7 @@ use super::stats::Stats;
 const RESTARTS: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 /// The size of the read buffer, which matches the capacity of a pipe.
 const READ_BYTES: usize = 64 << 10;
-/// After a read of this size, `journalctl` probably has more, and is given a moment to write it.
+/// After a read of at least this size, `journalctl` probably has more entries, so the agent waits a moment for them.
 const BUSY_BYTES: usize = 4 << 10;
 const BUSY_WAIT: Timespec = Timespec {
     tv_sec: 0,
@@ -48,8 +48,8 @@ pub(super) struct Journal<'a> {
     since_s: u64,
     /// The cursor of the last entry, or empty.
     cursor: Vec<u8>,
-    /// Whether the next entry should be the one at the cursor. If another entry arrives, the journal has dropped the
-    /// one at the cursor.
+    /// Whether the next entry is expected to be the entry at the cursor. If a different entry arrives, the journal has
+    /// dropped the entry at the cursor.
     is_resuming: bool,
     clock: Clock,
     is_saved: bool,

@@ -1,6 +1,7 @@
 //! Ships the lines of files and of the journal (`docs/reference/agent-logs.md`).
 //!
-//! One thread reads them into a buffer on disk, and one task sends that. They share no lock with the samples.
+//! One thread reads the lines into a buffer on disk, and one task sends them from there. Neither shares a lock with the
+//! code that handles samples.
 
 mod batch;
 mod checkpoints;

@@ -17,6 +17,6 @@ pub struct LogsOptions {
     pub pods: Option<Arc<Pods>>,
     /// The size limit of the buffer of lines.
     pub max_buffer_bytes: u64,
-    /// How many files may stay open. Further ones are opened for each read.
+    /// The maximum number of files that stay open. Any further files are opened for each read.
     pub max_open_files: usize,
 }

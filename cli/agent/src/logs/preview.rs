@@ -1,4 +1,4 @@
-//! Shows what a node would store of the files, without sending or remembering anything.
+//! Shows the lines that a node would store for the files, without sending anything or saving read positions.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -12,8 +12,8 @@ use super::config::LogsConfig;
 use super::files::Files;
 use super::stats::Stats;
 
-/// Reads the files of `config` once, from beginning to end, and passes their lines to `show` until that fails. `labels`
-/// are those of all streams. Returns the number of files and directories that can't be read.
+/// Reads the files of `config` once, from beginning to end, and passes their lines to `show`. Stops if `show` fails.
+/// `labels` are added to all streams. Returns the number of files and directories that can't be read.
 pub fn preview_logs<E>(
     config: &LogsConfig,
     labels: &BTreeMap<String, String>,

@@ -1,8 +1,7 @@
-//! The buffer of log requests. A request and the checkpoints at which its lines end become durable
-//! atomically.
+//! The buffer of log requests. A request becomes durable atomically with the read positions at which its lines end.
 //!
-//! The request is synced first. Then the record of the read positions is written. It refers to the request, and so
-//! commits both. Only then is the request sent.
+//! The request is synced first. Then the record with the read positions is written. That record refers to the request,
+//! so writing it commits both. Only then is the request sent.
 
 use std::fs::DirBuilder;
 use std::io;
@@ -20,8 +19,9 @@ use super::checkpoints::{Change, CheckpointFile};
 use super::stats::Stats;
 use crate::buffer::Buffer;
 
-/// The directory is synced each time this many requests have been removed. So after a power cut, only this many of the
-/// oldest requests can have been sent already. The rest of a long backlog needs no costly check for duplicates.
+/// The number of removed requests after which the directory is synced. So at most this many requests that were already
+/// sent can reappear after a power cut. Only the oldest requests need the costly check for duplicates, and not the
+/// whole of a long backlog.
 const UNSYNCED_REMOVALS: usize = 16;
 
 /// Why a batch was not stored.
@@ -43,7 +43,7 @@ pub(super) struct Waiting {
 
 pub(super) struct Queue {
     buffer: Mutex<Buffer>,
-    /// The sequence number of the first request that no earlier run can have sent.
+    /// The sequence number of the first request that was certainly not sent by an earlier run.
     first_unsent: u64,
     pub committed: Notify,
     pub stats: Arc<Stats>,
@@ -55,7 +55,7 @@ impl Queue {
         max_bytes: u64,
         stats: Arc<Stats>,
     ) -> io::Result<(Queue, CheckpointFile)> {
-        // The lines may be from files that others can't read.
+        // Only the owner gets access, because the lines may come from files that other users can't read.
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let mut buffer = Buffer::open(folder, max_bytes, "lines")?;
         let checkpoints = CheckpointFile::open(folder)?;
@@ -66,8 +66,8 @@ impl Queue {
                 "the stored read positions are damaged or missing, so lines may be sent twice"
             );
         } else if !mutant!("agent_sends_uncommitted") {
-            // The lines of an uncommitted request are read again. If its file can't be removed, the next request
-            // overwrites it.
+            // Remove an uncommitted request, because its lines are read again. If its file can't be removed, the next
+            // request overwrites it.
             buffer.remove(uncommitted);
             buffer.next = uncommitted;
         }
@@ -156,7 +156,8 @@ mod tests {
         commit(&queue, &mut checkpoints, "a").unwrap();
         let stored = fs::read(folder.path().join("places")).unwrap();
         commit(&queue, &mut checkpoints, "b").unwrap();
-        // The agent was killed between the request and its record. A forked child of another test may hold the lock.
+        // Simulate an agent that was killed after writing the request but before writing its record. The lock file is
+        // removed, because a forked child of another test may hold the lock.
         fs::write(folder.path().join("places"), stored).unwrap();
         fs::remove_file(folder.path().join("LOCK")).unwrap();
         let (queue, _) = open();

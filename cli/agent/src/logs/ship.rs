@@ -1,9 +1,12 @@
-//! Sends the buffered requests so that each line is stored once.
+//! Sends the buffered requests so that each line is stored exactly once.
 //!
-//! A node recognizes a repeated request by its fingerprint, even while the first copy is still being replicated, but it
-//! forgets fingerprints after a while. The parameter `only_missing` makes a node store only the lines that it lacks.
-//! That has no time limit, but doesn't see a request that has yet to reach the leader. So a request that may have been
-//! stored is first retried unchanged. Later retries use `only_missing`, after a pause.
+//! There are two ways to avoid duplicates. A node recognizes a repeated request by its fingerprint, even while the
+//! first copy is still being replicated, but it forgets fingerprints after a while. Alternatively, the parameter
+//! `only_missing` makes a node store only the lines that it lacks. This check has no time limit, but it misses a copy
+//! of the request that is still on its way to the leader.
+//!
+//! So a request that may have been stored is first retried unchanged. Later retries wait for earlier copies to arrive,
+//! and then use `only_missing`.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -16,8 +19,8 @@ use super::queue::Queue;
 use super::stats::Stats;
 use crate::send::{Attempt, Sender};
 
-/// How long the agent relies on a node remembering a fingerprint. A node keeps it for an hour, but for less in a group
-/// that stores many requests.
+/// How long the agent relies on a node remembering a fingerprint. A node keeps a fingerprint for an hour, or for less
+/// time if the group stores many requests.
 const FINGERPRINT: Duration = Duration::from_secs(60);
 /// How long to wait for a request whose outcome is unknown to reach the leader.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -27,7 +30,7 @@ const RECHECK: Duration = Duration::from_secs(10);
 pub(super) struct Shipper {
     sender: Sender,
     stats: Arc<Stats>,
-    /// Whether it is certain that no request without `only_missing` is still in flight.
+    /// Whether every request that was sent without `only_missing` has certainly left the network by now.
     is_settled: bool,
 }
 
@@ -61,7 +64,8 @@ impl Shipper {
             };
             let [mut first, mut second] = Batch::halves(&body);
             if is_too_large && second.lines > 0 {
-                // A fingerprint would not survive a crash between the two halves, so both are sent with `only_missing`.
+                // Both halves are sent with `only_missing`. If the agent crashed between them, it would send the whole
+                // request again, which has a different fingerprint.
                 let long_ago = Some(SystemTime::UNIX_EPOCH);
                 parts.extend([(second.compressed(), long_ago), (first.compressed(), long_ago)]);
             } else {
@@ -108,8 +112,8 @@ mod tests {
 
     type Stored = Vec<(String, bool)>;
 
-    /// Delivers lines to a mock node. `status` chooses the response from the texts of a request and its `only_missing`
-    /// flag.
+    /// Delivers lines to a mock node. `status` chooses the response, based on the texts of a request and its
+    /// `only_missing` flag.
     async fn deliver(
         texts: &[&str],
         first_sent: Option<SystemTime>,

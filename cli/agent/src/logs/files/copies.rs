@@ -1,4 +1,4 @@
-//! Decides whether a file with an unknown inode has new lines, or is a copy of one that is followed.
+//! Decides whether a file with an unknown inode has new lines, or is a copy of a file that is already followed.
 
 use std::fs::File;
 use std::io;
@@ -11,17 +11,19 @@ use super::listing::age;
 use super::survey::Met;
 use crate::logs::clock::unix_ns;
 
-/// A file whose name is merely similar may belong to another program and have the same first lines. Such a file counts
-/// as a copy only if it has changed within this time.
+/// How recently a file must have changed to count as a copy, if its name is similar to the original's but has no
+/// rotation suffix. The limit is needed because such a file may belong to another program and just have the same first
+/// lines.
 const SIMILAR_COPY: Duration = Duration::from_secs(60);
 
-/// How a file can be the continuation of a lost file. A followed file is lost once it has been truncated, or is no
-/// longer at any known path.
+/// The ways in which a file can be the continuation of a lost file. A followed file is lost when it has been truncated,
+/// or is no longer at any known path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Succession {
-    /// The file has everything that was read from the lost one, and maybe more.
+    /// The file has everything that was read from the lost file, and maybe more.
     Whole,
-    /// The file was copied before the last lines of the lost one were written and read.
+    /// The file is a copy that lacks the last lines that were read from the lost file, because it was made before they
+    /// were written.
     Short,
 }
 
@@ -29,7 +31,7 @@ pub(super) fn open(met: &Met) -> io::Result<File> {
     content::open(&met.path, key_of(&met.metadata))
 }
 
-/// Whether `met` is a copy of `original`. The copy may still be incomplete.
+/// Whether the newly found file `met` is a copy of `original`. The copy may still be incomplete.
 pub(super) fn is_copy(met: &Met, original: &Followed) -> io::Result<bool> {
     let is_younger = |born_ns| key_of(&met.metadata).born_ns >= born_ns;
     if !original.checkpoint.key.is_some_and(|key| is_younger(key.born_ns))
@@ -51,7 +53,7 @@ pub(super) fn verify(original: &mut Followed, now: Instant) -> io::Result<()> {
     original.verify(now)
 }
 
-/// Whether `met` is the continuation of `lost` in the way that `how` describes.
+/// Whether the newly found file `met` is the continuation of `lost` in the way that `how` describes.
 pub(super) fn succeeds(met: &Met, lost: &Followed, how: Succession) -> io::Result<bool> {
     let position = &lost.checkpoint.position;
     let key = key_of(&met.metadata);
@@ -62,8 +64,8 @@ pub(super) fn succeeds(met: &Met, lost: &Followed, how: Succession) -> io::Resul
         .is_some_and(|old| (old.inode, old.born_ns) == (key.inode, key.born_ns));
     let has_evidence = position.head.bytes > 0 || !lost.held.is_empty();
     let is_plausible = if met.path == lost.checkpoint.origin {
-        // The file is at the lost file's own path. A new file there may well begin with the same header as the old one,
-        // so it counts only if a full `HEAD_BYTES` can be compared.
+        // The file is at the lost file's own path. A new file there may well begin with the same header as the old
+        // file. So it counts as a continuation only if a full `HEAD_BYTES` can be compared.
         how == Succession::Whole && position.head.bytes as usize >= HEAD_BYTES
     } else {
         let is_truncated = lost.checkpoint.key.is_none();

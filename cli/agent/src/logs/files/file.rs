@@ -28,14 +28,15 @@ const ROTATED_OPEN: Duration = Duration::from_secs(60);
 /// How many bytes are read at once. If they hold no complete line, `LONG_CHUNK_BYTES` are read instead.
 const CHUNK_BYTES: u64 = 256 << 10;
 const LONG_CHUNK_BYTES: u64 = 2 << 20;
-/// A held-back line of up to this size is kept in memory, in case the file is truncated. A longer one isn't kept at
-/// all.
+/// The maximum size of a held-back line that is kept in memory, so that it isn't lost if the file is truncated. Longer
+/// lines are not kept in memory.
 const MAX_HELD_BYTES: usize = 4 << 10;
-/// The buffer sizes of C's stdio and similar libraries are multiples of this. A full buffer is written even if it ends
-/// in the middle of a line.
+/// The buffer sizes of C's stdio and similar libraries are multiples of this number. Such a library writes a full
+/// buffer even if it ends in the middle of a line. So if a file's size is such a multiple, the rest of its last line
+/// may still be in the writer's buffer.
 const BUFFER_UNIT_BYTES: u64 = 512;
-/// How long an unterminated line is held back if its rest seems to be in the writer's buffer. The wait is limited
-/// because the file size may be a coincidence, and the writer may have died.
+/// How long an unterminated line is held back if the rest of it seems to be in the writer's buffer. The wait is
+/// limited, because the file size may be a multiple of the buffer size by coincidence, or the writer may have died.
 const BUFFER_TIMEOUT: Duration = Duration::from_hours(1);
 /// The name of the metadata field that says where a line's stored time comes from. It is added to a line in a backlog
 /// if the line's own time can't be parsed.
@@ -83,8 +84,8 @@ pub(super) struct Followed {
     pub unsaved: Unsaved,
     /// Where the file was last seen.
     pub location: PathBuf,
-    /// Set while the file's content can't be found at any known path. Holds the time of the loss, and the number of
-    /// scans since.
+    /// Set while the file's content can't be found at any known path. It holds the time when the file was lost, and the
+    /// number of scans since then.
     pub lost: Option<(Instant, u32)>,
     pub handle: Option<File>,
     /// Why the file can't be read, if it can't.
@@ -94,7 +95,8 @@ pub(super) struct Followed {
     pub due: Instant,
     /// Whether the last poll has left bytes unread.
     pub is_behind: bool,
-    /// The file's latest stamp, when that stamp was first seen, and how long the file had been unchanged by then.
+    /// The file's latest `Stamp`, the time when that stamp was first seen, and how long the file had been unchanged at
+    /// that time.
     seen: Option<(Stamp, Instant, Duration)>,
     /// The flush mode with which the file was read to its end, if that happened since its stamp last changed.
     finished: Option<Flush>,
@@ -139,8 +141,8 @@ impl Followed {
         self.lost = None;
     }
 
-    /// Updates `is_rotated`, once the content has been verified to be at `location`. A renamed file doesn't count as
-    /// rotated before that, because it may have been truncated before the rename.
+    /// Updates `is_rotated`. Call this after verifying that the content is at `location`. Until then, a renamed file
+    /// doesn't count as rotated, because it may have been truncated before the rename.
     fn confirm(&mut self) {
         let is_rotated = self.location.as_os_str() != self.checkpoint.origin.as_os_str();
         if is_rotated != self.checkpoint.is_rotated {
@@ -208,7 +210,8 @@ impl Followed {
         Polled::Lost
     }
 
-    /// Opens a file that has to wait for its turn, so that it can be read even if it is deleted meanwhile.
+    /// Opens a file that can't be read yet because other files go first, so that it can still be read if it is deleted
+    /// in the meantime.
     pub(super) fn keep_open(&mut self, shared: &mut Shared) {
         if let (None, Some(key), 1..) = (&self.handle, self.checkpoint.key, shared.free_descriptors) {
             // If this fails, the next poll of the file reports why.
@@ -237,7 +240,7 @@ impl Followed {
                 Polled::Lost
             }
             Err(error) => {
-                // A handle can go stale, as on NFS.
+                // Drop the handle so that the file is opened again, because a handle can go stale, for example on NFS.
                 self.handle = None;
                 self.refuse(explain(&error));
                 Polled::Done
@@ -323,8 +326,8 @@ impl Followed {
         let ends_with_buffer = size.is_multiple_of(BUFFER_UNIT_BYTES) || self.has_grown_by_buffers;
         let may_be_buffered = ends_with_buffer && !is_rotated && self.lost.is_none();
         match self.idle(now) {
-            // The last line of a rotated file doesn't wait for a continuation line, because the first lines of the next
-            // file would overtake it.
+            // The last line of a rotated file isn't held back for a continuation line, because the first lines of the
+            // next file would then be sent before it.
             idle if idle < reading.multiline_timeout && !is_rotated => Flush::Nothing,
             idle if idle < reading.line_end_timeout => Flush::Ended,
             idle if idle < BUFFER_TIMEOUT && may_be_buffered => Flush::Ended,
@@ -358,7 +361,8 @@ impl Followed {
         shared.buffer.resize(shared.buffer.len().max(wanted), 0);
         let bytes = content::read(file, position.tail_offset(), &mut shared.buffer[..wanted])?;
         let now_ns = unix_ns(SystemTime::now());
-        // The head is read last. If it is unchanged, the file was not truncated before the lines were read.
+        // The start of the file is read after the lines. If it is unchanged, the file was not truncated before the
+        // lines were read.
         let mut head = [0; HEAD_BYTES];
         let head = content::read(
             file,
@@ -428,7 +432,8 @@ impl Followed {
     /// Skips the NULs at the start of the file, and returns whether it did. A writer that isn't in append mode
     /// continues at its old offset after a truncation, which leaves NULs before that offset.
     fn skip_padding(&mut self, bytes: &[u8]) -> bool {
-        // Fewer than four NULs may be part of a character. The count is made even to keep UTF-16 aligned.
+        // Fewer than four NULs aren't treated as padding, because they may be part of a character. The count is rounded
+        // down to an even number to keep UTF-16 aligned.
         let padding = bytes.iter().take_while(|byte| **byte == 0).count() & !1;
         if padding >= 4 {
             let position = &mut self.checkpoint.position;

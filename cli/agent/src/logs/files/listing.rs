@@ -15,7 +15,8 @@ use quorate_sorting::Order as _;
 
 use crate::logs::config::AS_A_SHELL;
 
-/// File timestamps are coarse. A directory that changed this recently may change again without getting a new timestamp.
+/// How long after a change a directory's timestamp can't be trusted. File timestamps are coarse, so a directory that
+/// changed this recently may change again without getting a new timestamp.
 const RACY: Duration = Duration::from_millis(50);
 
 /// The metadata that reveals whether a file or directory has changed.
@@ -198,9 +199,9 @@ pub(super) fn explain(error: &io::Error) -> String {
     }
 }
 
-/// Returns the metadata of a file, or of the target of a symbolic link. Fails for a link that belongs neither to root,
-/// nor to the agent's user, nor to the owner of the target. Without this check, a user could link to a file that only
-/// the agent may read.
+/// Returns the metadata of a file, or of the target of a symbolic link. Fails unless the link is owned by root, by the
+/// agent's user, or by the owner of the target. Without this check, a user could create a link to a file that only the
+/// agent may read, and so get its content shipped.
 pub(super) fn followed(path: &Path) -> io::Result<Metadata> {
     let own = fs::symlink_metadata(path)?;
     if !own.is_symlink() {

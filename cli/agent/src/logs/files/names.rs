@@ -1,11 +1,13 @@
-//! Derives labels from the path of a file, and the names of the files that it may have been rotated from.
+//! Derives two things from the path of a file: its labels, and the names of the files that it may have been rotated
+//! from.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
 const COMPRESSED: [&[u8]; 6] = [b".gz", b".zst", b".xz", b".bz2", b".lz4", b".zip"];
-/// The fewest digits after `-` or `_` that count as a date. Fewer are more likely a port or the number of a worker.
+/// The minimum number of digits after `-` or `_` that count as a date. A shorter number is more likely a port or the
+/// number of a worker.
 const DATE_DIGITS: usize = 6;
 
 /// Returns the name without its compression extension, or `None` if it has no such extension.
@@ -87,8 +89,8 @@ pub(super) fn labels(path: &Path) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Returns the `job` label for a file: its name without extensions, and without a date or a number. A host name keeps
-/// its dots.
+/// Returns the `job` label for a file, which is its name without extensions and without a trailing date or number. If
+/// the name is a host name, its dots are kept.
 fn job_of(name: &str) -> &str {
     let is_address = |text: &str| text.parse::<Ipv4Addr>().is_ok();
     if is_address(name) {
@@ -102,7 +104,8 @@ fn job_of(name: &str) -> &str {
     }
 }
 
-/// Removes the digits at the end of a name if a separator precedes them, as in `shop-2024-03-05` and not in `php8`.
+/// Removes the digits at the end of a name if a separator precedes them. So `shop-2024-03-05` becomes `shop`, but
+/// `php8` is unchanged.
 fn without_number(name: &str) -> &str {
     const SEPARATORS: [char; 3] = ['-', '_', '.'];
     let letters = name.trim_end_matches(|last: char| last.is_ascii_digit() || SEPARATORS.contains(&last));

@@ -32,19 +32,19 @@ const SCAN: Duration = Duration::from_secs(30);
 /// `MAX_SCAN_PAUSE`.
 const SCAN_PAUSES: u32 = 50;
 const MAX_SCAN_PAUSE: Duration = Duration::from_secs(3);
-/// A listing can miss a file that is being renamed, so a lost file is searched for in at least this many scans, and for
-/// at least `LOST_TIMEOUT`.
+/// The minimum number of scans in which a lost file is searched for. Several are needed, because a listing can miss a
+/// file that is being renamed. The search also lasts at least `LOST_TIMEOUT`.
 const LOST_SCANS: u32 = 3;
 const LOST_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a lost file is searched for if its directory is missing or empty, because the directory may be mounted
 /// later.
 const UNMOUNTED_TIMEOUT: Duration = Duration::from_secs(600);
-/// How long an open file that was deleted is still read after its last change. `MOVED_TIMEOUT` applies to one that was
-/// moved to another directory.
+/// How long an open file that was deleted is still read after its last change. `MOVED_TIMEOUT` is the same for a file
+/// that was moved to another directory.
 const DELETED_TIMEOUT: Duration = Duration::from_secs(10);
 const MOVED_TIMEOUT: Duration = Duration::from_secs(300);
-/// A pod's labels are added only until a stream has this many labels. A node accepts 64 labels, and adds some of its
-/// own.
+/// The number of labels in a stream at which no more pod labels are added. A node accepts 64 labels, and adds some of
+/// its own.
 const MAX_STREAM_LABELS: usize = 60;
 
 pub(in crate::logs) struct Files<'a> {
@@ -192,8 +192,8 @@ impl<'a> Files<'a> {
         self.shared.free_descriptors = self.max_open.saturating_sub(open);
         let first = std::mem::take(&mut self.next_polled);
         let mut has_more = first > 0;
-        // A file waits until the files that were rotated from its path have been read, because lines without a time get
-        // the time of reading.
+        // A file isn't read until the files that were rotated from its path have been read. This keeps the lines in
+        // order, because lines without a timestamp get the time of reading.
         let earlier = self.files.range(..first).filter(|(_, file)| file.is_behind);
         let mut behind: HashSet<*const Stream> = earlier.map(|(_, file)| Rc::as_ptr(&file.stream)).collect();
         for (id, file) in self.files.range_mut(first..).filter(|(_, file)| file.due <= now) {
@@ -258,7 +258,8 @@ impl<'a> Files<'a> {
         if !unknown.is_empty() {
             origins.extend(self.files.values().map(|file| file.checkpoint.origin.clone()));
         }
-        // An original must be followed before its copy can be recognized.
+        // Handle files that aren't named after another file first, because an original must be followed before its copy
+        // can be recognized.
         let (related, unrelated) = unknown.into_iter().partition(|met| met.relative.is_some());
         let first_new_id = self.next_id;
         for unknown in [unrelated, related] {
@@ -310,7 +311,7 @@ impl<'a> Files<'a> {
                 continue;
             };
             // If the file was renamed to an unrelated name that a glob matches, that path becomes its `Root`, so that
-            // rotations from the new path are seen.
+            // rotations from the new path are detected.
             let is_new_root =
                 |root: &Rc<Root>| met.relative.is_none() && self.files[id].checkpoint.origin != root.origin;
             let root = met.own.filter(is_new_root);
@@ -336,8 +337,8 @@ impl<'a> Files<'a> {
         unknown
     }
 
-    /// Continues each lost file in its copy, if `unknown` has one. Returns the files that are not copies and so have
-    /// lines of their own.
+    /// For each lost file that has a copy in `unknown`, continues reading in that copy. Returns the files in `unknown`
+    /// that are not copies, and so have new lines.
     fn without_copies(
         &mut self,
         unknown: Vec<Met>,
@@ -359,7 +360,7 @@ impl<'a> Files<'a> {
             let ids = root.as_ref().and_then(|root| families.get(&root.origin));
             ids.map_or(&[][..], Vec::as_slice)
         };
-        // Pair each file with its verdict so far: whether it has to wait, or the error that prevented a verdict.
+        // Pair each file with the result of `has_to_wait`, which may be an error.
         let judged = unknown
             .into_iter()
             .map(|met| (self.has_to_wait(&met, family(&met.relative), now), met));
@@ -381,7 +382,7 @@ impl<'a> Files<'a> {
             .into_iter()
             .filter(|(_, met)| met.own.is_some() || met.has_rotated_name)
         {
-            // If a file was renamed in the meantime, another scan finds it again.
+            // A file that is no longer found was probably renamed in the meantime, so scan again.
             self.needs_scan |= verdict
                 .as_ref()
                 .is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
@@ -393,16 +394,18 @@ impl<'a> Files<'a> {
         own
     }
 
-    /// Whether `met` must not be read yet, because it may be a copy of a file in `family` that has not been truncated
-    /// yet. `family` has the ids of the followed files of the path that `met` is named after. Also true if no glob
-    /// matches `met` and it has no rotation suffix.
+    /// Whether the newly found file `met` must not be read yet. There are two cases:
+    ///
+    /// - It may be a copy of a file in `family` that has not been truncated yet. `family` has the ids of the followed
+    ///   files at the path that `met` is named after.
+    /// - No glob matches it, and it has no rotation suffix.
     fn has_to_wait(&mut self, met: &Met, family: &[u64], now: Instant) -> io::Result<bool> {
         if met.own.is_none() && !met.has_rotated_name {
             return Ok(true);
         }
         let mut is_copy = met.relative.is_some() && met.metadata.len() == 0;
         for id in family {
-            // A file that can't be read has no lines that a copy could repeat.
+            // Skip files that can't be read. None of their lines were sent, so reading a copy causes no duplicates.
             let Some(file) = self.files.get_mut(id).filter(|file| file.refusal.is_none()) else {
                 continue;
             };
@@ -572,8 +575,9 @@ impl<'a> Files<'a> {
     }
 }
 
-/// Whether a file's file system may have been unmounted. The mount point then still exists, but it is on another device
-/// than the file was. If it is the target of a bind mount, it is empty instead.
+/// Whether a file's file system may have been unmounted. After an unmount, the mount point still exists, but is on a
+/// different device than the file was. After the unmount of a bind mount, the device may be the same, but the directory
+/// is empty.
 fn may_be_unmounted(checkpoint: &Checkpoint) -> bool {
     let is_elsewhere = |directory: Metadata| checkpoint.key.is_some_and(|key| key.device != directory.dev());
     checkpoint.origin.parent().is_some_and(|directory| {

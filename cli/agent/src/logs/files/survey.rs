@@ -1,4 +1,4 @@
-//! Finds the files that the globs match, and their possible rotated files in the same directories.
+//! Finds the files that the globs match, and the files in the same directories that may have been rotated from them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fs::Metadata;
@@ -10,7 +10,7 @@ use super::listing::{Listing, followed};
 use super::names;
 use crate::logs::config::Source;
 
-/// A path to which a program writes.
+/// A path to which a program writes its log. Rotated files are named after this path.
 #[derive(Debug)]
 pub(super) struct Root {
     /// The path as a glob matched it. `origin` is the same path after resolving symbolic links.
@@ -25,9 +25,9 @@ pub(super) struct Root {
 pub(super) struct Met {
     pub path: PathBuf,
     pub metadata: Metadata,
-    /// The root at this file's own path, if a glob matches the file.
+    /// The `Root` for this file's own path, if a glob matches the file.
     pub own: Option<Rc<Root>>,
-    /// The root whose name is similar to this file's name.
+    /// The `Root` whose name is similar to this file's name, so that this file may have been rotated from it.
     pub relative: Option<Rc<Root>>,
     /// Whether the file's name is the name of `relative` plus a rotation suffix.
     pub has_rotated_name: bool,
@@ -37,7 +37,7 @@ pub(super) struct Met {
 pub(super) struct Survey {
     pub listing: Listing,
     pub met: Vec<Met>,
-    /// The rotated files that are compressed, by the origin of their root.
+    /// The compressed rotated files, keyed by the `origin` of their `Root`.
     pub compressed: HashMap<PathBuf, Vec<PathBuf>>,
 }
 
@@ -101,8 +101,8 @@ impl Survey {
             let decompressed = names::decompressed(name);
             let plain = decompressed.unwrap_or(name);
             let mut rotated = names::rotated_from(plain).find_map(|name| roots.get(name));
-            // Another program may write to a name like `a.1.log`, so if a glob matches it, it counts as a separate file
-            // and not as a rotated one.
+            // A file with a name like `a.1.log` counts as rotated only if no glob matches it. If a glob does, it is
+            // treated as a separate file, because another program may write to that name.
             if rotated.is_none() && own.is_none() {
                 rotated = names::rotated_within(plain).find_map(|name| roots.get(&name));
             }

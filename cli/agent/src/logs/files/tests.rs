@@ -478,7 +478,7 @@ proptest! {
         let mut is_copied = false;
         for (number, step) in steps.into_iter().chain([5]).enumerate() {
             match step {
-                // Lines between a copy and its truncation are lost by design.
+                // Don't write between a copy and the truncation, because such lines are lost by design.
                 0..=2 if !is_copied => {
                     written.push(format!("line-{number:02}"));
                     host.append("a.log", format!("line-{number:02}\n"));

@@ -13,7 +13,7 @@ impl Backwards<'_> {
     #[inline]
     pub(super) fn date(&mut self) -> Option<Option<Date>> {
         let before_time = self.byte(b"T :_-")?;
-        // MariaDB pads the hour with a space.
+        // Skip one more separator, if there is one. For example, MariaDB pads the hour with a space.
         self.byte(b", ");
         if before_time == b' '
             && let Some(month) = self.month()
@@ -36,7 +36,7 @@ impl Backwards<'_> {
                 None => return Some(None),
             },
             1 | 2 => match self.byte(b" -/.")? {
-                // In `May 10:03:19`, the number before the colon is an hour.
+                // In `May 10:03:19`, the number before the colon is an hour and not a day, so there is no date.
                 b' ' if before_time == b':' => return None,
                 b' ' => {
                     self.byte(b" ");
@@ -69,8 +69,8 @@ impl Backwards<'_> {
         if let Some(month) = self.month() {
             return Some(Some((month, second)));
         }
-        // With dots, the day is always first. The order is not guessed from values above 12, because the times of a file
-        // would then be right on some days only.
+        // With dots, the day always comes first. With other separators the order is ambiguous. It is not guessed from
+        // values above 12, because the times of a file would then be right on some days only.
         let first = self.number(1, 2)?;
         Some((separator == b'.').then_some((second, first)))
     }

@@ -2,7 +2,7 @@
 
 use crate::logs::config::Encoding;
 
-/// What the bytes 0x80 to 0x9f mean in Windows-1252. Those above are the same as in Unicode.
+/// The characters of the bytes 0x80 to 0x9f in Windows-1252. Higher bytes have the same values as in Unicode.
 const WINDOWS_1252: [char; 32] = [
     '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž', '\u{8f}', '\u{90}',
     '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
@@ -42,11 +42,12 @@ pub(in crate::logs) fn detect(head: &[u8], setting: Option<Encoding>) -> Result<
         ([0xfe, 0xff, ..], _) => Encoding::Utf16Be,
         ([0xef, 0xbb, 0xbf, ..], _) => Encoding::Utf8,
         (_, Some(encoding)) => encoding,
-        // A truncated file has lost its byte order mark, but its lines begin with ASCII, which reveals UTF-16.
+        // A truncated file has lost its byte order mark. UTF-16 can still be recognized, because lines begin with ASCII
+        // characters.
         ([9..=126, 0, 9..=126, 0, ..], _) => Encoding::Utf16Le,
         ([0, 9..=126, 0, 9..=126, ..], _) => Encoding::Utf16Be,
         _ => {
-            // The byte 15 doesn't count, because `tput sgr0` ends a colour with it.
+            // The byte 15 doesn't count as a control character, because `tput sgr0` uses it to reset the colour.
             let is_control = |pair: &&[u8]| matches!(pair, [_, 2..=6 | 14 | 16..=26] | [1..=255, 0]);
             if head.windows(2).filter(is_control).count() >= BINARY_CONTROLS {
                 return Err(NotText::Binary);
@@ -78,7 +79,7 @@ pub(super) fn line_end(bytes: &[u8], encoding: Encoding, ends_at_cr: bool) -> Op
         return Some((at, at + if is_pair { 4 } else { 2 }));
     }
     let at = memchr::memchr2(b'\n', if ends_at_cr { b'\r' } else { b'\n' }, bytes)?;
-    // The byte after a CR must be available, because it may be LF.
+    // A line that ends in CR isn't complete until the next byte is available, because that byte may be LF.
     let is_pair = bytes[at] == b'\r' && *bytes.get(at + 1)? == b'\n';
     Some((at, at + 1 + usize::from(is_pair)))
 }
@@ -99,8 +100,9 @@ pub(super) fn whole_characters(bytes: &[u8], encoding: Encoding) -> usize {
     first_byte.map_or(bytes.len(), |back| bytes.len() - back - 1)
 }
 
-/// Converts a line to UTF-8 in `out`. Returns true if `encoding` is UTF-8 and the line is not valid UTF-8. Such a line
-/// is read as Windows-1252 if the encoding was only detected, and the line has no valid multi-byte character.
+/// Converts a line to UTF-8 in `out`. Returns true if `encoding` is UTF-8 but the line is not valid UTF-8. Such a line
+/// is read as Windows-1252 if the encoding was detected rather than configured, and the line has no valid multi-byte
+/// character.
 pub(super) fn convert(line: &[u8], encoding: Encoding, is_detected: bool, out: &mut String) -> bool {
     out.clear();
     if is_wide(encoding) {

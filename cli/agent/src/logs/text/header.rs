@@ -2,8 +2,9 @@
 
 use quorate_ingest::lines::{colour_length, is_level_name, without_colours};
 
-/// The names of fields that hold the time of their line. Loggers write this field before the fields of the application.
-/// A node's decoder for JSON lines recognizes fewer names, because it also removes the time field from the metadata.
+/// The names of fields that hold the timestamp of their line. Loggers write such a field before the fields of the
+/// application. This list is longer than the one in a node's decoder for JSON lines, which has to be stricter because
+/// it also removes the field from the metadata.
 pub(super) const TIME_KEYS: [&[u8]; 10] = [
     b"@timestamp",
     b"time",
@@ -50,7 +51,8 @@ pub(super) fn is_position_of_time(before: &[u8], date: &[u8]) -> bool {
 fn is_header(before: &[u8]) -> bool {
     let mut rest = match before {
         b"\"" => return true,
-        // An indented line continues a message, unless its level is padded.
+        // An indented line continues a message, so it has no header. The exception is a line with an upper-case level,
+        // which may be padded with spaces.
         [b' ' | b'\t', ..] if !before.iter().any(u8::is_ascii_uppercase) => return false,
         _ => without_service(before),
     };
@@ -77,8 +79,8 @@ fn is_header(before: &[u8]) -> bool {
     true
 }
 
-/// Whether the line is indented as Consul and Nomad do it. The level in brackets after the time distinguishes such a
-/// line from a continuation of a message.
+/// Whether the line is indented in the way that Consul and Nomad indent their lines. The level in brackets after the
+/// time distinguishes such a line from the continuation of a message.
 fn is_indented_header(before: &[u8], date: &[u8]) -> bool {
     let mut parts = date.split(|byte| matches!(byte, b'[' | b']'));
     let time = parts.next().unwrap_or_default();
@@ -91,7 +93,8 @@ fn is_header_word(word: &[u8]) -> bool {
     match word {
         [] => false,
         [letter] if letter.is_ascii_uppercase() => true,
-        // A number of ten digits is no header word, because it may be a Unix time, and so the line's true time.
+        // A number of ten digits doesn't count as part of the header, because it may be a Unix time and so the line's
+        // real timestamp.
         _ if word.iter().all(u8::is_ascii_digit) => word.len() != 10,
         _ => is_level_name(word) || WEEKDAYS.iter().any(is_weekday),
     }

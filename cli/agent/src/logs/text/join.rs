@@ -13,7 +13,8 @@ use super::time::{NoTime, Times};
 use crate::logs::batch::MAX_LINE_BYTES;
 use crate::logs::config::{Encoding, Format, Multiline, Reading, TimeFormat};
 
-/// A container's line is held back for a continuation only until the other stream has written this many bytes.
+/// The maximum number of bytes that a container may write to its other stream (stdout or stderr) while a line is held
+/// back for a continuation.
 const MAX_INTERLEAVED_BYTES: usize = 64 << 10;
 
 /// How much of the end of a chunk is emitted instead of being held back.
@@ -24,7 +25,7 @@ pub(in crate::logs) enum Flush {
     /// Only an unterminated line is held back.
     Ended,
     /// Like `Ended`, but a line that fills the whole chunk is emitted too, except for an incomplete character at its
-    /// end. So is a line that a container runtime has split, even if its last part is missing.
+    /// end. A line that a container runtime has split is also emitted, even if its last part is missing.
     Overlong,
     /// Nothing is held back.
     All,
@@ -170,10 +171,11 @@ impl Parser {
             Encoding::Utf8 => std::str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len),
             _ => 0,
         };
-        // CRI splits a long line after a fixed number of bytes, even in the middle of a character.
+        // CRI splits a long line after a fixed number of bytes, even in the middle of a character. So invalid UTF-8 is
+        // converted only after the parts are joined.
         self.converts_late = format == Format::Cri && encoding == Encoding::Utf8 && valid_bytes < bytes.len();
         self.streams.iter_mut().for_each(|stream| stream.text.clear());
-        // CRI doesn't escape a CR that a container has written.
+        // A CR doesn't end a CRI record, because CRI doesn't escape a CR that a container has written.
         let ends_at_cr = format != Format::Cri || !bytes.contains(&b'\n');
         let mut at = 0;
         while at < bytes.len() {
@@ -226,8 +228,8 @@ impl Parser {
         at
     }
 
-    /// Closes the open lines of the streams that `busy` has overtaken, so that a quiet stream doesn't hold back a busy
-    /// one.
+    /// Closes the open lines of the other streams if the stream `busy` has advanced too far beyond them, in bytes or in
+    /// time. This keeps a quiet stream from holding back a busy stream.
     fn close_overtaken(&mut self, busy: usize, at: usize, time_ns: u64, reading: &Reading) {
         let timeout_ns = reading.multiline_timeout.as_nanos() as u64;
         let is_overtaken = |line: &mut Line| {
@@ -240,8 +242,8 @@ impl Parser {
         }
     }
 
-    /// Closes the lines that `flush` calls for, and returns the number of consumed bytes, which is at most `read`. The
-    /// consumed bytes end before the first line that is held back, and never in the middle of a line.
+    /// Closes the open lines as `flush` requires, and returns the number of consumed bytes, which is at most `read`.
+    /// The consumed bytes end before the first line that is held back, and never in the middle of a line.
     fn finish(&mut self, read: usize, flush: Flush) -> usize {
         let mut consumed = read;
         for stream in &mut self.streams {
@@ -350,7 +352,8 @@ fn find_time(first_line: &[u8], reading: &Reading, times: &mut Times<'_>) -> Res
     }
 }
 
-/// Returns the time to store for a line with a time from the container runtime. Such a time is kept however old it is.
+/// Returns the time to store for a line that has a timestamp from the container runtime. Such a timestamp is kept no
+/// matter how old it is.
 #[inline]
 fn time_of_runtime(time_ns: u64, now_ns: u64) -> LineTime {
     let guess = Guess {

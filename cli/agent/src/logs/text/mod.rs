@@ -1,7 +1,7 @@
 //! Turns the bytes of a file into lines.
 //!
-//! No text is remembered between two reads. A line that may still be continued is left unconsumed and read again. So an
-//! offset is all that a restart needs, and a file with a pending line takes no memory.
+//! No text is kept between two reads. A line that may still be continued is left unconsumed, and is read again next
+//! time. So a restart needs only an offset, and a file with a pending line takes no memory.
 
 mod backwards;
 pub(super) mod container;

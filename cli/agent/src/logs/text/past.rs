@@ -1,4 +1,5 @@
-//! Judges the timestamps of a file's next lines, using what is known from its earlier reads.
+//! Decides whether the timestamps of a file's next lines are plausible, based on what is known from the earlier reads
+//! of the file.
 
 use quorate_ingest::lines::guessed::{Guess, MIN_SET_NS, Verdict};
 
@@ -11,18 +12,18 @@ const MAX_DISORDER_NS: u64 = 3_600 * 1_000_000_000;
 /// A file that was not read to its end for this long may have a backlog.
 const MAX_PAUSE_NS: u64 = 60 * 1_000_000_000;
 
-/// The time to store a line at.
+/// The time at which a line is stored.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::logs) enum LineTime {
     /// The line's own time, or the time of the line that it continues.
     At(u64),
-    /// The time of reading, because the line has none.
+    /// The time of reading is used, because the line has no timestamp.
     #[default]
     Missing,
     /// The line is in a backlog, and seems to state a time that can't be parsed. The value is the time of an earlier
     /// line, which is used instead. With `None`, the time of reading is used.
     Unread(Option<u64>),
-    /// The time of reading, because the line's own is implausible.
+    /// The time of reading is used, because the line's own timestamp is implausible.
     Implausible(Guess),
 }
 
@@ -32,13 +33,14 @@ pub(in crate::logs) enum LineTime {
 pub(in crate::logs) struct Past {
     /// When the file was last read to its end. The lines that follow were appended after that.
     caught_up_ns: Option<u64>,
-    /// The time of the last line that was stored at the time it states.
+    /// The timestamp of the last line whose own timestamp was accepted.
     stated_ns: Option<u64>,
     /// Whether a line has been late since `caught_up_ns`, as happens in a backlog or with a writer that buffers.
     is_late: bool,
     /// Whether the last line of a backlog still waits for a continuation.
     has_old_line: bool,
-    /// The time of the previous line, if that line and the next one were in the file at the same time.
+    /// The time of the previous line. It is reset when the file has been read to its end, so that a line inherits a
+    /// time only from a line that was in the file together with it.
     previous: LineTime,
 }
 
@@ -100,15 +102,16 @@ impl Past {
     #[inline]
     pub(super) fn judge(&mut self, guess: Guess, now_ns: u64) -> LineTime {
         // A line that was appended after the file was last read to its end can't be much older than that moment. The
-        // exception is old lines that are being copied into the file. Their times continue from the last stated time,
-        // so the earlier of the two times is the bound.
+        // exception is old lines that are being copied into the file, whose timestamps continue from the last accepted
+        // timestamp. So the lower bound is based on the earlier of these two times.
         let latest_ns = self
             .caught_up_ns
             .map(|caught_up_ns| caught_up_ns.min(self.stated_ns.unwrap_or(u64::MAX)));
         let earliest_ns = latest_ns.unwrap_or(0).saturating_sub(MAX_DISORDER_NS);
-        // A live writer's line is implausible if it looks like the current time in another zone. After a rotation or a
-        // restart, the file hasn't been read to its end yet. Then the writer counts as live if the line is much older
-        // than the last one that was stored.
+        // While a program is writing to the file, a timestamp is implausible if it looks like the current time in
+        // another zone. The program counts as writing if the file has been read to its end before. After a rotation or
+        // a restart that hasn't happened yet, so it also counts as writing if this line is much older than the last
+        // stored line.
         let goes_back = self
             .stated_ns
             .is_some_and(|stated_ns| stated_ns > guess.time_ns + MAX_DISORDER_NS / 2);

@@ -14,9 +14,9 @@ pub(super) enum Trace {
     Header,
     /// Python's frames, after which the exception follows without indentation.
     Python,
-    /// Python's sentence between two tracebacks.
+    /// The sentence that Python prints between two chained tracebacks.
     Chained,
-    /// Go's frames, whose functions have no indentation.
+    /// Go's frames, in which the lines with function names are not indented.
     Go,
 }
 
@@ -74,7 +74,7 @@ impl Trace {
         let line = uncoloured(line);
         match (self, *line.first()?) {
             (Trace::Header, _) => Some(Trace::Frames),
-            // Nearly all ordinary lines begin with a time or are JSON.
+            // This is the fast path: nearly all ordinary lines begin with a time or are JSON, and so start a new text.
             (Trace::None, b'0'..=b'9' | b'{' | b'[' | b'<') => None,
             (Trace::None, b' ' | b'\t') => {
                 let frame = line.trim_ascii_start();
@@ -110,8 +110,8 @@ impl Trace {
     }
 }
 
-/// Returns the text of a line that has one colour as a whole. Other lines stay as they are, because a coloured level
-/// at their start could be mistaken for an exception or an indented frame.
+/// Strips the colour codes from a line that has a single colour from start to end. Other lines are returned unchanged,
+/// because a coloured level at their start could be mistaken for an exception or an indented frame.
 #[inline]
 fn uncoloured(line: &[u8]) -> &[u8] {
     let mut rest = line;

@@ -26,7 +26,7 @@ const TRACES: [&str; 13] = [
 
 type Lines = Vec<(&'static str, String)>;
 
-/// Reads `bytes` as if the file grew to each of these sizes.
+/// Reads `bytes` in stages, as if the file grew to each of `sizes` in turn.
 fn read(bytes: &[u8], sizes: &[usize], reading: &Reading) -> (Lines, Vec<Notice>) {
     let mut parser = Parser::default();
     let mut lines = Vec::new();

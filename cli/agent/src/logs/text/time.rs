@@ -1,4 +1,4 @@
-//! Finds the time that a line has in its text.
+//! Finds the timestamp in the text of a line.
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -14,7 +14,7 @@ use super::nesting::Nesting;
 const SECOND_NS: u64 = 1_000_000_000;
 /// In a line that isn't JSON, a time must begin within this many bytes.
 const SEARCHED_BYTES: usize = 128;
-/// `SEARCHED_BYTES`, plus room for the rest of a time that begins at its end.
+/// `SEARCHED_BYTES`, plus room for the rest of a timestamp that begins at the end of the searched bytes.
 const EXAMINED_BYTES: usize = SEARCHED_BYTES + 48;
 /// How far a line's time may be ahead of the machine's.
 const MAX_AHEAD_S: i64 = (MAX_AHEAD_NS / SECOND_NS).cast_signed();
@@ -91,7 +91,8 @@ impl<'a> Times<'a> {
     fn in_text(&mut self, line: &[u8]) -> Result<Guess, NoTime> {
         let line = &line[..line.len().min(EXAMINED_BYTES)];
         if let Some(found) = unix_time_in(line).and_then(|text| number(text).ok()) {
-            // A number in brackets before a date is an id, such as that of a thread.
+            // A number in brackets may be an id, such as that of a thread. So it is used as a Unix time only if the
+            // line has no written date.
             return match self.written(line) {
                 Err(NoTime::Missing) => Ok(found),
                 written => written,
@@ -100,7 +101,7 @@ impl<'a> Times<'a> {
         if line.is_ascii() {
             return self.written(line);
         }
-        // Some locales put no-break spaces into dates, and Java puts one before `PM`.
+        // Replace no-break spaces. Some locales put them into dates, and Java puts one before `PM`.
         let mut plain = [0; EXAMINED_BYTES];
         let mut length = 0;
         let mut rest = line;
@@ -199,7 +200,8 @@ impl<'a> Times<'a> {
             if let [separator @ (b'.' | b',' | b':'), digits @ ..] = rest {
                 let (value, length) = fraction(digits);
                 nanos = match (separator, length) {
-                    // After a colon, Java writes a number of milliseconds, which may lack its leading zeros.
+                    // After a colon, Java writes a number of milliseconds and not a fraction, so leading zeros may be
+                    // missing.
                     (b':', 1) => value / 100,
                     (b':', 2) => value / 10,
                     _ => value,
@@ -404,7 +406,7 @@ fn offset(text: &[u8]) -> (Option<i32>, &[u8]) {
     let named = unspaced
         .strip_prefix(b"UTC")
         .or_else(|| unspaced.strip_prefix(b"GMT"));
-    // As in `GMT-5`.
+    // An offset with a single digit, as in `GMT-5`.
     if let Some([sign @ (b'+' | b'-'), hour @ b'0'..=b'9', rest @ ..]) = named
         && !rest.first().is_some_and(u8::is_ascii_digit)
     {
@@ -418,7 +420,8 @@ fn offset(text: &[u8]) -> (Option<i32>, &[u8]) {
     {
         let rest = digits[2..].strip_prefix(b":").unwrap_or(&digits[2..]);
         let minutes = two_digits(rest);
-        // After a space, a short number belongs to the message.
+        // A sign and two digits after a space are more likely part of the message. So after a space, an offset must
+        // have minutes.
         if minutes.is_some() || unspaced.len() == text.len() {
             let seconds = i32::from(hours) * 3_600 + i32::from(minutes.unwrap_or(0)) * 60;
             let rest = &rest[minutes.map_or(0, |_| 2)..];
@@ -431,7 +434,8 @@ fn offset(text: &[u8]) -> (Option<i32>, &[u8]) {
     }
 }
 
-/// Whether the minute or the second runs into further digits, as when another writer's line begins within a time.
+/// Whether the minute or the second is followed by further digits. That happens when another writer's line begins in
+/// the middle of a timestamp.
 #[inline]
 fn is_cut_off(after_minute: &[u8]) -> bool {
     matches!(after_minute, [b'0'..=b'9', ..] | [b':', _, _, b'0'..=b'9', ..])

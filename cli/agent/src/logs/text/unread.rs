@@ -1,10 +1,11 @@
-//! Notices that a line may state a time in a form that the agent can't parse.
+//! Detects lines that may have a timestamp in a format that the agent can't parse.
 
 use std::net::{IpAddr, SocketAddr};
 
 use super::time::split_number;
 
-/// How much of a line is searched. This exceeds what the parser searches, because a row of CSV may have its time far back.
+/// How many bytes of a line are searched. This is more than the parser searches, because the timestamp of a CSV row may
+/// be in a late column.
 const SEARCHED_BYTES: usize = 2_048;
 
 /// Whether the start of a line has a time of day, a Unix time, or a date and time without separators.
