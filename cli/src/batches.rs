@@ -1,4 +1,5 @@
-//! Gathers records into batches of bounded size, and sends them to a cluster, which skips the ones that it already has.
+//! Gathers records into batches of bounded size, and sends them to a cluster. The cluster skips records that it already
+//! has.
 
 use quorate_client::{Client, ClientError};
 use quorate_terminal::progress::Progress;
@@ -7,7 +8,8 @@ use tokio::sync::mpsc;
 use crate::connect::needs_newer_node;
 use crate::print::counted;
 
-/// A batch is sent once it has this size. Even with one more record of the largest size, it fits into a request.
+/// The size at which a batch is sent. A batch can exceed this size by one record, and fits into a request even if that
+/// record has the maximum size.
 pub(crate) const REQUEST_BYTES: usize = 1 << 20;
 /// How many batches wait between the reader and the cluster.
 const QUEUED_BATCHES: usize = 2;
@@ -51,7 +53,7 @@ impl<R> Default for Batch<R> {
 }
 
 impl<R: Record> Batch<R> {
-    /// Adds a record. Once the records take `full_bytes`, returns them and empties the batch.
+    /// Adds a record. If the records then take at least `full_bytes`, returns them and empties the batch.
     pub(crate) fn push(&mut self, record: R, full_bytes: usize) -> Option<Vec<R>> {
         self.bytes += record.bytes(self.records.last());
         self.records.push(record);
@@ -69,17 +71,17 @@ pub(crate) async fn store<R: Record>(
     stored.map_err(|error| needs_newer_node(error, &format!("import or restore {}s", R::NOUN)))
 }
 
-/// Stores the records that `read` passes to its callback, unless the tenant already has them, and returns the sum of
-/// the responses. `read` may block, and must stop when the callback returns false. If `read` fails, the records that it
-/// has passed so far are still stored.
+/// Stores the records that `read` passes to its callback, except for records that the tenant already has. Returns the
+/// sum of the counts in the responses. `read` may block, and must stop when the callback returns false. If `read`
+/// fails, the records that it has passed so far are still stored.
 pub(crate) async fn store_missing<R: Record, T: Send + 'static>(
     client: &Client,
     dry_run: bool,
     read: impl FnOnce(&mut dyn FnMut(R) -> bool) -> T + Send + 'static,
 ) -> anyhow::Result<(Stored, T)> {
     let (out, mut batches) = mpsc::channel(QUEUED_BATCHES);
-    // This is a plain thread, because the runtime waits for its own blocking threads when it shuts down. After an
-    // error, it would hang on a reader that is blocked on a pipe.
+    // This is a plain thread and not `spawn_blocking`, because the runtime waits for its own blocking threads when it
+    // shuts down. After an error, the shutdown would hang if the reader is blocked on a pipe.
     let reading = std::thread::spawn(move || {
         let send = |records: Vec<R>| out.blocking_send(records).is_ok();
         let mut batch = Batch::default();

@@ -85,14 +85,15 @@ fn bounds(series: &[SeriesData]) -> Option<(f64, f64)> {
     })
 }
 
-/// Returns the axis label of a row. Every third row and the bottom row have one, but not the row just above the bottom.
+/// Returns the axis label of a row. Every third row and the bottom row have a label. The row just above the bottom row
+/// never has one.
 fn axis_label(row: usize, low: f64, high: f64) -> String {
     let from_bottom = ROWS - 1 - row;
     if !row.is_multiple_of(3) && from_bottom != 0 || (from_bottom > 0 && from_bottom < 2) {
         return String::new();
     }
     let part = from_bottom as f64 / (ROWS - 1) as f64;
-    // Weighted so that no sum overflows.
+    // Interpolate with weights, because `high - low` could overflow.
     show_rounded(low * (1.0 - part) + high * part)
 }
 
@@ -107,7 +108,7 @@ fn draw_series(canvas: &mut Canvas, series: &SeriesData, at: usize, frame: Frame
             continue;
         }
         let right = (sample.timestamp_ms - frame.start_ms) as f64 / span_ms;
-        // Halved first: the difference of two huge values overflows.
+        // The values are halved first, because the difference of two huge values could overflow.
         let up = (sample.value / 2.0 - low / 2.0) / (high / 2.0 - low / 2.0);
         let dot = (
             (right * (wide - 1) as f64).round() as i64,
@@ -120,7 +121,7 @@ fn draw_series(canvas: &mut Canvas, series: &SeriesData, at: usize, frame: Frame
     }
 }
 
-/// The dots of a chart, and which series drew last in each character.
+/// The dots of a chart, and for each character the series that was drawn there last.
 struct Canvas {
     columns: usize,
     cells: Vec<(u8, usize)>,
@@ -152,8 +153,8 @@ impl Canvas {
 
     fn line(&mut self, from: (i64, i64), to: (i64, i64), series: usize) {
         let steps = (to.0 - from.0).abs().max((to.1 - from.1).abs()).max(1);
-        // A line longer than `limit` must have an end outside the canvas. Only its last dot is drawn, which bounds the
-        // work.
+        // A line that is longer than `limit` must have an end outside the canvas. Only the last dot of such a line is
+        // drawn, which bounds the work.
         let limit = (self.columns * DOTS_PER_COLUMN + ROWS * DOTS_PER_ROW) as i64;
         if steps > limit {
             return self.dot(to.0, to.1, series);

@@ -19,7 +19,8 @@ const CHECKSUM_PAUSE: Duration = Duration::from_millis(500);
 /// The timeout for the checksum of a record group. It is long because a node decodes every record of the group, at low
 /// priority.
 const RECORDS_TIMEOUT: Duration = Duration::from_secs(3_600);
-/// The limit on attempts, so that a node that has failed is not retried for the whole of `RECORDS_TIMEOUT`.
+/// The maximum number of attempts for the checksum of a record group, so that a failed node is not retried for the
+/// whole of `RECORDS_TIMEOUT`.
 const RECORDS_ATTEMPTS: u32 = 8;
 
 /// Each node's checksums by group, or the error of its request.

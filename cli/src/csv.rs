@@ -152,9 +152,9 @@ fn number(value: f64) -> String {
     }
 }
 
-/// Quotes a text if necessary. Anybody who writes samples can choose labels, so a text that a spreadsheet would run as
-/// a formula gets an apostrophe in front. A text that begins with an apostrophe gets one too, so that the escaping is
-/// reversible.
+/// Quotes a text if necessary. A text that a spreadsheet would run as a formula gets an apostrophe in front, because
+/// anybody who writes samples can choose the labels. A text that already begins with an apostrophe gets another one, so
+/// that the escaping is reversible.
 fn field(text: &str) -> String {
     let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']) && text.parse::<f64>().is_err();
     let guard = if is_formula || text.starts_with('\'') {
@@ -162,7 +162,7 @@ fn field(text: &str) -> String {
     } else {
         ""
     };
-    // In some locales, spreadsheets split at semicolons or tabs.
+    // Semicolons and tabs are quoted too, because spreadsheets split at them in some locales.
     if text.contains([',', '"', '\r', '\n', ';', '\t']) {
         format!("\"{guard}{}\"", text.replace('"', "\"\""))
     } else {

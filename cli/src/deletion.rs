@@ -6,8 +6,9 @@ use crate::prompt;
 
 /// Fails unless the user agrees to delete `what`. It fails without asking if the node has its admin API disabled.
 pub(crate) async fn confirm(client: &Client, what: &str) -> anyhow::Result<()> {
-    // No call reports `enable_admin_api`. But every release refuses a deletion without selectors, and checks that
-    // setting first. Any other error is left to the real deletion.
+    // No call reports `enable_admin_api`, so this probes it with a deletion without selectors. Every release refuses
+    // such a deletion, but checks that setting first. Other errors are ignored here, and the real deletion reports
+    // them.
     let refusal = client.delete_series(&[], None, None).await.err();
     if let Some(error) = refusal.filter(|error| error.code() == Some(ErrorCode::Disabled)) {
         return Err(error.into());

@@ -40,7 +40,7 @@ pub(crate) fn verdict(health: &ClusterHealth) -> anyhow::Result<()> {
 /// Formats all problems with their advice, and the summary.
 pub(crate) fn report(health: &ClusterHealth, now_ms: i64) -> String {
     let mut text = String::new();
-    // Consecutive problems with the same advice print it only once.
+    // Advice that consecutive problems share is printed only once.
     for alike in health
         .problems
         .chunk_by(|a, b| (&a.advice, &a.command) == (&b.advice, &b.command))

@@ -57,7 +57,7 @@ pub(super) fn success(data: Value, warnings: &[String], infos: &[String], report
     };
     let shards: Value = report.shards.iter().map(shard).collect();
     let mut out = json!({"status": "success", "data": data});
-    // Reads of spans and lines don't report their replicas.
+    // The report is empty for reads of spans and lines, and is then left out.
     if *report != ReadReport::default() {
         out["read"] = json!({"level": report.level, "shards": shards});
     }

@@ -2,7 +2,7 @@
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
-/// Compares the text and the JSON of a listing with their snapshot. `INSTA_UPDATE=always` writes it.
+/// Compares the text and the JSON of a listing with their snapshot. `INSTA_UPDATE=always` updates the snapshot.
 #[cfg(test)]
 macro_rules! assert_listing {
     ($name:literal, $text:expr, $json:expr) => {

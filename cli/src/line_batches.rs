@@ -1,7 +1,7 @@
-//! Groups lines for sending to a cluster, which skips the ones that it already has.
+//! Groups lines for sending to a cluster, which skips lines that it already has.
 //!
-//! If a request has a line three times and the tenant has it once, the cluster adds it twice. Copies in separate
-//! requests would be taken for repeats of each other, so all copies of a line must be in the same request.
+//! If a request has a line three times and the tenant has it once, the cluster adds it twice. All copies of a line must
+//! be in the same request, because copies in a later request would be skipped as already stored.
 
 use prost::Message as _;
 use quorate_client::{Client, ClientError, Label, LogLine, RestoreLinesRequest};
@@ -13,8 +13,8 @@ use crate::batches::{REQUEST_BYTES, Record, Stored};
 use crate::print::counted;
 use crate::time_range::show_time_ns;
 
-/// The size limit for the copies of one line. Together with a full batch and the other fields, they stay below the 4
-/// MiB limit of a request.
+/// The size limit for all copies of one line. It is chosen so that they fit into the 4 MiB of a request, together with
+/// a full batch and the other fields.
 const MAX_EQUAL_BYTES: usize = (3 << 20) - 1_024;
 /// The most bytes that the tag and the length of a line take in a request.
 const FRAME_BYTES: usize = 4;

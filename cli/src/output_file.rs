@@ -66,7 +66,8 @@ pub(crate) fn unless_closed(outcome: anyhow::Result<()>) -> anyhow::Result<()> {
     outcome.or_else(|error| print::printed(Err(error.downcast()?)))
 }
 
-/// A file that keeps its old content until the first write, so that a refused export doesn't destroy an earlier one.
+/// A file that keeps its old content until the first write, so that an export that is refused doesn't destroy the
+/// result of an earlier export.
 pub(crate) struct OutputFile {
     file: BufWriter<File>,
     has_old_content: bool,

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Returns the first success of `check`, or its first failure after `limit`.
+/// Repeats `check` until it succeeds. If it still fails after `limit`, returns its error.
 pub(crate) async fn until<T, E>(limit: Duration, check: impl AsyncFnMut() -> Result<T, E>) -> Result<T, E> {
     until_steady(Duration::ZERO, limit, check).await
 }

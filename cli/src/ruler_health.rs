@@ -1,4 +1,4 @@
-//! The warning of the commands that show alerts, rules and silences while alerting has stopped.
+//! The warning that the commands for alerts, rules and silences print while alerting has stopped.
 
 use quorate_client::Client;
 

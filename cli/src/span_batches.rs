@@ -9,7 +9,7 @@ use quorate_span::Span;
 use crate::batches::{Record, Stored};
 use crate::print::{self, counted};
 
-/// Limits that are wide enough to change no span, because the cluster applies the tenant's limits itself.
+/// Limits that are so high that they change no span. The cluster applies the tenant's limits itself.
 pub(crate) const NO_LIMITS: SpanLimits = SpanLimits {
     attribute_bytes: SpanLimits::SPAN_BYTES,
     attributes: SpanLimits::SPAN_BYTES,

@@ -13,7 +13,7 @@ const DEFAULT_WIDTH: u16 = 100;
 /// A table with a header in the style of all commands. Columns in `right` are aligned right.
 pub(super) fn table<const N: usize>(header: [&str; N], right: &[usize]) -> Table {
     let mut table = Table::new();
-    // Snapshots must not depend on the terminal.
+    // The snapshots of tests must not depend on the terminal.
     #[cfg(test)]
     table.force_no_tty();
     table.load_style(presets::UTF8_BORDERS_ONLY);
@@ -30,7 +30,8 @@ pub(super) fn table<const N: usize>(header: [&str; N], right: &[usize]) -> Table
     table
 }
 
-/// Returns the width that a terminal reports, or the default if it reports none, as that of `script` in a pipeline does.
+/// Returns the width that a terminal reports, or the default if it reports 0. For example, the terminal of `script`
+/// reports 0 in a pipeline.
 fn usable_width(reported: u16) -> u16 {
     if reported == 0 { DEFAULT_WIDTH } else { reported }
 }

@@ -82,9 +82,9 @@ impl Client {
 
     /// Sets or deletes rule groups and namespaces atomically.
     ///
-    /// Like all changes at a revision, this fails with [`Conflict`](crate::ErrorCode::Conflict) if the stored revision
-    /// differs, which can happen when the call is retried after a lost response. Revision 0 means that the object must
-    /// not exist.
+    /// Like every change that names an expected revision, this fails with [`Conflict`](crate::ErrorCode::Conflict) if
+    /// the stored revision differs. That can also happen when the call is retried after a lost response. Revision 0
+    /// means that the object must not exist.
     pub async fn edit_rules(&self, changes: Vec<v1::RuleChange>) -> Result<(), ClientError> {
         self.change_rules(v1::ChangeRulesRequest { changes })
             .await
@@ -242,8 +242,8 @@ impl Client {
         Ok(self.list_alerts(v1::ListAlertsRequest {}).await?.alerts)
     }
 
-    /// Acknowledges firing alerts, which stops their repeats and their escalation. `by` is recorded only if the cluster
-    /// needs no login.
+    /// Acknowledges firing alerts, which stops their repeated notifications and their escalation. `by` is recorded only
+    /// if the cluster doesn't require a login.
     pub async fn acknowledge(
         &self,
         alerts: v1::AlertSelection,

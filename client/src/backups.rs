@@ -15,8 +15,8 @@ impl Client {
             .map(drop)
     }
 
-    /// Returns the state of backups as one node sees it. Unless `request` is 0, it includes the outcome of the request
-    /// with that number.
+    /// Returns the state of backups as one node sees it. If `request` isn't 0, the result includes the outcome of the
+    /// backup request with that number.
     pub async fn backup_status(&self, request: u64) -> Result<v1::BackupStatus, ClientError> {
         let send = async |at: Attempt, request| at.backups().get_backup_status(request).await;
         self.unary(
@@ -27,8 +27,8 @@ impl Client {
         .await
     }
 
-    /// Makes the cluster the owner of a store, which is `store.url` if `store` is empty. The former owner can't write to it
-    /// any more.
+    /// Makes the cluster the owner of the store at the URL `store`, or at `store.url` if `store` is empty. The former
+    /// owner can't write to that store any more.
     pub async fn take_over_store(&self, store: &str) -> Result<(), ClientError> {
         let send = async |at: Attempt, request| at.backups().take_over_store(request).await;
         let request = v1::TakeOverStoreRequest {
@@ -55,8 +55,8 @@ impl Client {
             .was_stopped)
     }
 
-    /// Lets a restored cluster scrape, consume, evaluate rules, notify and make backups. Returns whether it was quiet,
-    /// that is, not yet doing these things.
+    /// Lets a restored cluster start to scrape, consume, evaluate rules, notify and make backups. Returns whether these
+    /// activities were paused before the call.
     pub async fn resume(&self) -> Result<bool, ClientError> {
         let send = async |at: Attempt, request| at.backups().resume_cluster(request).await;
         Ok(self
@@ -87,7 +87,8 @@ impl Client {
         Ok(self.unary(AttemptLimit::WholeCall, request, send).await?.items)
     }
 
-    /// Returns what the responding node holds of the cluster, as input for [`plan_recovery`](Self::plan_recovery).
+    /// Returns which of the cluster's data the responding node holds. The result is the input for
+    /// [`plan_recovery`](Self::plan_recovery).
     pub async fn survey(&self) -> Result<v1::SurveyResponse, ClientError> {
         let send = async |at: Attempt, request| at.recovery().survey(request).await;
         self.unary(AttemptLimit::Attempt, v1::SurveyRequest {}, send)

@@ -33,7 +33,7 @@ const MAX_TENANT_BYTES: usize = 128;
 /// The settings that apply to every call of a client.
 #[derive(Debug, Clone)]
 pub(crate) struct CallOptions {
-    /// Without a tenant, the cluster derives it from the credential.
+    /// The tenant. If it is `None`, the cluster derives the tenant from the credential.
     pub(crate) tenant: Option<MetadataValue<Ascii>>,
     pub(crate) credential: Option<Arc<Bearer>>,
     /// The timeout of a call, including all its attempts.
@@ -303,7 +303,8 @@ impl Client {
     where
         Fut: Future<Output = Result<R, ClientError>> + Send,
     {
-        // The retry loop doesn't see the type of the reply, so it is compiled once and not for each method.
+        // The reply is passed through this variable, so that the retry loop isn't generic over its type. The loop is
+        // then compiled once instead of once for each method.
         let reply = Mutex::new(None);
         let keep_reply = |at: Attempt| -> Running<'_> {
             let running = attempt(at);
@@ -320,8 +321,8 @@ impl Client {
 
     /// The retry loop of [`call`](Self::call).
     ///
-    /// After a failure of the endpoint itself, an untried endpoint is used at once. Otherwise the pause grows
-    /// exponentially with jitter, and is at least what the server asks for.
+    /// If the endpoint itself has failed, the next attempt goes to an untried endpoint at once. Otherwise the loop
+    /// pauses first. The pause grows exponentially with jitter, and is at least as long as the server asks for.
     async fn retry(&self, limit: AttemptLimit, attempt: &Start<'_>) -> Result<(), ClientError> {
         let started = Instant::now();
         let deadline = started + self.options.timeout;
@@ -409,8 +410,8 @@ impl Client {
         })
     }
 
-    /// Returns the pause before the next attempt. It is random within the upper half of the exponential backoff, and at
-    /// least what the server asks for.
+    /// Returns the pause before the next attempt. It is a random time between half of the exponential backoff and the
+    /// full backoff, but at least as long as the server asks for.
     pub(crate) fn pause(&self, pauses: u32, error: &ClientError) -> Duration {
         let own = self.options.backoff.pause_ms(pauses, rand::random::<f64>());
         Duration::from_millis(own).max(error.retry_after().unwrap_or_default())

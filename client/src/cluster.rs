@@ -64,8 +64,8 @@ impl Client {
         self.unary(AttemptLimit::WholeCall, message, send).await
     }
 
-    /// Finalizes a rolling upgrade, and returns the new format level. Nodes then write the newest formats that all of
-    /// them know, and can't be rolled back to a version without them.
+    /// Finalizes a rolling upgrade, and returns the new format level. Nodes then write the newest formats that all
+    /// nodes support, and can't be rolled back to a version that lacks these formats.
     pub async fn finalize(&self) -> Result<u32, ClientError> {
         let send = async |at: Attempt, request| at.cluster().finalize(request).await;
         let reply = self
@@ -171,10 +171,12 @@ impl Client {
         self.unary(AttemptLimit::Attempt, message, send).await.map(drop)
     }
 
-    /// Deletes the stored samples of all series that match any of the selectors, in the inclusive window of Unix
-    /// milliseconds. Without bounds, all their samples are deleted. Samples that are written later stay. The server has
-    /// to allow deletions (`enable_admin_api`). After an error, some samples may be deleted, now or a moment later. A
-    /// retry also deletes what was written in the meantime.
+    /// Deletes the stored samples of all series that match any of the selectors, within an inclusive range of Unix
+    /// milliseconds. Without bounds, all samples of these series are deleted. Samples that are written after the
+    /// deletion are kept. The server has to allow deletions (`enable_admin_api`).
+    ///
+    /// After an error, some samples may have been deleted, or may still be deleted a moment later. A retry also deletes
+    /// samples that were written in the meantime.
     pub async fn delete_series(
         &self,
         matches: &[String],
@@ -231,8 +233,9 @@ impl Client {
             .await
     }
 
-    /// What the tenant could drop, aggregate or scrape less often, as the JSON of the HTTP API's `data`. Each kind of
-    /// advice has at most `limit` entries. Metrics and alerts are assessed over the last `history`.
+    /// Returns advice on what the tenant could drop, aggregate or scrape less often. The result is the JSON that the
+    /// HTTP API has in `data`. Each kind of advice has at most `limit` entries. Metrics and alerts are assessed over
+    /// the last `history`.
     pub async fn advise(&self, limit: u32, history: std::time::Duration) -> Result<String, ClientError> {
         let history_ms = i64::try_from(history.as_millis()).unwrap_or(i64::MAX);
         let send = async |at: Attempt, request| at.cluster().advise(request).await;

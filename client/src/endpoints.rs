@@ -16,7 +16,8 @@ use tonic::transport::{Channel, Uri};
 /// The interval of HTTP/2 pings, which detect a peer that stopped without closing its connection.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// An endpoint whose connection takes this long to fail gets no calls until it passes a health check.
+/// If an endpoint's connection takes at least this long to fail, the endpoint gets no calls until it passes a health
+/// check.
 const SLOW_FAILURE: Duration = Duration::from_secs(1);
 pub(crate) const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
 const HEALTH_CHECK_PAUSE: Duration = Duration::from_millis(250);
@@ -49,7 +50,8 @@ pub(crate) struct Endpoints {
     connect_timeout: Duration,
     /// The endpoints that the client was built with, and their weights.
     given: Vec<(Arc<Endpoint>, f64)>,
-    /// Chooses among the endpoints. Its targets are the members, followed by the other given endpoints.
+    /// Chooses among the endpoints. Its targets are the cluster's members, followed by the endpoints in `given` that
+    /// aren't members.
     balancer: Mutex<Balancer<Arc<Endpoint>>>,
     /// How often the list of members has changed.
     changes: AtomicU64,
@@ -171,7 +173,7 @@ impl Endpoints {
         }
     }
 
-    /// Records a failed attempt. An endpoint that failed slowly is avoided until it responds again.
+    /// Records a failed attempt. If the attempt took long to fail, its endpoint is avoided until it responds again.
     fn note_failure(&self, pick: &Picked, error: &ClientError, took: Duration) {
         let endpoint = &pick.target;
         let is_unresponsive = matches!(error, ClientError::Transport { .. }) && took >= SLOW_FAILURE;
@@ -199,7 +201,8 @@ impl Endpoints {
     }
 
     fn lock(&self) -> MutexGuard<'_, Balancer<Arc<Endpoint>>> {
-        // The balancer's state is valid after any panic. At worst, the calls are spread slightly unevenly.
+        // Poisoning is ignored, because the balancer's state is valid after any panic. At worst, the calls are spread
+        // slightly unevenly.
         self.balancer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -218,7 +221,8 @@ async fn await_recovery(channel: Channel, is_unresponsive: Weak<AtomicBool>) {
             let request = tonic::Request::new(Bytes::new());
             let path = PathAndQuery::from_static(HEALTH_CHECK);
             let response = grpc.unary(request, path, EncodedCodec::<()>::default()).await;
-            // Only a status from a failed connection has a source. Any other status is a response.
+            // A status has a source error only if the connection failed. A status without a source is a response from
+            // the endpoint.
             response
                 .err()
                 .is_none_or(|status| status.source().is_none())

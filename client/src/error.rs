@@ -63,7 +63,8 @@ pub enum ClientError {
         timeout: Duration,
         /// The number of attempts.
         attempts: u32,
-        /// The last error that a node responded with, or else the error of the last finished attempt.
+        /// The last error that a node responded with. If no node responded, it is the error of the last finished
+        /// attempt.
         last: Option<Box<ClientError>>,
     },
     /// The write stream ended before this message was acknowledged.
@@ -100,8 +101,8 @@ impl ClientError {
         format!("gRPC status {code:?}: ")
     }
 
-    /// Chooses which of two errors of one call to report. An error from a node that responds, such as a full disk, is
-    /// more informative than an attempt that gets no response. Otherwise the later error is reported.
+    /// Chooses which of two errors of one call to report. An error that a node responded with, such as a full disk, is
+    /// preferred to an attempt that got no response. In all other cases, the later error is reported.
     pub(crate) fn most_informative(earlier: Option<ClientError>, later: ClientError) -> ClientError {
         match earlier {
             Some(earlier) if earlier.code().is_some() && later.code().is_none() => earlier,
@@ -154,7 +155,7 @@ impl ClientError {
             };
         }
         let is_transport = match status.code() {
-            // `Cancelled` is what tonic's server says when the request's `grpc-timeout` is over.
+            // tonic's server returns `Cancelled` when the request's `grpc-timeout` has expired.
             Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => true,
             // tonic uses these codes, without a source, for a connection that closes during a stream.
             Code::Unknown | Code::Internal => {

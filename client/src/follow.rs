@@ -10,8 +10,9 @@ use std::time::Duration;
 /// The shortest interval, so that a client can't flood its cluster by mistake.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Asks for the members at every interval, until the last clone of the client is dropped. `client` builds a temporary
-/// client from the endpoints, because keeping a client here would keep the endpoints alive forever.
+/// Fetches the cluster's members at every interval, until the last clone of the client is dropped. The argument
+/// `client` builds a temporary client from the endpoints, because a client that is kept here would keep the endpoints
+/// alive forever.
 pub(crate) async fn follow_membership(
     endpoints: Weak<Endpoints>,
     interval: Duration,

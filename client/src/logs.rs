@@ -37,8 +37,8 @@ impl Client {
         self.unary_with(AttemptLimit::WholeCall, message, send).await
     }
 
-    /// Evaluates a LogQL metric query at every step of a window, or with a step of 0 only at its end. The answer has no
-    /// report of the replicas that were read.
+    /// Evaluates a LogQL metric query at every step of a window. With a step of 0, it is evaluated only at the end of
+    /// the window. The answer has no report of the replicas that were read.
     pub async fn line_metrics(
         &self,
         logql: &str,
@@ -75,8 +75,8 @@ impl Client {
         self.unary_with(AttemptLimit::WholeCall, message, send).await
     }
 
-    /// Hides the matching lines at once. The nodes erase their bytes later. Requires the role `admin`, and
-    /// `enable_admin_api`.
+    /// Deletes the matching lines. They are hidden at once, and the nodes erase their bytes later. Requires the role
+    /// `admin`, and `enable_admin_api`.
     pub async fn delete_lines(&self, deletion: &v1::DeleteLinesRequest) -> Result<(), ClientError> {
         let send = async |at: Attempt, request| at.logs().delete_lines(request).await;
         self.unary(AttemptLimit::WholeCall, deletion.clone(), send)

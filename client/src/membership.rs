@@ -29,7 +29,8 @@ impl Client {
         self.unary(AttemptLimit::Attempt, change.clone(), send).await
     }
 
-    /// Moves all replicas off nodes, which stay members. Fails if a replica has nowhere to go.
+    /// Moves all replicas off the given nodes, which remain members. Fails if no other node can take one of the
+    /// replicas.
     pub async fn drain_nodes(&self, nodes: &[u64]) -> Result<u64, ClientError> {
         let message = v1::DrainNodesRequest {
             nodes: nodes.to_vec(),
@@ -51,7 +52,7 @@ impl Client {
         .await
     }
 
-    /// Drains nodes, and then removes them for good. They may be down.
+    /// Drains nodes, and then removes them permanently. This also works if the nodes are down.
     pub async fn remove_nodes(&self, nodes: &[u64]) -> Result<u64, ClientError> {
         let message = v1::RemoveNodesRequest {
             nodes: nodes.to_vec(),

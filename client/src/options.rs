@@ -133,9 +133,10 @@ impl ClientBuilder {
         self
     }
 
-    /// Asks the cluster for its nodes at this interval (at least 100 ms), and spreads calls over the active ones, with
-    /// the cluster's weights. The client must be able to reach the addresses that the nodes use among themselves. The
-    /// given endpoints are used until the cluster has responded, and whenever no active node responds. Default: off.
+    /// Makes the client ask the cluster for its nodes at this interval (at least 100 ms), and spread calls over the
+    /// active nodes with the cluster's weights. The client must be able to reach the addresses that the nodes use among
+    /// themselves. The configured endpoints are used until the cluster has responded, and whenever no active node
+    /// responds. Default: off.
     #[must_use]
     pub fn follow_membership(mut self, interval: Duration) -> Self {
         self.follow_interval = Some(interval);
@@ -165,7 +166,7 @@ impl ClientBuilder {
     }
 
     /// Sets the time after which an attempt of a write or status call is abandoned and retried at another endpoint. It
-    /// doesn't apply to queries, because a query that takes longer could then never finish. Default: 10 s.
+    /// doesn't apply to queries, because a query that takes longer than this could never finish. Default: 10 s.
     #[must_use]
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.attempt_timeout = timeout;

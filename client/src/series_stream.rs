@@ -23,7 +23,7 @@ pub struct SeriesAnswer {
     pub report: ReadReport,
 }
 
-/// Series as they arrive. It has the deadline of the call that opened it.
+/// A stream of series, which are returned as they arrive. The stream has the deadline of the call that opened it.
 pub struct SeriesStream {
     messages: BoxStream<'static, Result<Piece, Status>>,
     ready: VecDeque<SeriesData>,
@@ -152,7 +152,7 @@ impl SeriesStream {
             .map_err(|status| self.attempt.error(&status))?
         else {
             self.ended = true;
-            // The report is on the last message: without it the response may have been cut short.
+            // The last message carries the report. If the report is missing, the response may have been cut short.
             if self.report.is_none() {
                 let message = "the answer ended without its report".to_owned();
                 return Err(ClientError::Protocol {

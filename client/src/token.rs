@@ -8,7 +8,7 @@ use tonic::metadata::{Ascii, MetadataValue};
 
 use crate::error::ClientError;
 
-/// A token file is read at most once in this time.
+/// The minimum time between two reads of a token file.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The value of `authorization`.

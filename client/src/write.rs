@@ -19,7 +19,8 @@ const WRITE: &str = "/quorate.v1.Write/Write";
 pub struct WriteResult {
     /// Where the parts of the write were committed.
     pub receipts: Vec<Receipt>,
-    /// Samples newly stored. After a retry, what an earlier attempt stored counts as duplicate.
+    /// The number of samples that were newly stored. After a retry, samples that an earlier attempt stored count as
+    /// duplicates instead.
     pub samples_stored: u64,
     /// Samples that were stored already with the same bits.
     pub samples_duplicate: u64,

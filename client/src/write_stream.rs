@@ -107,7 +107,8 @@ impl WriteStream {
     /// Waits until every message is acknowledged or failed.
     pub async fn close(self) {
         drop(self.queue);
-        // A driver that panicked has dropped its messages, which their futures report.
+        // A panic of the driver is ignored here. It has dropped the pending messages, and their futures report that as
+        // an error.
         let _ended = self.driver.await;
     }
 }
@@ -127,7 +128,7 @@ struct Message {
 
 impl Message {
     fn finish(self, result: Result<WriteResult, ClientError>) {
-        // The caller may have dropped its future.
+        // Sending fails if the caller has dropped its future, which is allowed.
         let _unwanted = self.reply.send(result);
     }
 
@@ -142,7 +143,7 @@ impl Message {
     }
 }
 
-/// Owns the messages in flight and moves them from endpoint to endpoint.
+/// Owns the messages in flight, and resends them to another endpoint when an endpoint fails.
 struct Driver {
     client: Client,
     max_in_flight: usize,
@@ -194,7 +195,7 @@ impl Driver {
         }
     }
 
-    /// Waits until there is a message. False if no more will come.
+    /// Waits until there is a message to send. Returns `false` if no more messages will come.
     async fn has_work(&mut self) -> bool {
         while self.sent.is_empty() && self.waiting.is_empty() {
             match self.messages.recv().await {
@@ -236,8 +237,8 @@ impl Driver {
         }
     }
 
-    /// Sends messages to one endpoint until it fails. Returns `Ok` when all messages are done, or when the endpoint's
-    /// node has left the cluster since `revision`.
+    /// Sends messages to one endpoint until that endpoint fails. Returns `Ok` when all messages are done, or when the
+    /// endpoint's node has left the cluster since `revision`.
     async fn serve(
         &mut self,
         pick: &Picked,
@@ -246,8 +247,8 @@ impl Driver {
     ) -> Result<(), ClientError> {
         let mut connection = self.connect(pick).await?;
         loop {
-            // If the node has left the cluster, send nothing new, but wait for the messages in flight before moving on.
-            // That way none is sent twice or out of order.
+            // If the node has left the cluster, send nothing new, but wait for the messages in flight before moving to
+            // another endpoint. That way no message is sent twice or out of order.
             let is_leaving = self.client.pool().has_left(&pick.target, revision);
             if !is_leaving {
                 self.send_due(&connection)?;
@@ -320,7 +321,7 @@ impl Driver {
         })
     }
 
-    /// Sends the waiting messages that are due. Those past their deadline fail.
+    /// Sends the waiting messages that are due, and fails the messages whose deadline has passed.
     fn send_due(&mut self, connection: &Connection) -> Result<(), ClientError> {
         let now = Instant::now();
         for _ in 0..self.waiting.len() {

@@ -36,8 +36,9 @@ pub enum Pace {
 /// nothing is allocated, neither per series nor per label.
 #[derive(Debug, Default)]
 pub struct Batch {
-    /// The request, followed by a contiguous copy of the labels of each series whose labels are scattered in it. All
-    /// ranges of labels and texts point into this buffer. It may hold stale bytes while nothing points at them.
+    /// The bytes of the request. If a series' labels are scattered in the request, a contiguous copy of them is
+    /// appended. All ranges of labels and texts point into this buffer. It may also hold stale bytes that no range
+    /// points to.
     pub(crate) bytes: Vec<u8>,
     /// Collects the copies of scattered labels while a request is decoded. Empty otherwise.
     pub(crate) gathered: Vec<u8>,
@@ -156,7 +157,8 @@ impl Batch {
         self.metadata.iter().map(|entry| entry.view(&self.bytes))
     }
 
-    /// Whether the protocol repeats the metadata with its series, in which case most of it is already known.
+    /// Whether the request's protocol sends the metadata again with every series. If so, most of the metadata is
+    /// already known.
     pub fn metadata_repeats(&self) -> bool {
         self.metadata_repeats
     }
@@ -172,7 +174,8 @@ impl Batch {
         self.backfill = backfill;
     }
 
-    /// Returns the sender's pace, which decides whether the write may wait to share a round of replication with others.
+    /// Returns the sender's pace, which decides whether the write may wait to share a round of replication with other
+    /// writes.
     pub fn pace(&self) -> Pace {
         self.pace
     }
@@ -182,8 +185,8 @@ impl Batch {
         self.pace = pace;
     }
 
-    /// Returns the required Raft term, if any. With one, the write fails unless this node leads the shards of its
-    /// series in that term.
+    /// Returns the required Raft term, if any. If a term is required, the write fails unless this node leads the shards
+    /// of the batch's series in that term.
     pub fn leader_term(&self) -> Option<u64> {
         self.leader_term
     }
@@ -210,13 +213,13 @@ impl Batch {
         &self.starts[from..to]
     }
 
-    /// Whether the samples of the series at `position` are to be added to its newest value.
+    /// Whether the samples of the series at `position` are deltas, which are added to the newest value of the series.
     #[inline]
     pub fn is_delta(&self, position: u32) -> bool {
         self.deltas.binary_search(&position).is_ok()
     }
 
-    /// Makes the samples of the last series deltas.
+    /// Marks the samples of the last series as deltas.
     pub fn mark_deltas(&mut self) {
         self.deltas.extend((self.len() as u32).checked_sub(1));
     }
@@ -250,8 +253,8 @@ impl Batch {
     /// Appends a series that did not arrive as remote write. Its raw label bytes are framed exactly as a remote write
     /// sender frames them, so that the cache key is the same for both paths.
     ///
-    /// Labels may come in any order and are not validated here but by [`SeriesRef::canonicalize`]. Samples are (ms
-    /// since the Unix epoch, value).
+    /// Labels may come in any order. They are not validated here, but later by [`SeriesRef::canonicalize`]. Samples are
+    /// (ms since the Unix epoch, value).
     ///
     /// # Errors
     /// [`DecodeError::TooLarge`] when the batch would exceed a limit of a request. The batch is then unchanged.
@@ -336,8 +339,8 @@ impl Batch {
         Ok(())
     }
 
-    /// Adds a native histogram to the series that [`Batch::push_series`] added last; without one
-    /// nothing happens.
+    /// Adds a native histogram to the series that [`Batch::push_series`] added last. Does nothing if the batch has no
+    /// series.
     ///
     /// # Errors
     /// [`DecodeError::TooLarge`] when the batch would exceed a limit of a request.
@@ -357,8 +360,8 @@ impl Batch {
         Ok(())
     }
 
-    /// Adds an exemplar to the series that [`Batch::push_series`] added last; without one nothing happens. Its labels are
-    /// not validated here.
+    /// Adds an exemplar to the series that [`Batch::push_series`] added last. Does nothing if the batch has no series.
+    /// The exemplar's labels are not validated here.
     ///
     /// # Errors
     /// [`DecodeError::TooLarge`] when the batch would exceed a limit of a request.

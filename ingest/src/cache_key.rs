@@ -26,8 +26,8 @@ impl CacheHasher {
         let high = (seed >> 64) as u64;
         let mut secret = [0; SECRET_BYTES];
         for (index, word) in secret.as_chunks_mut::<8>().0.iter_mut().enumerate() {
-            // Hash twice, with one half of the seed each time. A single hash of `high` and `index`, seeded with `low`,
-            // would give similar seeds related secrets.
+            // Hash twice, with one half of the seed each time. With a single hash of `high` and `index`, seeded with
+            // `low`, similar seeds would produce related secrets.
             let inner = xxh3_64_with_seed(&(index as u64).to_le_bytes(), low);
             let outer = xxh3_64_with_seed(&inner.to_le_bytes(), high);
             word.copy_from_slice(&outer.to_le_bytes());

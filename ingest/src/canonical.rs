@@ -140,7 +140,8 @@ impl From<DecodeError> for Violation {
 type Checked<'r> = (&'r [u8], &'r [u8]);
 
 fn write_canonical(raw: &[u8], limits: &DecodeLimits, out: &mut Vec<u8>) -> Result<(), Violation> {
-    // If all bytes are ASCII, then so are names and values; one scan is cheaper than one per text.
+    // If all bytes are ASCII, all names and values are valid UTF-8. Checking that in one scan is cheaper than
+    // validating each text.
     let ascii = raw.is_ascii();
     let mut labels: SmallVec<Checked<'_>, INLINE_LABELS> = SmallVec::new();
     let mut sorted = true;
@@ -294,7 +295,8 @@ pub struct ShardLabels<'a> {
 }
 
 impl<'a> CanonicalLabels<'a> {
-    /// Wraps `bytes` that [`canonicalize`] wrote. Other bytes are harmless, but yield fewer labels.
+    /// Wraps `bytes` that [`canonicalize`] wrote. Passing other bytes is safe, but the labels then end at the first
+    /// malformed byte.
     pub fn new(bytes: &'a [u8]) -> Self {
         CanonicalLabels { bytes }
     }

@@ -20,14 +20,14 @@ pub enum DecodeError {
     /// The body as a whole, or a parameter, is not valid in the format. The text says what is wrong, and where.
     #[error("{0}")]
     Unreadable(String),
-    /// The message is a remote write 2.0 request. Read as 1.0 it would look empty, and be
-    /// acknowledged with nothing stored.
+    /// The message is a remote write 2.0 request, but 1.0 was expected. Parsed as 1.0 it would look empty, and would be
+    /// acknowledged although nothing was stored.
     #[error(
         "the body is a remote write 2.0 request, expected was prometheus.WriteRequest (1.0); \
          Content-Type has to say proto=io.prometheus.write.v2.Request"
     )]
     RemoteWrite2,
-    /// The message is a remote write 1.0 request where one of 2.0 was announced.
+    /// The message is a remote write 1.0 request, but its headers announced 2.0.
     #[error(
         "the body is a remote write 1.0 request, expected was io.prometheus.write.v2.Request (2.0), \
          as Content-Type says"

@@ -38,7 +38,8 @@ const RESET_HINT: u32 = varint_key(14);
 const TIMESTAMP: u32 = varint_key(15);
 const CUSTOM_VALUES: u32 = 16;
 const START: u32 = varint_key(17);
-/// The fields that are refused if they have another wire type. Repeated numbers check their own.
+/// The numbers of the fields that are refused if they have an unexpected wire type. Repeated numeric fields aren't
+/// listed, because their readers check the wire type themselves.
 const KNOWN: [u32; 11] = [
     COUNT_INT,
     COUNT_FLOAT,
@@ -122,8 +123,8 @@ pub(crate) struct Histograms {
     custom_values: Vec<f64>,
 }
 
-/// One offset for each column. It marks where a histogram's data ends, and so where the next one's begins. 32 bits are
-/// enough: see [`crate::MAX_REQUEST_BYTES`].
+/// An offset into each column. It marks where a histogram's data ends, and so where the next histogram's data begins.
+/// 32 bits are enough: see [`crate::MAX_REQUEST_BYTES`].
 #[derive(Debug, Clone, Copy, Default)]
 struct Ends {
     negative_spans: u32,

@@ -85,7 +85,8 @@ impl Sender {
         }
     }
 
-    /// Sends a request to one node. After a failure it turns to the next one, and pauses if all have failed.
+    /// Sends a request to one node. After a failure, it selects the next node for the next attempt, and pauses if all
+    /// nodes have failed.
     pub(crate) async fn attempt(&mut self, body: &[u8], query: Option<&str>) -> Attempt {
         let response = self.remote.client.send(self.request(body, query)).await;
         let failures = std::mem::take(&mut self.failures);
@@ -127,8 +128,8 @@ impl Sender {
         Attempt::Failed
     }
 
-    /// Logs that sending works again. Only the first failures are logged, so without this the log wouldn't show that
-    /// they have ended.
+    /// Logs that sending works again. Only the first few failures are logged, so without this message the log wouldn't
+    /// show when the failures have ended.
     fn log_recovery(&self, failures: usize) {
         if failures > 0 {
             let what = if self.has_lines {
@@ -140,12 +141,12 @@ impl Sender {
         }
     }
 
-    /// Whether a node has rejected the content itself. A proxy or a wrong port can also respond with 400 or 413, and
-    /// then another address may accept the request.
+    /// Whether a node has rejected the content of the request. A proxy or a wrong port can also respond with 400 or
+    /// 413, and in that case another address may accept the request.
     ///
-    /// A node is recognized by two signs. It responds in plain text, which for a 413 begins with its error code, and it
-    /// accepts an empty request. For lines, a 413 from a proxy counts as a rejection too, because the request can be
-    /// split.
+    /// The response is taken to come from a node if two conditions hold. First, it is plain text, which for a 413 must
+    /// begin with the node's error code. Second, the same address accepts an empty request. For log lines, a 413 from a
+    /// proxy counts as a rejection too, because the request can then be split.
     async fn rejects_content(&self, response: &Response) -> bool {
         let is_text = has_type(response, "text/plain");
         let is_rejection = match response.status {

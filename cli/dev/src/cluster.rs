@@ -1,4 +1,4 @@
-//! Runs a development cluster, and changes one that runs.
+//! Runs a development cluster, and changes a cluster that is already running.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -31,7 +31,7 @@ pub struct Options {
     pub collects: bool,
     /// Whether a script runs the cluster, and wants only its addresses as JSON.
     pub json: bool,
-    /// The first node's HTTP and gRPC ports, where they are given.
+    /// The first node's HTTP and gRPC ports, if the user has given them.
     pub ports: [Option<u16>; 2],
 }
 
@@ -56,7 +56,8 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         given: options.ports,
         defaults: (!options.json || options.dir.is_none()).then(ports::defaults),
     };
-    // A node's ports are derived from its id, so the ports of removed nodes are skipped.
+    // A node's ports are derived from its id. So ports are chosen for all ids up to the highest, and those of removed
+    // nodes stay unused.
     let (addresses, notes) = ports::choose(ids.last().copied().unwrap_or(0), preferences, &mut saved)?;
     let addresses = (1..).zip(addresses).filter(|(id, _)| ids.contains(id));
     let mut addresses: Vec<_> = addresses.map(|(_, own)| own).collect();
@@ -146,7 +147,7 @@ pub async fn add(dir: &Path, client: &Client) -> anyhow::Result<()> {
     print_running(&node)
 }
 
-/// Stops a node for good, after `drain` has removed it from the members.
+/// Stops a node permanently, after `drain` has removed it from the cluster.
 pub async fn remove(
     dir: &Path,
     id: u64,

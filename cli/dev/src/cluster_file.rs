@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
-/// Largest `cluster.json` that is read.
+/// The maximum size of `cluster.json`.
 const MAX_CLUSTER_FILE_BYTES: u64 = 1 << 20;
 
 /// A running development cluster, as written to `cluster.json` and printed by `quorate dev --json`.
@@ -46,7 +46,8 @@ pub fn default_dir() -> anyhow::Result<PathBuf> {
 
 /// Returns the cluster that runs in `dir`, if one does.
 pub fn running_cluster(dir: &Path) -> Option<ClusterFile> {
-    // A killed supervisor leaves the file behind, but its socket accepts connections only while it runs.
+    // Check the socket too. A killed supervisor leaves the file behind, but the socket accepts connections only while
+    // the supervisor runs.
     UnixStream::connect(socket(dir)).ok()?;
     let path = dir.join("cluster.json");
     let small = fs::metadata(&path).ok()?.len() <= MAX_CLUSTER_FILE_BYTES;

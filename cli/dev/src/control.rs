@@ -15,7 +15,7 @@ use crate::cluster_file::{NodeEntry, socket};
 
 const MAX_LINE_BYTES: u64 = 64 << 10;
 
-/// A caller has this long to send its line.
+/// How long a caller may take to send its request line.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a caller waits for the reply. It is long because restarting a running node includes its graceful shutdown.

@@ -21,13 +21,14 @@ use crate::ports::Addresses;
 /// How long a node gets to stop before it is killed. Its graceful shutdown takes at most 20 s by default.
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// Holds the token of a node until it has joined.
+/// The name of the file that holds a node's join token until the node has joined.
 const TOKEN_FILE: &str = "join.token";
 
 /// The number of shards of a development cluster.
 pub(crate) const SHARDS: u32 = 8;
 
-/// Keys that the generated file sets. Their environment variables are removed, because they would override it.
+/// The configuration keys that the generated file sets. Their environment variables are removed, because they would
+/// override the file.
 const CONFIGURED: [&str; 18] = [
     "config",
     "node_id",
@@ -95,7 +96,7 @@ fn configuration(
         }
         None => format!("shards: {SHARDS}\nreplication_factor: {}\n", nodes.len().min(3)),
     });
-    // A node that has joined is listed too, because ports can change from one start to the next.
+    // Nodes that joined later are listed as peers too, because ports can change from one start to the next.
     text.push_str("peers:\n");
     for (peer, Addresses { http, grpc, .. }) in nodes {
         text.push_str(&format!("  - id: {peer}\n    grpc: {grpc}\n    http: {http}\n"));
@@ -135,8 +136,8 @@ pub(crate) fn configure(dir: &Path, id: u64, nodes: &Nodes) -> anyhow::Result<Pa
     let token_file = dir.join(TOKEN_FILE);
     let joins = is_joining(dir);
     if !joins && token_file.exists() {
-        // The node has joined, so its token is used up and is removed. A member that loses its data rejoins through its
-        // peers.
+        // The node has joined, so its single-use token is removed. It won't need one again, because a member that loses
+        // its data rejoins through its peers.
         fs::remove_file(&token_file).with_context(|| format!("can't remove {}", token_file.display()))?;
     }
     let mut text = configuration(
@@ -154,7 +155,7 @@ pub(crate) fn configure(dir: &Path, id: u64, nodes: &Nodes) -> anyhow::Result<Pa
             "certificates_dir: {}\ninsecure: true\n",
             quoted(&certificates)
         ));
-        // Only one node signs certificates, because two would overwrite each other's records.
+        // Only one node signs certificates, because two signing nodes would overwrite each other's records.
         if authority.exists() && nodes.keys().next() == Some(&id) {
             text.push_str(&format!("authority_dir: {}\n", quoted(&authority)));
         }
@@ -210,11 +211,11 @@ pub(crate) fn start(dir: &Path, token: &str, stores_own_logs: bool) -> anyhow::R
         .with_context(|| format!("can't start the node in {}", dir.display()))
 }
 
-/// Asks the kernel to kill this process when the supervisor dies, then executes the server. Doing this in a subcommand
-/// avoids running code between fork and exec.
+/// Asks the kernel to kill this process when the supervisor dies, then executes the server. This is a subcommand of its
+/// own, so that no code has to run between fork and exec.
 pub fn become_server(parent: u32, config: &Path) -> anyhow::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL)).context("can't set the parent death signal")?;
-    // The supervisor may have died before the call above.
+    // Check that the supervisor is still the parent, because it may have died before the call above.
     let now = getppid().map(|pid| pid.as_raw_nonzero().get().unsigned_abs());
     ensure!(now == Some(parent), "the supervisor is gone");
     let own_program = std::env::current_exe().context("can't find the path of this executable")?;
@@ -243,7 +244,7 @@ pub(crate) async fn end(mut child: Child, mut stop: oneshot::Receiver<Stop>) -> 
 }
 
 fn signal(child: &Child, signal: Signal) -> std::io::Result<()> {
-    // A child that has been reaped has no id, because its pid may have been reused.
+    // `id` returns `None` for a child that has been reaped, so a pid that was reused is never signalled.
     let pid = child
         .id()
         .and_then(|id| i32::try_from(id).ok())

@@ -35,8 +35,8 @@ pub(crate) fn add_if_free(nodes: &mut [Addresses], wanted: &[(&'static str, u16)
     }
 }
 
-/// The distance between the default ports of two successive nodes. Ports from flags are consecutive instead, unless the
-/// HTTP ports would then collide with the gRPC ports.
+/// The distance between the default ports of two successive nodes. Ports that come from flags are consecutive instead,
+/// unless the HTTP ports would then collide with the gRPC ports.
 const STEP: u64 = 10;
 
 /// The ports that a directory's nodes used in earlier starts.
@@ -177,8 +177,8 @@ struct Slot<'a> {
 }
 
 impl Slot<'_> {
-    /// Returns the port that is held, or else binds any free one. Records the port in `known`, and adds a warning to
-    /// `notes` if the preferred port was taken.
+    /// Returns the port that this slot has bound, or binds any free port if it has none. Records the port in `known`,
+    /// and adds a warning to `notes` if the preferred port was taken.
     fn resolve(&mut self, notes: &mut Vec<String>) -> anyhow::Result<u16> {
         let held = self
             .held

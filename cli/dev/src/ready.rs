@@ -73,7 +73,7 @@ pub(crate) async fn progress(nodes: &[NodeEntry], token: &str) -> Progress {
     Progress::from_statuses(nodes.len(), &statuses)
 }
 
-/// Whether a node responds to status requests. A demand for a token counts as a response.
+/// Whether a node responds to status requests. An error that asks for a token counts as a response.
 pub(crate) async fn is_responding(grpc: String) -> bool {
     let error = status(grpc, None).await.err();
     error.is_none_or(|error| error.code() == Some(ErrorCode::Unauthenticated))
@@ -90,8 +90,9 @@ async fn status(grpc: String, token: Option<&str>) -> Result<StatusResponse, Cli
     builder.connect()?.status().await
 }
 
-/// Whether a node's `/-/ready` succeeds. A failure that is only due to a lack of space counts as ready too, because
-/// only a running cluster can free space. HTTP is probed because gRPC responds slightly before HTTP accepts requests.
+/// Whether a node's `/-/ready` succeeds. A node that fails it only for lack of space counts as ready too, because only
+/// a running cluster can free space. The check uses HTTP, because a node's gRPC port responds slightly before its HTTP
+/// port accepts requests.
 pub(crate) async fn is_ready(http: &str) -> bool {
     let probe = async {
         let mut stream = TcpStream::connect(http).await?;
@@ -107,7 +108,7 @@ fn has_started(response: &str) -> bool {
     let Some((head, body)) = response.split_once("\r\n\r\n") else {
         return false;
     };
-    // The first line says only that the node isn't ready.
+    // Skip the first line, which says only that the node isn't ready.
     let reasons: Vec<&str> = body.lines().skip(1).collect();
     head.split(' ').nth(1) == Some("200")
         || matches!(reasons[..], [only] if only.starts_with(WRITES_ARE_REFUSED))

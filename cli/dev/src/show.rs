@@ -30,7 +30,7 @@ impl LiveLine {
         } else {
             writeln!(stderr, "{text}")
         };
-        // If stderr is closed, there is nowhere to report that.
+        // Errors are ignored: if stderr is closed, there is nowhere to report them.
         let _unread = shown;
         text.clone_into(&mut self.last);
     }
@@ -42,7 +42,7 @@ impl LiveLine {
     }
 }
 
-/// A table of the running cluster, and commands to try.
+/// Formats a table of the running cluster's nodes, and some commands to try.
 pub(crate) fn overview(
     dir: &Path,
     cluster: &ClusterFile,

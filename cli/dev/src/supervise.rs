@@ -34,7 +34,7 @@ const COLLECT_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the collector's client refreshes its list of the cluster's members.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Lines of a dead node's log in the error message.
+/// The number of lines from a dead node's log that are shown in the error message.
 const LOG_TAIL_LINES: usize = 15;
 
 /// The id and exit status of a node whose process has ended.
@@ -205,7 +205,7 @@ impl Supervisor {
                 exit = self.exits.join_next() => if exit.is_none() { break },
                 () = self.interrupts.next() => {
                     print::note("killing the nodes");
-                    // Dropping its task leaves a child running; the kernel kills it when this process exits.
+                    // Aborting the tasks leaves the nodes running, but the kernel kills them when this process exits.
                     self.exits.abort_all();
                 }
             }
@@ -217,7 +217,7 @@ impl Supervisor {
         self.stop_node(id).await?;
         let at = self.cluster.nodes.iter().position(|node| node.id == id);
         let at = at.with_context(|| format!("there is no node {id}"))?;
-        // Nodes may have been added or removed since this node was last started.
+        // Write the configuration again, because nodes may have been added or removed since this node was last started.
         node::configure(&self.directory.node(id), id, &self.addresses)?;
         self.start_node(at)?;
         self.publish()?;
@@ -254,8 +254,8 @@ impl Supervisor {
         self.retire(id)
     }
 
-    /// Forgets a node that has ended and is no longer a member, unless that has been done already. Its directory is
-    /// kept for the sake of its log.
+    /// Forgets a node that has ended and is no longer a member. Does nothing if the node is already forgotten. The
+    /// node's directory is kept, because it has the log.
     fn retire(&mut self, id: u64) -> anyhow::Result<()> {
         if self.addresses.remove(&id).is_none() {
             return Ok(());

@@ -1,5 +1,5 @@
-//! Handles `quorate alerts NAME` without a subcommand. The user may have meant the name as a command that doesn't
-//! exist.
+//! Handles `quorate alerts NAME` without a subcommand. `NAME` may be an alert name, or an attempt at a subcommand that
+//! doesn't exist.
 
 use anyhow::bail;
 use quorate_fault::mutant;
@@ -7,7 +7,7 @@ use quorate_fault::mutant;
 use super::matchers;
 use crate::print::{self, one_line};
 
-/// Words that people mistake for commands, and the command that does what they mean.
+/// Words that people try as subcommands, each with the command that does what they mean.
 const MEANT: &[(&[&str], &str)] = &[
     (
         &[

@@ -55,7 +55,7 @@ impl ScheduleTime {
     }
 }
 
-/// Formats a time in the zone of the schedule, or else in UTC, and names the zone.
+/// Formats a time with the name of its zone. The zone is the schedule's, or UTC if there is no schedule.
 pub(super) fn show(time_ms: i64, schedule: Option<&OnCallSchedule>) -> String {
     let zone = schedule.and_then(|schedule| TimeZone::get(&schedule.location).ok());
     let Ok(time) = Timestamp::from_millisecond(time_ms) else {

@@ -26,7 +26,7 @@ type Warnings = anyhow::Result<Vec<String>>;
 pub(super) fn check(loaded: &Loaded, check_data: CheckData) -> anyhow::Result<()> {
     let config = &loaded.config;
     let tls = match &config.certificates_dir {
-        // A node that has yet to join gets its certificate when it joins.
+        // There is no certificate to check yet, because this node gets one when it joins.
         Some(folder) if !config.join.0.is_empty() && !NodeKey::is_certified(folder) => Ok(Tls::none()),
         _ => Tls::open(config),
     };
@@ -84,7 +84,7 @@ fn data_dir(dir: &Path) -> Warnings {
     Ok(warning.into_iter().collect())
 }
 
-/// Says that this user can't write to `existing`, which is `dir` or the nearest of its parents that exists.
+/// Returns a warning that this user can't write to `existing`, which is `dir` or its nearest existing parent.
 fn permission_warning(dir: &Path, existing: &Path, error: Errno) -> String {
     let shown = dir.display();
     if dir == existing {

@@ -22,8 +22,8 @@ pub(super) struct DashboardFile {
     pub(super) report: Report,
 }
 
-/// Calls `visit` with each valid file at or below `paths`, and prints what is wrong with the others. Fails at the end
-/// if any file is invalid, or if two have the same uid.
+/// Calls `visit` with each valid file at or below `paths`, and prints the errors of invalid files. Fails at the end if
+/// any file is invalid, or if two files have the same uid.
 pub(super) fn read_all(
     paths: &[PathBuf],
     mut visit: impl FnMut(DashboardFile) -> anyhow::Result<()>,
@@ -70,7 +70,7 @@ fn read(path: &Path) -> anyhow::Result<DashboardFile> {
         bail!(Error::TooLarge(length.max(bytes.len())));
     }
     let json = as_text(&bytes).map_err(|error| anyhow!(error.message))?;
-    // The error's text already includes its cause.
+    // Keep only the error's text. It already includes the cause, which would otherwise be printed twice.
     let dashboard = Dashboard::parse(json).map_err(|error| anyhow!("{error}"))?;
     Ok(DashboardFile {
         path: path.to_owned(),
@@ -87,7 +87,7 @@ fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     let mut seen = BTreeSet::new();
     let mut entries = 0;
     while let Some(path) = pending.pop() {
-        // Symbolic links can form cycles.
+        // Skip paths that were already visited, because symbolic links can form cycles.
         if !seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone())) {
             continue;
         }

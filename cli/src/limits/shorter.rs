@@ -16,10 +16,10 @@ use crate::{print, prompt};
 
 /// From this format level on, a shorter retention of samples can be undone.
 const UNDO_LEVEL: u32 = 6;
-/// From this format level on, all nodes make a backup before a shorter retention of lines, or the removal of an
-/// override.
+/// The format level from which all nodes make a backup before the retention of lines is shortened or an override is
+/// removed.
 const ALL_BACKUPS_LEVEL: u32 = 8;
-/// Counting series is limited in number and time, so that the prompt appears quickly.
+/// The maximum number of series that are counted. The count also has a timeout, so that the prompt appears quickly.
 const MAX_COUNTED: usize = 10_000;
 const COUNT_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -114,7 +114,7 @@ impl<'a> Shortened<'a> {
         print::note(self.undo_note(retention.before_ms, format_level));
     }
 
-    /// Says how to get the retention of samples back to `before_ms`.
+    /// Returns advice on how to set the retention of samples back to `before_ms`.
     fn undo_note(&self, before_ms: u64, format_level: u32) -> String {
         if format_level < UNDO_LEVEL {
             return "It can't be undone, because an upgrade isn't finished; see `quorate cluster finalize`."

@@ -13,15 +13,15 @@ use crate::print;
 /// The pause after a response that has caught up with all lines, and after a failure.
 const INTERVAL: Duration = Duration::from_millis(250);
 
-/// Prints the newest lines, and then the lines that arrive. Returns only with an error that a retry can't overcome.
+/// Prints the newest lines, and then new lines as they arrive. Returns only if an error occurs that can't be retried.
 pub(super) async fn follow(
     reader: &Reader,
     search: &SearchLinesRequest,
     format: FormatArgs,
     out: &mut Output,
 ) -> anyhow::Result<()> {
-    // Read only one page. A second page could have lines that arrived after the position of the first, and the follower
-    // would print those again.
+    // Read only one page. A second page could have lines that arrived after the first page's position, and the follower
+    // would print those lines a second time.
     let page = reader.page(search).await?;
     let mut lines = page.lines;
     let mut follower = Follower::new(reader, &search.query, page.position);
@@ -77,7 +77,8 @@ impl Source for Retrying<'_> {
     }
 }
 
-/// Repeats a call while a retry can succeed. The client backs off within each call.
+/// Repeats a call until it succeeds or fails with an error that can't be retried. The client backs off within each
+/// call.
 async fn until_answered<T, F>(call: impl Fn() -> F) -> Result<T, ClientError>
 where
     F: Future<Output = Result<T, ClientError>>,

@@ -15,7 +15,7 @@ use crate::time::show_second;
 
 const META_GROUP: u32 = 0;
 const RULES_GROUP: u32 = 0x1_0000;
-/// The status lists this many moves at most. A plan lists all.
+/// The maximum number of moves that the status lists. A plan lists all moves.
 const MAX_STATUS_MOVES: usize = 20;
 
 /// Formats ids as command line arguments, such as `4 5`.
@@ -47,8 +47,9 @@ fn name_group(status: &MembershipStatus, group: u32) -> String {
     }
 }
 
-/// Marks `up_nodes` as up in `status`, and removes the obstacles and under-replicated groups that were only due to
-/// them. These nodes are running, but the responding node considers them down if it can't connect to them.
+/// Marks `up_nodes` as up in `status`, and removes the obstacles and under-replicated groups that were reported only
+/// because these nodes seemed down. These nodes are running, but the responding node considers them down if it can't
+/// connect to them.
 pub(super) fn count_as_up(status: &mut MembershipStatus, up_nodes: &[u64]) {
     let mut corrected = Vec::new();
     let mut down = Vec::new();
@@ -96,8 +97,8 @@ pub(super) fn status(status: &MembershipStatus) -> String {
         Some(format!("{}={value}", setting.name))
     });
     let mut lines = vec![members.to_string(), settings.collect::<Vec<_>>().join(" ")];
-    // The other groups get a line each here, because the status's table of groups has only the meta group and the
-    // shards.
+    // The rules group and the record groups get a line each here, because the status's table of groups has only the
+    // meta group and the shards.
     for group in status.groups.iter().filter(|group| group.group >= RULES_GROUP) {
         let name = match RecordKind::of(status, group.group) {
             Some(kind) => format!("{} {}", kind.capitalized(), group.group),
@@ -105,7 +106,8 @@ pub(super) fn status(status: &MembershipStatus) -> String {
         };
         let leader = match group.leader_node {
             Some(node) => format!(", and node {node} leads it"),
-            // Only a node with a replica of the group learns about its elections.
+            // Say nothing about the leader if the responding node has no replica of the group, because it then doesn't
+            // learn about the group's elections.
             None if !group.voters.contains(&status.node) => String::new(),
             None => format!(", and node {} knows no leader of it", status.node),
         };

@@ -4,7 +4,7 @@ use quorate_client::MembershipStatus;
 
 use crate::print;
 
-/// Nodes of 0.6.0 don't send the kinds of groups. Their groups from this id on store spans.
+/// The lowest id of a span group. It is needed for nodes of version 0.6.0, which don't send the kinds of groups.
 const FIRST_UNNAMED_GROUP: u32 = 0x2_0000;
 
 /// What the groups of a signal are called.

@@ -1,4 +1,4 @@
-//! How far the cluster is from what a command has asked for.
+//! Measures how far the cluster is from the state that a command has asked for.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -113,7 +113,7 @@ impl Goal {
     }
 }
 
-/// Measures the progress towards a goal by the work that has disappeared from the plan.
+/// Estimates the progress towards a goal by how much of the planned work is no longer pending.
 #[derive(Debug, Default)]
 pub(super) struct Estimate {
     /// The most work that was ever left, in bytes.

@@ -7,8 +7,8 @@ use quorate_sorting::Order as _;
 
 use crate::print::counted;
 
-/// Returns the change that leaves `size` members. Nodes that are already being removed go first, then those that an
-/// operator has drained, then those with the highest ids.
+/// Returns the change that reduces the cluster to `size` members. It first removes nodes that are already being
+/// removed, then nodes that an operator has drained, and then the nodes with the highest ids.
 pub(super) fn change(members: &[Member], size: usize) -> anyhow::Result<PlanMovesRequest> {
     ensure!(
         size <= members.len(),

@@ -13,7 +13,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between lines of progress.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Waits for the scrub that was started at `meta_index`, and for its repairs. Fails unless all replicas are intact then.
+/// Waits for the scrub that was started at `meta_index`, and for its repairs. Fails unless all replicas are intact at
+/// the end.
 pub(super) async fn follow(client: &Client, mut meta_index: u64) -> anyhow::Result<()> {
     print::note("The scrub has started. If you interrupt this command, the cluster continues.");
     let mut found = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Warnings about SLOs that only the cluster can give.
+//! Warnings about SLOs that need information from the cluster.
 
 use std::collections::BTreeMap;
 
@@ -17,8 +17,8 @@ pub(super) async fn retention_ms(client: &Client, connect: &ConnectArgs) -> Opti
     i64::try_from(retention.value).ok()
 }
 
-/// Warns about windows that exceed the retention, and about SLOs that another namespace has too. The second warning is
-/// skipped if `is_pruned` says that the other namespaces were pruned.
+/// Warns about windows that exceed the retention, and about SLOs that also exist in another namespace. The second
+/// warning is skipped if `is_pruned` says that the other namespaces were pruned.
 pub(crate) async fn warn_after_apply(client: &Client, connect: &ConnectArgs, set: &RuleSet, is_pruned: bool) {
     let slos = set.slos.iter().map(|(_, slo)| (slo.id.as_str(), slo.window_ms));
     let Some(longest_ms) = slos.clone().map(|(_, window_ms)| window_ms).max() else {

@@ -1,4 +1,5 @@
-//! Reads a file of spans: JSON values, each on one line or on many. Only one of them is in memory at a time.
+//! Reads a file of spans. The file is a sequence of JSON values, each on one or several lines. Only one value is in
+//! memory at a time.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -55,7 +56,8 @@ impl<R: Read> SpanFile<R> {
             match self.input.fill_buf()?.first() {
                 None => return Ok(false),
                 Some(b'\n') => self.line += 1,
-                // Each of several concatenated files may begin with a byte order mark.
+                // Byte order marks are skipped too, because the input may be several concatenated files that each begin
+                // with one.
                 Some(b' ' | b'\t' | b'\r' | 0xef | 0xbb | 0xbf) => {}
                 Some(b'{' | b'[') => return Ok(true),
                 Some(_) => bail!("line {}: {EXPECTED}", self.line),
@@ -78,7 +80,8 @@ impl<R: Read> SpanFile<R> {
             Err(error) if error.is_eof() => bail!("the input ends within a JSON value"),
             Err(error) if error.is_io() => Err(std::io::Error::from(error).into()),
             Err(error) => {
-                // The parser counts lines from the start of the value.
+                // The parser counts lines from the start of the value, so convert its line number to a line of the
+                // file.
                 let text = error.to_string();
                 let line = self.line + error.line().saturating_sub(1);
                 let what = text.split(" at line ").next().unwrap_or_default();
@@ -138,8 +141,8 @@ fn as_otlp(mut value: &str) -> anyhow::Result<String> {
     Ok(otlp + &value[copied..] + after)
 }
 
-/// Returns the base64 ids in `value`, each with its byte range. User text is never mistaken for an id field, because
-/// quotes in a text are escaped, and the keys of attributes are JSON values in this format.
+/// Returns the base64 ids in `value`, each with its byte range. User data is never mistaken for an id field: quotes
+/// within a string are escaped, and in this format the names of attributes are JSON values and not JSON keys.
 fn base64_ids(value: &str) -> impl Iterator<Item = (Range<usize>, Value)> {
     value.match_indices("Id\"").filter_map(|(at, end_of_key)| {
         let (before, rest) = value.split_at(at + end_of_key.len());

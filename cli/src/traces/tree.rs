@@ -62,7 +62,7 @@ impl Tree {
     }
 }
 
-/// Returns two lists: the parent of each span, and for each root the reason why it is one. Each cycle is broken by
+/// Returns two lists: the parent of each span, and for each root the reason why it is a root. Each cycle is broken by
 /// removing one of its parent links.
 fn parents(spans: &[Span], by_start: &[usize]) -> (Vec<Option<usize>>, Vec<Option<Root>>) {
     let by_id: HashMap<_, _> = spans
@@ -76,7 +76,8 @@ fn parents(spans: &[Span], by_start: &[usize]) -> (Vec<Option<usize>>, Vec<Optio
         Some(Some(parent)) => (Some(*parent), None),
     };
     let (mut parents, mut kinds): (Vec<_>, Vec<_>) = spans.iter().map(link).unzip();
-    // A walk towards the root has found a cycle when it reaches a span that the same walk has visited.
+    // Walk from each span towards the root. A walk has found a cycle when it reaches a span that it has already
+    // visited.
     let mut visited_from = vec![None; spans.len()];
     for &first in by_start {
         let mut next = Some(first);
@@ -97,8 +98,8 @@ fn parents(spans: &[Span], by_start: &[usize]) -> (Vec<Option<usize>>, Vec<Optio
 
 /// Marks the spans on the critical path, as Jaeger and the web UI compute it.
 ///
-/// The path includes a span's child that ends last. Going backwards, it then includes the last child that ended before
-/// that one began, and so on. Only the part of a child that overlaps its parent counts.
+/// For each span on the path, the child that ends last is on the path too. So is the last child that ended before that
+/// child began, and so on backwards. Only the part of a child that overlaps its parent counts.
 fn critical_path(spans: &[Span], children: &[Vec<usize>], root: Option<usize>) -> Vec<bool> {
     let mut is_critical = vec![false; spans.len()];
     let mut open = Vec::from_iter(root.map(|root| (root, spans[root].start_ns..spans[root].end_ns())));
@@ -138,7 +139,7 @@ mod tests {
         name: String,
         /// The id, the parent's id or 0, the start and the end.
         spans: Vec<[u64; 4]>,
-        /// The spans on the path, with intervals that only the web UI shows.
+        /// The spans on the critical path. Their intervals are ignored here, because only the web UI shows them.
         path: BTreeMap<u64, IgnoredAny>,
     }
 

@@ -16,7 +16,7 @@ use crate::time_range::{show_duration_ns, show_time_ns};
 
 /// The minimum number of siblings with the same service and name that are folded.
 const MIN_FOLDED: usize = 5;
-/// Deeper spans are not indented further, and show their depth as a number.
+/// The maximum number of indentation levels. Deeper spans are not indented further, and show their depth as a number.
 const MAX_INDENTED_LEVELS: usize = 10;
 /// How many failed spans are listed with their messages.
 const MAX_LISTED_ERRORS: usize = 5;
@@ -30,7 +30,7 @@ pub(super) struct Style {
     /// The width of a line, in characters.
     pub(super) width: usize,
     pub(super) color: bool,
-    /// Whether nothing is folded or shortened.
+    /// Whether to show everything, without folding spans or shortening texts.
     pub(super) all: bool,
 }
 
@@ -96,7 +96,8 @@ impl Waterfall<'_> {
         format!("0 {end:─>width$} {:>DURATION_WIDTH$}   service: span", "duration")
     }
 
-    /// Returns the rows for a list of siblings. Spans with errors below them are folded separately from the others.
+    /// Returns the rows for a list of siblings. Spans with errors in their subtree are folded separately from spans
+    /// without errors.
     fn rows(&self, siblings: &[usize]) -> Vec<Row> {
         if self.style.all || siblings.len() < MIN_FOLDED {
             return siblings.iter().copied().map(Row::Span).collect();
@@ -227,7 +228,7 @@ impl Waterfall<'_> {
 
     /// Escapes a text, and shortens it to `room` characters.
     fn fitted(&self, text: &str, room: usize) -> String {
-        // In a narrow terminal, a wrapped line is better than one without a name.
+        // Enforce a minimum width. In a narrow terminal, a wrapped line is better than a line without a name.
         let room = room.max(2 * MAX_INDENTED_LEVELS + 30);
         let text = one_line(text);
         if self.style.all || text.chars().count() <= room {
@@ -265,8 +266,8 @@ impl Waterfall<'_> {
     }
 }
 
-/// Returns why a span has failed: its status message, or else its last exception, or else its HTTP status. The result
-/// may be empty.
+/// Returns why a span has failed. That is the first of these that it has: its status message, its last exception, or
+/// its HTTP status. The result may be empty.
 fn reason(span: &Span) -> String {
     if !span.status_message.is_empty() {
         return span.status_message.to_string();

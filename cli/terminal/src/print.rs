@@ -3,10 +3,11 @@
 use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
 
-/// Prints a text. On a terminal, control characters are escaped, because anybody who writes data can supply them.
+/// Prints a text. On a terminal, control characters are escaped, because the text may contain data that anybody can
+/// write.
 ///
 /// # Errors
-/// When it can't be written, as on a full disk; see [`printed`].
+/// If the text can't be written, for example because the disk is full; see [`printed`].
 pub fn text(text: impl Display) -> anyhow::Result<()> {
     if io::stdout().is_terminal() {
         return styled(escaped(&text.to_string()));

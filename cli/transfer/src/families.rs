@@ -40,9 +40,9 @@ impl Families {
         }
     }
 
-    /// Records the metric name of a sample. This completes the current family. The OpenMetrics counter `requests` has
-    /// the series `requests_total`, and clients look its metadata up under that name, so such a family is renamed after
-    /// its series.
+    /// Records the metric name of a sample, which completes the current family. A family whose series have a suffix is
+    /// renamed after them. For example, the OpenMetrics counter `requests` becomes `requests_total`, because clients
+    /// look its metadata up under the name of the series.
     pub fn sample(&mut self, metric: &str) {
         let Some(current) = &mut self.current else {
             return;

@@ -17,12 +17,13 @@ pub struct StateFile {
 }
 
 impl StateFile {
-    /// Saves nothing, for pipes, which can't be resumed.
+    /// Returns a state file that saves nothing. It is used for pipes, which can't be resumed.
     pub(crate) fn none() -> StateFile {
         StateFile { path: None }
     }
 
-    /// Chooses a writable path before the work starts: the given one, or else the first of `candidates`.
+    /// Chooses a writable path before the work starts. That is the given path if there is one, and otherwise the first
+    /// writable path in `candidates`.
     pub fn choose(
         given: Option<&Path>,
         candidates: impl IntoIterator<Item = Option<PathBuf>>,
@@ -82,7 +83,8 @@ impl StateFile {
     /// Removes the file once the work is done.
     pub fn forget(&self) {
         if let Some(path) = &self.path {
-            // The file may never have been written. If its removal fails, the next run repeats the last step.
+            // Errors are ignored. The file may never have been written, and if its removal fails, the next run only
+            // repeats the last step.
             let _gone = std::fs::remove_file(path);
         }
     }

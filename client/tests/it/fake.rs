@@ -1,5 +1,5 @@
-//! A scripted server that speaks Quorate's public services, on a runtime of its own so that dropping it cuts
-//! every connection as a killed process does.
+//! A scripted server that implements Quorate's public services. It runs on its own runtime, so that dropping it cuts
+//! every connection, as killing a process does.
 
 use quorate_proto::v1::membership_server::{Membership, MembershipServer};
 use quorate_proto::v1::query_server::{Query, QueryServer};

@@ -2,14 +2,14 @@
 
 use super::Batch;
 
-/// The limits of a merged batch, in items (series, samples, exemplars and metadata) and in bytes. Merging more than
-/// this saves nothing.
+/// The limits of a merged batch, in items (series, samples, exemplars and metadata) and in bytes. Larger batches
+/// wouldn't be any cheaper per sample.
 const GATHERED_ITEMS: usize = 50_000;
 const GATHERED_BYTES: usize = 4 << 20;
 
 impl Batch {
-    /// Appends the content of `other`, and returns whether it did. It refuses if both together would be too large,
-    /// unless this batch is empty.
+    /// Appends the content of `other`, and returns whether it did. Nothing is appended if the merged batch would be too
+    /// large. An empty batch accepts `other` whatever its size.
     #[must_use]
     pub fn append(&mut self, other: &Batch) -> bool {
         self.forget_stale_bytes();

@@ -1,4 +1,4 @@
-//! A batch made of parts of another.
+//! Copies parts of one batch into another batch.
 
 use super::{Batch, Entry, SeriesRef, push_label};
 use crate::extras::MetadataEntry;

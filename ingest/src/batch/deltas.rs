@@ -1,5 +1,6 @@
 //! Makes sure that every delta in a request is counted. A shard treats a second delta of a series in the same
-//! millisecond as a retry, but the points of one request can't be retries of each other.
+//! millisecond as a retry, and ignores it. But two points in the same request can't be retries of each other, so they
+//! are combined here.
 
 use std::collections::hash_map::{Entry, HashMap};
 use std::hash::{BuildHasher as _, RandomState};
@@ -10,14 +11,14 @@ use super::Batch;
 use crate::{CacheHasher, DecodeLimits};
 
 impl Batch {
-    /// Sums the float deltas that a series has in the same millisecond, if the sum is finite. Of several histograms in
-    /// one millisecond, each but the first moves to the next free one. The result depends only on the request, so a
-    /// retry of it still counts once.
+    /// Combines the deltas that a series has in the same millisecond. Floats are summed, if their sum is finite. For
+    /// histograms, the first keeps its timestamp, and each further histogram moves to the next free millisecond. The
+    /// result depends only on the request, so a retried request still counts only once.
     pub(crate) fn combine_deltas(&mut self, limits: &DecodeLimits) {
         if !self.has_deltas() || mutant!("equal_deltas_count_once") {
             return;
         }
-        // A sender can't construct a collision without knowing the random seed.
+        // The seed is random, so that a sender can't construct a collision.
         let hasher = CacheHasher::new(RandomState::new().hash_one(0).into());
         let mut floats = HashMap::new();
         let mut next_free_ms = HashMap::new();
@@ -73,8 +74,8 @@ impl Batch {
     }
 }
 
-/// Claims the first free millisecond of a series from `wanted_ms` on. `next_ms` maps each claimed millisecond to the
-/// one to try next.
+/// Claims the first free millisecond of a series at or after `wanted_ms`. `next_ms` maps each claimed millisecond to
+/// the next millisecond to try.
 fn take_free(next_ms: &mut HashMap<(u128, i64), i64>, series: u128, wanted_ms: i64) -> i64 {
     let mut time_ms = wanted_ms;
     let mut passed = Vec::new();
@@ -82,7 +83,8 @@ fn take_free(next_ms: &mut HashMap<(u128, i64), i64>, series: u128, wanted_ms: i
         passed.push(time_ms);
         time_ms = *taken.get();
     }
-    // Point all visited entries past the result. This keeps the work for many equal times linear.
+    // Path compression: point all visited entries past the result. This keeps the work linear when many timestamps are
+    // equal.
     for taken_ms in passed.into_iter().chain([time_ms]) {
         next_ms.insert((series, taken_ms), time_ms.wrapping_add(1));
     }

@@ -30,7 +30,7 @@ const RECHECK: Duration = Duration::from_secs(10);
 pub(super) struct Shipper {
     sender: Sender,
     stats: Arc<Stats>,
-    /// Whether every request that was sent without `only_missing` has certainly left the network by now.
+    /// Whether it is certain that no earlier request is still in flight. Requests with `only_missing` don't count.
     is_settled: bool,
 }
 
@@ -64,8 +64,8 @@ impl Shipper {
             };
             let [mut first, mut second] = Batch::halves(&body);
             if is_too_large && second.lines > 0 {
-                // Both halves are sent with `only_missing`. If the agent crashed between them, it would send the whole
-                // request again, which has a different fingerprint.
+                // Both halves are sent with `only_missing`, because their fingerprints wouldn't prevent duplicates if
+                // the agent crashed between the two halves.
                 let long_ago = Some(SystemTime::UNIX_EPOCH);
                 parts.extend([(second.compressed(), long_ago), (first.compressed(), long_ago)]);
             } else {

@@ -15,7 +15,7 @@ use super::report::{Current, Report};
 use super::source::StoredDashboard;
 use crate::time::{now_ms, show_second};
 
-/// A request is sent before it would exceed this size.
+/// The size limit of a request.
 const BATCH_BYTES: usize = 4 << 20;
 
 /// Messages that are sent together, so that they take one commit and one record in the audit log.
@@ -37,8 +37,8 @@ impl<T: prost::Message> Batch<T> {
         self.messages.push(message);
     }
 
-    /// Takes the messages out for sending. Returns `None` if there are none, or if `more_bytes` still fit into the
-    /// batch.
+    /// Removes and returns the messages if the batch has to be sent before `more_bytes` are added. Returns `None` if
+    /// the batch is empty, or if `more_bytes` still fit.
     fn take_before(&mut self, more_bytes: usize) -> Option<Vec<T>> {
         let is_due = !self.messages.is_empty() && self.bytes.saturating_add(more_bytes) > BATCH_BYTES;
         is_due.then(|| std::mem::replace(self, Batch::new()).messages)
@@ -120,7 +120,7 @@ pub(super) async fn silences(
         let matchers = sorted(compiled.map(|matcher| show_matcher(&matcher)).collect());
         let object = format!("silence {id} ({})", matchers.join(" "));
         let current = Current::by_revision(revisions.get(id).copied(), silence_revision(silence));
-        // Somebody may have entered a lost silence again by hand. Look for a silence that isn't in the backup, has the
+        // Somebody may have recreated a lost silence by hand. Look for such a silence: it isn't in the backup, has the
         // same matchers, and covers the remaining time.
         let twin = by_matchers.get(&matchers).into_iter().flatten().find(|other| {
             let is_from_backup = silences.binary_search_by_key(&&other.id, |(id, _)| id).is_ok();

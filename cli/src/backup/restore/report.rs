@@ -1,4 +1,4 @@
-//! Decides what becomes of each object of a backup, and reports it.
+//! Decides what to do with each object of a backup, and reports the decisions.
 
 use std::collections::BTreeSet;
 
@@ -50,7 +50,7 @@ pub(super) struct Report {
     counts: Counts,
     /// How many objects, spans and lines of the tenant have been found in the backup so far, over all kinds.
     pub(super) found: u64,
-    /// How many objects differ from the backup and were not replaced so far, over all kinds.
+    /// The number of objects so far, over all kinds, that differ from the backup but were not replaced.
     pub(super) kept: u64,
 }
 

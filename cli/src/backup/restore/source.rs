@@ -1,5 +1,5 @@
-//! What a restore reads from a backup. The binary does the reading, because this crate doesn't know how groups are
-//! stored.
+//! The interface through which a restore reads a backup. The `quorate` binary implements it, because this crate doesn't
+//! know how groups are stored.
 
 use std::path::PathBuf;
 

@@ -25,7 +25,8 @@ const FIELDS: [(&[&str], &[&str]); 8] = [
     (&["trace", "id"], &["trace_id"]),
     (&["span", "id"], &["span_id"]),
 ];
-/// The limit on distinct lines with the same time. Each takes about 50 bytes of memory while that time is exported.
+/// The maximum number of distinct lines with the same timestamp. Each takes about 50 bytes of memory while the lines
+/// with that timestamp are exported.
 const MAX_SIMULTANEOUS: usize = 5_000_000;
 
 pub(super) fn time_of(line: &LogLine) -> anyhow::Result<Timestamp> {

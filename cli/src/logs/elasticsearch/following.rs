@@ -18,7 +18,7 @@ use crate::logs::pages::{Reader, Source as _};
 use crate::print;
 
 const STATE_VERSION: u32 = 1;
-/// How often the position is saved while it advances without any lines.
+/// How often the position is saved while it advances but no lines are exported.
 const IDLE_SAVE_INTERVAL: Duration = Duration::from_secs(10);
 /// When lines are read again, timestamps that are at most this far apart are covered by a single search.
 const MAX_GAP_NS: u64 = 1_000_000_000;
@@ -32,12 +32,13 @@ struct State {
     export: u64,
     /// A position in the order in which lines arrive at the cluster. The export follows the lines after it.
     position: String,
-    /// How far the export of the backlog has come, as a timestamp. The backlog is the lines that arrived before
-    /// `position`. `None` once all of it is exported.
+    /// The timestamp that the export of the backlog has reached. The backlog consists of the lines that arrived before
+    /// `position`. `None` when the whole backlog is exported.
     earlier_from_ns: Option<u64>,
 }
 
-/// Exports the lines of `search` and then the lines that arrive, or resumes such an export. Returns only with an error.
+/// Exports the existing lines of `search`, and then new lines as they arrive. Resumes from the state file if there is
+/// one. Returns only if an error occurs.
 pub(super) async fn follow(
     reader: &Reader,
     search: &SearchLinesRequest,
@@ -80,7 +81,8 @@ pub(super) async fn follow(
         );
         while let Some(lines) = pages.next().await? {
             writer.write(&lines).await?;
-            // A resumed run reads all lines with the last time again, so that equal lines get the same copy numbers.
+            // A resumed run starts at this timestamp and reads all of its lines again, so that equal lines get the same
+            // copy numbers as before.
             state.earlier_from_ns = lines.last().map(|(id, _)| id.time_ns).or(state.earlier_from_ns);
             file.save(&state)?;
             progress.show_text(None, &writer.done());
@@ -107,9 +109,9 @@ pub(super) async fn follow(
 
 /// Writes lines that have just arrived.
 ///
-/// If an id already exists in the index, it belongs either to the same line or to an equal line that arrived earlier.
-/// Only the cluster knows how many equal lines there are. So this searches the cluster, and sends any additional
-/// copies.
+/// If a line's id already exists in the index, the document is either this very line or an equal line that arrived
+/// earlier. Only the cluster knows how many equal lines there are. So this function searches the cluster for them, and
+/// sends any copies that the index lacks.
 async fn write_arrived(
     source: &Retrying<'_>,
     search: &SearchLinesRequest,

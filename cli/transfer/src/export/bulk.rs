@@ -88,8 +88,8 @@ enum Reply {
 pub struct BulkReceiver {
     endpoint: Endpoint,
     max_attempts: Option<u32>,
-    /// Whether connection errors are retried. This is set by the first response, or from the start with
-    /// `never_gives_up`. An error before the first response more likely means a wrong URL.
+    /// Whether connection errors are retried. It becomes true with the first response, or is true from the start with
+    /// `never_gives_up`. Before the first response, a connection error more likely means a wrong URL.
     known: bool,
     /// The current size limit of a request. It shrinks when the server refuses a request as too large.
     request_bytes: usize,
@@ -197,7 +197,7 @@ impl BulkReceiver {
             401 | 403 => bail!("{}; check the credentials in --http-config-file", summary()),
             _ => bail!(summary()),
         }
-        // A proxy may respond with 200 and a login page.
+        // Validate the body, because a proxy may respond with 200 and a login page.
         let parsed = serde_json::from_slice::<BulkResponse>(&response.body).ok();
         let items = parsed.map(|parsed| parsed.items);
         let items = items.filter(|items| items.len() == documents).with_context(|| {

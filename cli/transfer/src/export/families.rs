@@ -90,7 +90,7 @@ fn family_of(
         _ => return (described.to_owned(), Some(meta.clone())),
     };
     let name = described.strip_suffix(suffix).unwrap_or(described);
-    // The metric keeps its type only if its name has the suffix, and no other metric is named like its family.
+    // The metric keeps its type only if its name has the type's suffix, and no other metric has the name of its family.
     // Otherwise it becomes a family of its own, with the type `unknown`.
     if !name.is_empty() && metric != name && !names.contains(name) {
         return (name.to_owned(), Some(meta.clone()));

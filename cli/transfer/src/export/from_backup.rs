@@ -33,8 +33,8 @@ enum Sink {
     Cluster(Box<Sender>),
 }
 
-/// Returns the path at which a file is written until it is complete, so that a failed export doesn't destroy an earlier
-/// one.
+/// Returns the temporary path at which a file is written until it is complete, so that a failed export doesn't destroy
+/// the result of an earlier export.
 pub fn partial(path: &Path) -> PathBuf {
     path.with_added_extension("partial")
 }

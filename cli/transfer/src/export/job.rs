@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::source::Source;
 use crate::state_file::StateFile;
 
-/// Series are counted only up to this number, because each takes memory.
+/// The maximum number of distinct series that are counted. It is limited because each counted series takes memory.
 const COUNTED_SERIES: usize = 1_000_000;
 
 /// The state file, JSON.
@@ -22,8 +22,8 @@ pub(super) struct State<P> {
     /// A hash of the cluster, the tenant and the flags, so that a different export doesn't resume from this state. The
     /// flags are hashed because they may contain a password.
     pub(super) export: u64,
-    /// The time range of the first run, so that `now` means the same time after a resume. The start is advanced to the
-    /// first samples.
+    /// The time range of the first run, which is saved so that `now` means the same time after a resume. The start is
+    /// moved forward to the first samples.
     pub(super) start_ms: i64,
     pub(super) end_ms: i64,
     /// The samples that all runs have exported.
@@ -97,7 +97,7 @@ impl<P: Serialize> Job<P> {
         }
     }
 
-    /// Prints the totals, or adds to the error how to resume.
+    /// Prints the totals if the export succeeded. Otherwise returns the error, with advice on how to resume.
     pub(super) fn end(&self, done: anyhow::Result<()>) -> anyhow::Result<()> {
         self.progress.iter().for_each(Progress::end);
         if let Err(error) = done {

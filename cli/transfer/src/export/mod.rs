@@ -176,8 +176,8 @@ async fn note_start_timestamps<P: Serialize>(job: &Job<P>, form: &str) {
     }
 }
 
-/// Reports what the text format could not represent. `lossless` is the name of a flag that would have exported it.
-/// Fails if native histograms were left out, unless `may_lack_histograms` is set.
+/// Reports what the text format could not represent. `lossless` is the name of a flag with which that data would have
+/// been exported. Fails if native histograms were left out, unless `may_lack_histograms` is set.
 fn report(
     left_out: Skipped,
     exemplars: u64,

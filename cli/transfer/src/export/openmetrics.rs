@@ -144,7 +144,8 @@ fn label_text<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let mut parts = pair_texts(others.into_iter());
     let name = match name {
         Some(name) if is_plain(name, true) => name,
-        // Names outside of the classic set are written in quotes, within the braces.
+        // A metric name with characters outside of Prometheus's classic character set is written in quotes, inside the
+        // braces.
         Some(name) => {
             parts.insert(0, quoted(name));
             ""

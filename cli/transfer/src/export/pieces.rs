@@ -10,13 +10,13 @@ use serde::{Deserialize, Serialize};
 pub(super) const PIECE_BYTES: f64 = (64 << 20) as f64;
 /// The size limit of the metric names in a piece's selector.
 const NAMES_BYTES: usize = 8 << 10;
-/// If a piece has one metric and is shorter than this, splitting it further doesn't reduce its number of series. So its
-/// labels don't count towards its size.
+/// The length below which splitting a piece with one metric no longer reduces its number of series. The labels of such
+/// a piece don't count towards its size, because splitting can't save them.
 const SHORT_MS: i64 = 60_000;
 /// The overhead of an allocation, including its pointer and lengths.
 const ALLOCATION_BYTES: usize = 40;
-/// The factor by which a size estimate shrinks when a metric turns out smaller. Estimates fall slowly, because reading
-/// a piece that is too large is wasted work.
+/// The factor by which a size estimate is reduced when a metric turns out to be smaller than estimated. Estimates fall
+/// slowly, because reading a piece that turns out too large is wasted work.
 const DECAY: f64 = 0.75;
 
 /// The samples of some metrics in a time range.
@@ -35,8 +35,8 @@ impl Piece {
         self.metrics.len() > 1 || self.start_ms < self.end_ms
     }
 
-    /// Returns the memory of a series that counts towards the piece's size, which is the part that splitting the piece
-    /// could save.
+    /// Returns how much of a series' memory counts towards the piece's size. Only memory that splitting the piece could
+    /// save is counted.
     pub(super) fn bytes_of(&self, series: &SeriesData) -> f64 {
         let cells = |histogram: &quorate_client::Histogram| {
             let spans = histogram.positive_spans.len() + histogram.negative_spans.len();

@@ -44,9 +44,9 @@ impl Receiver {
         })
     }
 
-    /// Sends a `prometheus.WriteRequest`. `in_doubt` says whether the receiver may already have the request, and an
-    /// attempt with an unknown outcome sets it. Returns `false` if a request in doubt is rejected as out of order,
-    /// which is how Prometheus responds to a repeat.
+    /// Sends a `prometheus.WriteRequest`. `in_doubt` says whether the receiver may already have this request, and is
+    /// set after an attempt with an unknown outcome. Returns `false` if the request is in doubt and is rejected as out
+    /// of order, because that is how Prometheus responds to a repeated request.
     pub(super) async fn send(&mut self, request: &[u8], in_doubt: &mut bool) -> anyhow::Result<bool> {
         let body = Bytes::from(snap::raw::Encoder::new().compress_vec(request)?);
         let mut attempts = Attempts::new(Some(MAX_ATTEMPTS));
@@ -102,8 +102,8 @@ impl Receiver {
     }
 }
 
-/// Recognises the messages of Prometheus, Thanos and Mimir. Quorate accepts repeated samples, and words its errors
-/// differently.
+/// Whether an error says that samples are out of order. It recognises the messages of Prometheus, Thanos and Mimir.
+/// Quorate's differently worded errors aren't matched, because Quorate accepts repeated samples.
 fn is_out_of_order(status: StatusCode, message: &str) -> bool {
     [StatusCode::BAD_REQUEST, StatusCode::CONFLICT].contains(&status)
         && (message.contains("out of order") || message.contains("sample-out-of-order"))

@@ -7,9 +7,9 @@ use prost::encoding::{WireType, encode_key, encode_varint};
 use quorate_client::histogram::Count;
 use quorate_client::{Exemplar, Histogram, LabelSet, MetricMetadata, SeriesData};
 
-/// A request is sent once it has this many samples.
+/// The number of samples at which a request is sent.
 const REQUEST_SAMPLES: u64 = 10_000;
-/// A request is sent once it has this many bytes, however few samples it has.
+/// The size at which a request is sent, no matter how few samples it has.
 const REQUEST_BYTES: usize = 1 << 20;
 /// The maximum number of floats in a `Run`. Runs of native histograms are shorter, because a histogram may have
 /// thousands of buckets.
@@ -33,17 +33,17 @@ const SAMPLE_TIMESTAMP: u32 = 2;
 pub(super) struct Body {
     pub(super) bytes: Vec<u8>,
     pub(super) samples: u64,
-    /// The ranges in `bytes` of the series that have several samples. `probes` sends such a series again, to test
-    /// whether the request has arrived. A series with one sample can't show that, because Prometheus accepts a single
-    /// repeated sample.
+    /// The ranges in `bytes` of the series that have several samples. `probes` sends such a series again to test
+    /// whether the request has arrived. A series with one sample is useless for this test, because Prometheus accepts a
+    /// repeat of its newest sample.
     long_series: Vec<Range<usize>>,
 }
 
 impl Body {
     /// Adds a `prometheus.TimeSeries`.
     pub(super) fn push(&mut self, labels: &LabelSet, run: Option<&Run<'_>>, exemplars: &[Exemplar]) {
-        // Prometheus takes the exemplars of a `TimeSeries` before its histograms, and drops the exemplars of a series
-        // that it doesn't know yet. So they follow in a `TimeSeries` of their own.
+        // Prometheus processes the exemplars of a `TimeSeries` before its histograms, and drops the exemplars of a
+        // series that it doesn't know yet. So the exemplars are sent after the histograms, in a separate `TimeSeries`.
         if matches!(run, Some(Run::Histograms(_))) && !exemplars.is_empty() {
             self.push(labels, run, &[]);
             return self.push(labels, None, exemplars);
@@ -125,8 +125,9 @@ impl Run<'_> {
 
 /// Splits a series into runs of one sample type, in time order.
 ///
-/// Prometheus 2 stores a request's samples type by type, and drops those that are then out of order. It treats an empty
-/// float histogram, such as a stale marker, as an integer histogram. So empty histograms form runs of their own.
+/// This is needed because Prometheus 2 stores a request's samples type by type, and drops samples that end up out of
+/// order that way. It treats an empty float histogram, such as a stale marker, as an integer histogram. So empty
+/// histograms form separate runs.
 pub(super) fn runs(series: &SeriesData) -> impl Iterator<Item = Run<'_>> {
     let mut timestamps_ms = &series.timestamps_ms[..];
     let mut values = &series.values[..];

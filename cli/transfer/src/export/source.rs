@@ -19,7 +19,7 @@ const HOUR_MS: i64 = 3_600_000;
 /// The number of consecutive failed queries after which the export fails.
 const MAX_ATTEMPTS: u32 = 8;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(300), Duration::from_secs(20));
-/// Selects the series that hold the start timestamps of others.
+/// The matcher that selects the hidden series with the start timestamps of other series.
 pub const START_TIMESTAMPS: &str = "__start_timestamp__=\"ms\"";
 
 /// The series that are exported.
@@ -56,8 +56,8 @@ impl Source {
         })
     }
 
-    /// Finds the first hour in the range that may have samples, and its metrics. The queried range doubles as long as
-    /// it is empty, and is then halved down to one hour.
+    /// Finds the first hour in the range that may have samples, and the metrics of that hour. The search doubles the
+    /// queried range for as long as it is empty, and then bisects it down to one hour.
     pub(super) async fn first_hour(
         &self,
         times_ms: RangeInclusive<i64>,
@@ -278,7 +278,7 @@ fn describe(piece: &Piece) -> String {
 struct Failures(u32);
 
 impl Failures {
-    /// Returns `Ok` if the query should be retried, with a smaller piece if it `can_be_cut`.
+    /// Returns `Ok` if the query should be retried. If `can_be_cut` is true, the retry will use a smaller piece.
     async fn retry(&mut self, error: ClientError, can_be_cut: bool) -> anyhow::Result<()> {
         if error.code() == Some(ErrorCode::QueryLimit) {
             anyhow::ensure!(

@@ -1,9 +1,9 @@
-//! Export by remote write. It proceeds hour by hour, because Prometheus rejects samples that are more than an hour
-//! older than its newest sample.
+//! Exports samples by remote write. The export proceeds hour by hour, because Prometheus rejects samples that are more
+//! than an hour older than its newest sample.
 //!
-//! Prometheus also rejects a request that it receives twice. So the position is saved before each request, together
-//! with the request's last series. A resumed run ends its request at the same series. If that request is rejected as a
-//! repeat, it holds no samples that the receiver lacks.
+//! Prometheus also rejects a request that it receives twice. So before each request, the position is saved together
+//! with the request's last series. A resumed run ends its first request at the same series. If that request is rejected
+//! as a repeat, the receiver already has all of its samples.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -34,8 +34,8 @@ pub(super) struct Position {
     in_doubt: Option<SavedCursor>,
 }
 
-/// The number of a pass, and the labels of a series in it. A piece is sent in passes, each of which has the next run of
-/// samples of every series.
+/// A position within a piece: the number of a pass, and the labels of a series. A piece is sent in passes, and each
+/// pass has the next run of samples of every series.
 type Cursor<'a> = (usize, &'a LabelSet);
 type SavedCursor = (usize, Vec<(String, String)>);
 
@@ -76,7 +76,8 @@ pub(super) async fn export(job: &mut Job<Position>, receiver: Receiver) -> anyho
     match &job.state.position {
         _ if sent.is_ok() => {}
         Position { in_doubt: None, .. } if job.state.samples == 0 => job.forget(),
-        // The state in memory is more precise than the one saved before the last request.
+        // Save the state again, because the state in memory is more precise than the state that was saved before the
+        // last request.
         _ => job.save()?,
     }
     sent
@@ -122,7 +123,7 @@ impl Export<'_> {
         first_ms.max(start_ms)..=last_ms.min(end_ms)
     }
 
-    /// Sends the rest of a piece in passes. Each pass has the next run of every series, and its own requests.
+    /// Sends the rest of a piece in passes. Each pass has the next run of every series. No request spans two passes.
     async fn piece(&mut self, piece: &Piece, found: &[SeriesData]) -> anyhow::Result<()> {
         self.describe(&piece.metrics).await?;
         let sent = self.job.state.position.sent.clone();
@@ -199,8 +200,8 @@ impl Export<'_> {
         Ok(())
     }
 
-    /// Checks that a request that was rejected as out of order really was a repeat. It sends parts of the request
-    /// again, and fails if the receiver accepts one.
+    /// Checks that a request that was rejected as out of order really was a repeat. To do so, it sends parts of the
+    /// request again, and fails if the receiver accepts any of them.
     async fn check_arrival(&mut self, body: &Body) -> anyhow::Result<()> {
         for probe in body.probes() {
             if self.receiver.send(probe, &mut true).await? {
@@ -253,8 +254,8 @@ impl Export<'_> {
     }
 }
 
-/// Removes and returns a series' exemplars up to a time. They are sent with its samples, because Prometheus drops
-/// exemplars of series that are not in its head.
+/// Removes and returns a series' exemplars up to a time. They are sent together with the series' samples, because
+/// Prometheus drops exemplars of series that are not in its head block.
 fn due(exemplars: &mut Exemplars, labels: &LabelSet, until_ms: i64) -> Vec<Exemplar> {
     let Some(waiting) = exemplars.get_mut(labels) else {
         return Vec::new();

@@ -20,7 +20,7 @@ const CHUNKS_MAGIC: u32 = 0x85BD_40DD;
 const TOMBSTONES_MAGIC: u32 = 0x0130_BA30;
 /// The size of the table of contents at the end of the index: six offsets and a checksum.
 const TOC_BYTES: u64 = 6 * 8 + 4;
-/// Series entries begin at multiples of this. A series is referred to by its offset divided by this.
+/// The alignment of series entries in the index. The reference to a series is its offset divided by this number.
 const SERIES_ALIGNMENT: u64 = 16;
 /// The size limit of a series entry or chunk, far above any real one.
 const MAX_ENTRY_BYTES: u64 = 64 << 20;

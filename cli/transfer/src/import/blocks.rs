@@ -11,8 +11,8 @@ use super::block::{self, Block, BlockMeta, BlockSeries};
 use super::{Import, SAVE_SAMPLES};
 
 impl Import {
-    /// Imports the blocks in `directory`. An unreadable block doesn't stop the import of the others, but makes it fail
-    /// at the end.
+    /// Imports the blocks in `directory`. If a block is unreadable, the other blocks are still imported, and the import
+    /// fails at the end.
     pub(super) async fn blocks(&mut self, directory: &Path) -> anyhow::Result<()> {
         let block::BlockListing {
             blocks,
@@ -100,7 +100,7 @@ impl Import {
                 self.progress.left_out += (series.samples.len() + series.histograms.len()) as u64;
                 continue;
             }
-            // Chunks of a block that was compacted from overlapping ones may overlap.
+            // Sort the samples, because the chunks of a block may overlap if it was compacted from overlapping blocks.
             series.samples.sort_by_key(|(timestamp_ms, _)| *timestamp_ms);
             series.samples.dedup_by_key(|(timestamp_ms, _)| *timestamp_ms);
             series.histograms.sort_by_key(|histogram| histogram.timestamp);

@@ -23,7 +23,7 @@ use self::send::{Sender, Totals};
 use self::state::State;
 use crate::state_file::StateFile;
 
-/// The state is saved after every this many samples.
+/// The number of samples between two saves of the state.
 const SAVE_SAMPLES: u64 = 500_000;
 
 /// How many samples and metadata entries are read from a text before they are sent.
@@ -57,7 +57,7 @@ impl Source {
             "{} is a directory; use --prometheus-tsdb for a Prometheus data directory",
             path.display()
         );
-        // A shell's <(zcat old.om.gz) is a path too, but it can't be opened again.
+        // Check the file type: a shell's `<(zcat old.om.gz)` is a path too, but it is a pipe and can't be opened again.
         Ok(if kind.is_file() {
             Source::File(canonical(path)?)
         } else {
@@ -123,7 +123,7 @@ pub async fn run(
         let skipped = counted(import.skipped, "sample");
         print::note(format_args!("left out by --start or --end: {skipped}"));
     }
-    // A finished import may be run again as a whole, which is harmless.
+    // The state of a finished import is removed. If the import is run again, it starts over, which is harmless.
     import.state_file.forget();
     check_totals(totals)
 }

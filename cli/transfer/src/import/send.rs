@@ -79,12 +79,13 @@ impl Totals {
 }
 
 /// Sends a backfill. Two messages with the same series are never in flight at once, because retried messages may be
-/// applied in any order. Samples are cheapest to store in time order, and exemplars are accepted only in time order.
+/// applied in any order. The order matters: samples are cheapest to store in time order, and exemplars are accepted
+/// only in time order.
 pub struct Sender {
     stream: WriteStream,
     message: Vec<Series>,
-    /// The weight of `message`: a float or an exemplar counts as 1, and a histogram as
-    /// `MESSAGE_SAMPLES / MESSAGE_HISTOGRAMS`.
+    /// The weight of `message`. A float or an exemplar counts as 1, and a histogram counts as `MESSAGE_SAMPLES /
+    /// MESSAGE_HISTOGRAMS`.
     samples: usize,
     /// The series in `message`, by hash.
     gathered: HashSet<u64>,
@@ -106,7 +107,7 @@ impl Sender {
         }
     }
 
-    /// Adds samples of a series, in time order and later than those added before.
+    /// Adds samples of a series. They must be in time order, and later than the samples that were added before.
     pub async fn add(&mut self, labels: &[(String, String)], samples: &[(i64, u64)]) -> anyhow::Result<()> {
         let push = |series: &mut Series, (timestamp_ms, bits): &(i64, u64)| {
             series.push(*timestamp_ms, f64::from_bits(*bits));

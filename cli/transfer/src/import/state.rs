@@ -65,8 +65,9 @@ impl State {
         self
     }
 
-    /// Chooses the state file: the given path, or else next to the source, or else in the user's state directory.
-    /// Returns the state saved there, or `self` if there is none.
+    /// Chooses the state file. It is at the `given` path if there is one. Otherwise it is next to the source, or in the
+    /// user's state directory if that location isn't writable. Returns the state that is saved in the file, or `self`
+    /// if there is none.
     pub(super) fn open(self, given: Option<&Path>, source: &Path) -> anyhow::Result<(StateFile, State)> {
         let candidates = [Some(beside(source, SUFFIX)), in_state_dir(source, SUFFIX)];
         let state_file = StateFile::choose(given, candidates)?;
@@ -130,7 +131,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("file");
         std::fs::write(&file, "").unwrap();
-        // Not even root can make a file below a file.
+        // Use a path below a regular file, because not even root can create it.
         let below = file.join("a.om");
         let fresh = || State::new("c", "t", &below);
         let error = fresh().open(Some(&below), &below).unwrap_err();
