@@ -25,7 +25,7 @@ impl Batch {
         let mut canonical = Vec::new();
         let mut added = Vec::new();
         for at in 0..self.deltas.len() {
-            // A series with invalid labels is refused later.
+            // A series with invalid labels is skipped here, because it is refused later.
             let Some(series) = self.get(self.deltas[at] as usize) else {
                 continue;
             };

@@ -12,8 +12,8 @@ use super::queue::{Queue, Stall};
 
 /// How often a batch that isn't full is stored.
 const COMMIT: Duration = Duration::from_secs(1);
-/// The number of waiting requests from which on a batch that isn't full is stored only every `BACKLOG_COMMIT`. This
-/// limits the number of files, because each request takes one.
+/// While at least this many requests are waiting, a batch that isn't full is stored only every `BACKLOG_COMMIT`. This
+/// limits the number of files, because each request is a file.
 const BACKLOG_REQUESTS: usize = 30;
 const BACKLOG_COMMIT: Duration = Duration::from_secs(10);
 /// The minimum interval between two reports of a stall. If the cluster accepts lines more slowly than the files grow,

@@ -32,8 +32,8 @@ const SCAN: Duration = Duration::from_secs(30);
 /// `MAX_SCAN_PAUSE`.
 const SCAN_PAUSES: u32 = 50;
 const MAX_SCAN_PAUSE: Duration = Duration::from_secs(3);
-/// The minimum number of scans in which a lost file is searched for. Several are needed, because a listing can miss a
-/// file that is being renamed. The search also lasts at least `LOST_TIMEOUT`.
+/// The minimum number of scans that search for a lost file. Several scans are needed, because a listing can miss a file
+/// that is being renamed. The search also lasts at least `LOST_TIMEOUT`.
 const LOST_SCANS: u32 = 3;
 const LOST_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a lost file is searched for if its directory is missing or empty, because the directory may be mounted
