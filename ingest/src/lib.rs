@@ -1,19 +1,19 @@
-//! Wire decoders: bytes in, columnar batch out.
+//! Decoders of the wire formats. They turn the bytes of a request into a columnar batch.
 //!
-//! * [`decode_snappy_write_request`] reads Prometheus remote write 1.0 into a reusable [`Batch`],
-//!   [`decode_snappy_write_request_2`] remote write 2.0; [`Batch::push_series`] takes the series of any
-//!   other frontend through the same checks.
+//! * [`decode_snappy_write_request`] reads Prometheus remote write 1.0 into a reusable [`Batch`], and
+//!   [`decode_snappy_write_request_2`] reads remote write 2.0. [`Batch::push_series`] applies the same checks to the
+//!   series of any other frontend.
 //! * [`push`] reads what other agents send: OpenTelemetry, Influx, Graphite and more.
 //! * [`spans`] reads and writes OpenTelemetry's spans, and reads Zipkin's and Jaeger's.
 //! * [`lines`] reads log lines from Loki's push, OpenTelemetry, JSON lines, syslog and Elasticsearch's `_bulk`.
-//! * [`SeriesRef::raw_labels`] is the key of the series cache, hashed by [`CacheHasher`]. On a hit
-//!   nothing else of the labels is looked at.
-//! * [`SeriesRef::canonicalize`], on a miss, validates the labels and writes the canonical bytes by
-//!   which a series is identified.
-//! * [`parse_text`] reads the Prometheus text exposition format, [`parse_openmetrics_line`] OpenMetrics.
+//! * [`SeriesRef::raw_labels`] is the key of the series cache, hashed by [`CacheHasher`]. On a cache hit, the labels
+//!   are neither parsed nor validated.
+//! * [`SeriesRef::canonicalize`] is called on a cache miss. It validates the labels and writes the canonical bytes that
+//!   identify the series.
+//! * [`parse_text`] reads the Prometheus text exposition format, and [`parse_openmetrics_line`] reads OpenMetrics.
 //!
-//! Everything here is pure: no clock, no randomness, no I/O. All input is hostile: a decoder answers
-//! with an error, never with a panic, and allocates in proportion to bytes it was really given.
+//! Everything here is pure: no clock, no randomness, no I/O. All input is treated as hostile: a decoder returns an
+//! error and never panics, and it allocates in proportion to the bytes that it actually received.
 
 mod batch;
 mod cache_key;

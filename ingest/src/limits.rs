@@ -17,7 +17,8 @@ pub struct DecodeLimits {
     /// The number of samples in a request. The same limit applies separately to native histograms and to exemplars.
     /// Default: 500,000. Larger values are capped at `u32::MAX`.
     pub max_samples_per_request: usize,
-    /// Labels of a series as sent: the metric name and labels with empty values count. Default: 64.
+    /// The number of labels that a series is sent with, including the metric name and labels with empty values.
+    /// Default: 64.
     pub max_labels_per_series: usize,
     /// Length of a label name, in bytes. Default: 1,024.
     pub max_label_name_bytes: usize,

@@ -125,8 +125,8 @@ impl<'a> Message<'a> {
     }
 }
 
-/// The fields of a message that have numbers below `N`, indexed by number. For a repeated field, it holds the last
-/// value.
+/// The fields of a message, indexed by field number. Only numbers below `N` are kept. For a repeated field, the last
+/// value is kept.
 pub(crate) struct Fields<'a, const N: usize> {
     pub(crate) message: Message<'a>,
     parts: [Message<'a>; N],

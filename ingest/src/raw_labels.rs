@@ -40,11 +40,12 @@ fn put_head(out: &mut Vec<u8>, key: u32, len: usize) {
     put_varint(out, len as u64);
 }
 
-/// Skips label fields that are in the form that every known sender writes: a name, a value and nothing else, under 128
-/// bytes in all. Returns where the first field in another form starts.
+/// Skips the label fields that are in the plain form, and returns the offset of the first field that isn't. In the
+/// plain form, which every known sender writes, a label has a name, a value and nothing else, and takes less than 128
+/// bytes.
 ///
-/// This is most of the work of decoding. So it uses one load for the four bytes in front of a name, and gets from one
-/// label to the next by just adding its length.
+/// This is most of the work of decoding. So it reads the four bytes in front of a name with one load, and advances to
+/// the next label by just adding the length.
 #[inline(always)]
 pub(crate) fn end_of_plain_labels(msg: &[u8], mut pos: usize) -> usize {
     while let Some(span) = plain_label(msg, pos) {
@@ -73,7 +74,7 @@ fn plain_label(msg: &[u8], pos: usize) -> Option<LabelSpan> {
     plain.then_some(LabelSpan { name, value })
 }
 
-/// Where a label's name and value are; empty when the sender left them out.
+/// The positions of a label's name and value. A range is empty if the sender left that field out.
 pub(crate) struct LabelSpan {
     pub(crate) name: Range<usize>,
     pub(crate) value: Range<usize>,
@@ -104,11 +105,10 @@ pub(crate) fn read_label(msg: &[u8], mut pos: usize) -> Result<LabelSpan, Decode
     Ok(span)
 }
 
-/// Calls `each` for the labels in raw label bytes, until it fails.
+/// Calls `each` for every label in raw label bytes, and stops at the first error.
 ///
 /// # Errors
-/// [`DecodeError::Protobuf`] when `raw_labels` is not a sequence of label fields, or what `each`
-/// fails with.
+/// [`DecodeError::Protobuf`] if `raw_labels` is not a sequence of label fields, or the error that `each` returns.
 pub(crate) fn for_each_label<E: From<DecodeError>>(
     raw_labels: &[u8],
     mut each: impl FnMut(LabelSpan) -> Result<(), E>,

@@ -33,8 +33,8 @@ const HISTOGRAMS: u32 = len_key(4);
 const SAMPLE_VALUE: u32 = fixed64_key(1);
 const SAMPLE_TIMESTAMP: u32 = varint_key(2);
 
-/// Decompresses the snappy block `body` into `batch` and reads it as a `prometheus.WriteRequest`.
-/// What `batch` held is replaced; its memory is reused.
+/// Decompresses the snappy block `body` into `batch` and reads it as a `prometheus.WriteRequest`. The content of the
+/// batch is replaced, and its memory is reused.
 ///
 /// # Errors
 /// See [`DecodeError`]. `batch` is empty then.
@@ -75,7 +75,8 @@ pub(crate) fn walk_request(
     let raw = std::mem::take(&mut batch.bytes);
     let result = walk_message(&raw, series_key, limits, batch);
     batch.bytes = raw;
-    // Ranges of gathered labels start after the request; see `LabelRun`.
+    // Append the labels that were copied to the side buffer. Their ranges point to this position, right after the
+    // request; see `LabelRun`.
     batch.bytes.extend_from_slice(&batch.gathered);
     batch.gathered.clear();
     if result.is_err() {

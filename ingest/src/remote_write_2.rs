@@ -28,7 +28,7 @@ use crate::symbols::{ErrorScope, Request2, Symbols, SymbolsError, check_room, re
 use crate::wire::{self, end_of_field, fixed64_key, len_key, varint_key};
 use crate::{DecodeError, DecodeLimits, METRIC_NAME_LABEL, decompress_snappy};
 
-/// Top-level fields of 1.0, which 2.0 leaves free.
+/// The top-level fields of 1.0. Remote write 2.0 doesn't use their numbers.
 const V1_TIMESERIES: u32 = len_key(1);
 const V1_METADATA: u32 = len_key(3);
 const SYMBOLS: u32 = len_key(4);
@@ -145,7 +145,7 @@ struct Walk<'a> {
     batch: &'a mut Batch,
 }
 
-/// Where a series' items begin in the batch.
+/// The indexes at which a series' samples, exemplars, histograms and start timestamps begin in the batch.
 #[derive(Clone, Copy)]
 struct FirstIndexes {
     sample: usize,
@@ -241,8 +241,8 @@ impl Walk<'_> {
         self.batch.starts.extend(start);
     }
 
-    /// Applies the start timestamp of a whole series to all its samples, unless any of them has its own. Early versions
-    /// of 2.0 had the timestamp on the series.
+    /// Applies a series-wide start timestamp to all samples of the series, unless any sample has a start timestamp of
+    /// its own. Early versions of 2.0 had the timestamp on the series.
     fn created(&mut self, created_ms: i64, firsts: FirstIndexes) {
         if created_ms == 0 || self.batch.starts.len() > firsts.start {
             return;
@@ -313,7 +313,7 @@ impl Walk<'_> {
         Ok(labels)
     }
 
-    /// Adds the metadata of a series, unless a series of the same name has added it.
+    /// Adds the metadata of a series, unless it was already added for an earlier series with the same name.
     fn describe(&mut self, description: &Description, has_histograms: bool) -> Result<(), ErrorScope> {
         let raw = self.raw;
         let symbols = self.symbols;

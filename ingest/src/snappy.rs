@@ -23,7 +23,8 @@ pub fn decompress_snappy(body: &[u8], max_bytes: usize, out: &mut Vec<u8>) -> Re
     result
 }
 
-/// The most memory that [`decompress_snappy`] takes for `body`, so that it can be charged in advance.
+/// Returns the maximum memory that [`decompress_snappy`] allocates for `body`, so that the caller can charge it to a
+/// budget in advance.
 pub fn decompressed_snappy_bytes(body: &[u8], max_bytes: usize) -> usize {
     let is_possible = |declared: &usize| *declared <= max_bytes.min(body.len().saturating_mul(MAX_EXPANSION));
     snap::raw::decompress_len(body)
@@ -50,8 +51,8 @@ fn decompress(body: &[u8], max_bytes: usize, out: &mut Vec<u8>) -> Result<(), De
         let what = format!("{} bytes can't expand to the declared {declared}", body.len());
         return Err(DecodeError::Snappy { what });
     }
-    // The buffer is not cleared first, so only its growth is zeroed, and a reused buffer is written once instead of
-    // twice.
+    // Don't clear the buffer first. That way `resize` zeroes only the added bytes, and a reused buffer is written once
+    // instead of twice.
     out.resize(declared, 0);
     snap::raw::Decoder::new()
         .decompress(body, out)
@@ -102,7 +103,8 @@ mod tests {
 
     #[test]
     fn a_bomb_is_refused_before_memory_is_reserved() {
-        // Declares 4 GiB - 1, then 1 GiB within the limit, in bodies of a few bytes.
+        // Both bodies have only a few bytes. The first declares 4 GiB - 1, which exceeds the limit. The second declares
+        // 1 GiB, which is within its limit.
         let mut out = Vec::new();
         let error = decompress_snappy(&[0xff, 0xff, 0xff, 0xff, 0x0f, 0], 1 << 20, &mut out).unwrap_err();
         assert!(matches!(

@@ -1,4 +1,4 @@
-//! Start timestamps, which say since when the counters in a request's samples have been counting.
+//! Start timestamps. The start timestamp of a sample is the time at which its counter began counting.
 
 /// The start timestamp of one sample or native histogram. Only remote write 2.0 and OpenTelemetry have these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

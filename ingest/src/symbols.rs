@@ -1,7 +1,6 @@
-//! The symbols of a remote write 2.0 request, and what refers to them.
+//! The symbol table of a remote write 2.0 request, and the labels that refer to it.
 //!
-//! Labels are pairs of references: name, value, name, value. They are written out with the framing that
-//! remote write 1.0 gives them.
+//! Labels are pairs of references: name, value, name, value. They are expanded into the encoding of remote write 1.0.
 
 use std::ops::Range;
 
@@ -45,8 +44,8 @@ impl Request2 {
 
 /// Where a symbol is in the request.
 pub(crate) struct Symbol {
-    /// The range of the symbol including its length prefix. These are the bytes that follow the key of a text field in
-    /// any message.
+    /// The range of the symbol, including its length prefix. In any protobuf message, a text field consists of its key
+    /// followed by exactly these bytes.
     field: Range<usize>,
     pub(crate) text: Range<usize>,
 }
@@ -210,7 +209,8 @@ fn max_references(limits: &DecodeLimits) -> usize {
     limits.max_labels_per_series.saturating_mul(2)
 }
 
-/// Reads a repeated `uint32`. If there are too many values, it keeps only enough to show that.
+/// Reads a repeated `uint32`. It stops storing values at one more than the limit, which is enough for the caller to
+/// detect that there are too many.
 #[inline]
 pub(crate) fn read_references(
     msg: &[u8],

@@ -1,4 +1,5 @@
-//! Makes the texts of spans and lines within their limits, shares equal ones, and counts the memory of a request.
+//! Creates the texts of spans and lines. It truncates them to their limits, shares one allocation among equal texts,
+//! and counts the memory of the request.
 
 use std::sync::Arc;
 
@@ -7,13 +8,14 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::DecodeError;
 
-/// Stands for what was cut from a text or bytes. It is also the last item of a truncated array, and a key of a truncated map.
+/// The marker that replaces the part that was cut from a text or a byte string. It is also the last item of a truncated
+/// array, and a key of a truncated map.
 pub const TRUNCATION_MARK: &str = "…[truncated]";
-/// What an allocation costs besides its content.
+/// The memory overhead of an allocation, in addition to its content.
 pub(crate) const ALLOCATION_BYTES: usize = 32;
-/// Longer texts are seldom repeated, so they are not shared.
+/// The maximum length of a text that is shared. Longer texts are seldom repeated.
 const MAX_SHARED_BYTES: usize = 128;
-/// The most texts that are remembered for sharing.
+/// The maximum number of texts that are remembered for sharing.
 const MAX_SHARED_TEXTS: usize = 2_048;
 
 /// Returns as many of the last characters as fit into `max_bytes`.
@@ -94,8 +96,8 @@ impl Texts {
         } else {
             self.has_truncated = true;
             let room = max_bytes.saturating_sub(TRUNCATION_MARK.len());
-            // If the text has several lines, keep its end too. It may be a stack trace, whatever its key is. In Python,
-            // a stack trace ends with the line that raised the error, and in Java with the cause.
+            // If the text has several lines, keep its end too, because it may be a stack trace under any key. The end
+            // of a stack trace matters: in Python it has the line that raised the error, and in Java it has the cause.
             let has_lines = memchr::memchr(b'\n', bytes).is_some();
             let tail = last_characters(bytes, if has_lines { room / 2 } else { 0 });
             let end = (0..=room - tail.len()).rfind(|end| valid.is_char_boundary(*end));

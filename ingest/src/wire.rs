@@ -1,7 +1,7 @@
-//! The protobuf wire format, as far as a reader needs it.
+//! The parts of the protobuf wire format that the decoders need.
 //!
-//! The functions take `msg`, which is the request from its first byte to the end of the current message, and a
-//! position. That way, positions at every depth are offsets into the request, which is what errors report.
+//! The functions take a position and `msg`, which is the request from its first byte to the end of the current message.
+//! That way, a position is an offset into the request at every depth of nesting, and errors can report it directly.
 
 use crate::DecodeError;
 
@@ -77,8 +77,8 @@ pub(crate) fn varint_of_word(word: u64) -> Option<(u64, usize)> {
     if last_bytes == 0 {
         return None;
     }
-    // Keep the bytes up to the first without a continuation bit, then close the gaps between their
-    // 7-bit digits: in pairs, in fours, in eights.
+    // Keep the bytes up to the first one that has no continuation bit. Then close the gaps between their 7-bit groups
+    // in three steps: within each 2 bytes, each 4 bytes, and all 8 bytes.
     let kept = word & (last_bytes ^ last_bytes.wrapping_sub(1));
     let digits = kept & 0x7f7f_7f7f_7f7f_7f7f;
     let pairs = (digits & 0x007f_007f_007f_007f) | ((digits & 0x7f00_7f00_7f00_7f00) >> 1);
@@ -177,8 +177,8 @@ pub(crate) fn fixed32(msg: &[u8], pos: &mut usize) -> Result<u32, DecodeError> {
     Ok(u32::from_le_bytes(*bytes))
 }
 
-/// Skips the field with this `key`, whose content starts at `pos`. Fails if one of `known_keys` has the same
-/// field number: the caller handles those keys, so this field has a wrong wire type.
+/// Skips the field with this `key`, whose content starts at `pos`. Fails if one of `known_keys` has the same field
+/// number. The caller handles those keys itself, so such a field can only get here if its wire type is wrong.
 pub(crate) fn skip_unknown(
     msg: &[u8],
     pos: &mut usize,

@@ -1,5 +1,5 @@
-//! Tells a backlog apart from a sender in another time zone. They can look alike, because the lines of a backlog may
-//! happen to be a whole number of hours old.
+//! Distinguishes a backlog of old lines from the fresh lines of a sender in another time zone. The two can look alike,
+//! because the lines of a backlog may happen to be a whole number of hours old.
 
 use std::collections::HashMap;
 
@@ -42,7 +42,8 @@ impl Backlogs {
         }
     }
 
-    /// Restores the stated times of lines that turn out to belong to a backlog, and returns how many there were.
+    /// Restores the stated times of lines that turn out to belong to a backlog, and returns the number of restored
+    /// lines.
     pub(super) fn restore(self, lines: &mut [Line]) -> u64 {
         let backlogs = self.senders.into_values().filter(Sender::sends_backlog);
         let mut restored = 0;

@@ -1,5 +1,5 @@
-//! Collects the streams and lines of all decoders. It enforces the limits for all of them, and adds the service and the
-//! level.
+//! Collects the streams and lines that a decoder reads. It enforces the same limits for all formats, and adds the
+//! service name and the log level.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -18,18 +18,19 @@ use crate::texts::{ALLOCATION_BYTES, Texts};
 
 /// The name of the limit on a request's memory, as error messages show it.
 pub(super) const MEMORY_LIMIT: &str = "the bytes of memory for its lines (send fewer lines in each request)";
-/// The limit on the labels of a stream, which is the same as for a series. Further labels become its shared metadata.
+/// The maximum number of labels of a stream, which is the same as for a series. Further labels become shared metadata,
+/// which is structured metadata that all lines of the stream have.
 pub(super) const MAX_LABELS: usize = 64;
-/// The limit on the memory of a stream's labels. Further labels become its shared metadata.
+/// The maximum memory of a stream's labels. Labels that don't fit become shared metadata of the stream.
 const MAX_LABELS_BYTES: usize = 32 << 10;
-/// A longer value of a label is truncated.
+/// The maximum length of a label's value. A longer value is truncated.
 const MAX_LABEL_VALUE_BYTES: usize = 4 << 10;
-/// A longer value of structured metadata is truncated.
+/// The maximum length of a value of structured metadata. A longer value is truncated.
 pub(super) const MAX_VALUE_BYTES: usize = 64 << 10;
-/// The limit on the memory of a stream's shared metadata. Together with the labels and the longest text, it leaves 128
-/// KiB for a line's own metadata.
+/// The maximum memory of a stream's shared metadata. If the labels, the shared metadata and the text are all at their
+/// limits, 128 KiB remain for a line's own metadata.
 const MAX_SHARED_BYTES: usize = 96 << 10;
-/// The most fields of shared metadata that are searched for the level of each line.
+/// The maximum number of shared metadata fields that are searched for the level of each line.
 const MAX_LEVEL_FIELDS: usize = 8;
 
 /// The labels that Loki takes the service from. The first of them that a stream has is used.
@@ -55,13 +56,13 @@ pub(super) struct Source {
     stream: Arc<LineStream>,
     memory_bytes: usize,
     is_truncated: bool,
-    /// The level that a label gives to all lines.
+    /// The level of all lines of the stream, if one of the stream's labels states a level.
     level: Option<Text>,
-    /// The shared metadata that a level can come from.
+    /// The fields of shared metadata that may state a level.
     level_fields: Vec<Label>,
 }
 
-/// The text of a line, within its limit.
+/// The text of a line, truncated to the size limit.
 pub(super) struct LineText {
     text: String,
     pub(super) truncated_bytes: usize,
@@ -72,8 +73,8 @@ pub(super) struct Builder {
     pub(super) texts: Texts,
     /// The structured metadata of the next line.
     pub(super) fields: Vec<Label>,
-    /// How many of the first `fields` come from a JSON document. If normalization has made their names equal, they are
-    /// numbered (`a`, `a_2`) instead of replacing each other.
+    /// The number of leading entries in `fields` that come from a JSON document. If normalization has made their names
+    /// equal, they are numbered (`a`, `a_2`) instead of replacing each other.
     pub(super) distinct_fields: usize,
     /// Labels that every stream gets. They replace the stream's own labels with the same names.
     added_labels: Vec<Label>,
@@ -101,7 +102,7 @@ impl Builder {
             added_labels: Vec::new(),
             added_fields: Vec::new(),
             limits: LineLimits {
-                // A longer text would leave no room for the rest of the line.
+                // Cap the text at half of a line's memory limit, to leave room for the line's labels and metadata.
                 line_bytes: context.limits.line_bytes.min(LineLimits::MEMORY_BYTES / 2),
                 ..context.limits
             },
@@ -127,7 +128,8 @@ impl Builder {
         }
     }
 
-    /// Returns the normalized name for structured metadata, or, with a `prefix`, for a key in a map of that name.
+    /// Returns the normalized name of the structured metadata `key`. If `key` is nested in a map, `prefix` is the name
+    /// of that map.
     #[inline]
     pub(super) fn name(&mut self, prefix: &str, key: &[u8]) -> Result<Text, DecodeError> {
         if prefix.is_empty() && fields::is_label_name(key) && key[0] != b'_' {
@@ -137,7 +139,7 @@ impl Builder {
         }
     }
 
-    /// Adds to [`Builder::fields`].
+    /// Adds a field with an already normalized name to [`Builder::fields`].
     #[inline]
     pub(super) fn named_field(&mut self, name: Text, value: &[u8]) -> Result<(), DecodeError> {
         self.texts.spend(size_of::<Label>())?;
@@ -153,8 +155,8 @@ impl Builder {
         self.named_field(name, value)
     }
 
-    /// Builds a label for [`Builder::source`]. Unlike the name of structured metadata, its name may begin with one
-    /// underscore.
+    /// Builds a label for [`Builder::source`]. A label's name may begin with one underscore, unlike a name of
+    /// structured metadata.
     #[inline]
     pub(super) fn label(&mut self, key: &[u8], value: &[u8]) -> Result<Label, DecodeError> {
         self.texts.spend(size_of::<Label>())?;
@@ -166,7 +168,7 @@ impl Builder {
         Ok((name, self.texts.within(value, MAX_LABEL_VALUE_BYTES)?))
     }
 
-    /// Gives labels to every stream from now on.
+    /// Adds `labels` to every stream that is built from now on.
     pub(super) fn add_to_streams<'a>(
         &mut self,
         labels: impl IntoIterator<Item = &'a (String, String)>,
@@ -216,7 +218,7 @@ impl Builder {
             room.join(&mut shared, &mut self.texts)?;
         }
         let stream = Arc::new(LineStream::new(labels, shared));
-        // Shared texts count in full, because they are stored with each stream.
+        // Charge the full size even of texts that are shared in memory, because they are stored again with each stream.
         let memory_bytes = stream.memory_bytes();
         self.texts.spend(memory_bytes)?;
         Ok(Source {
@@ -293,8 +295,8 @@ impl Builder {
         std::mem::replace(&mut self.now_ns, next_ns)
     }
 
-    /// Returns the time to store a line at. If `guess`, the time that the line states, isn't trusted, the arrival time
-    /// is returned instead, and `guess` is added to [`Builder::fields`].
+    /// Returns the timestamp under which a line is stored. This is `guess`, the time that the line states, if that time
+    /// is trusted. Otherwise it is the arrival time, and `guess` is added to [`Builder::fields`].
     #[inline]
     fn guessed_time_ns(
         &mut self,
@@ -338,7 +340,8 @@ impl Builder {
             self.texts.has_truncated = true;
             self.field(b"truncated_bytes", text.truncated_bytes.to_string().as_bytes())?;
         }
-        // Count the level for each line: a label's value is sent once, but stored with every line.
+        // Charge the level to the memory limit for each line. A level that comes from a label is sent only once, but is
+        // stored with every line.
         self.texts.spend(size_of::<Label>() + level.len())?;
         self.fields.push((self.detected_level.clone(), level));
         self.texts.spend(size_of_val(&self.added_fields[..]))?;

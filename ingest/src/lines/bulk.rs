@@ -131,8 +131,8 @@ impl BulkItem {
 /// A request of `_bulk`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct DecodedBulk {
-    /// A line for each item that [is stored](BulkAction::is_stored). An item with an id is skipped if it repeats an
-    /// earlier item of the request. `memory_bytes` also counts the memory of `items`.
+    /// One line for each item that [is stored](BulkAction::is_stored). An item with an id is skipped if it repeats an
+    /// earlier item of the request. The `memory_bytes` of these lines also includes the memory of `items`.
     pub lines: DecodedLines,
     /// All items, in the order of the request.
     pub items: Vec<BulkItem>,
@@ -212,7 +212,8 @@ pub(super) fn decode(
     Ok(decoded)
 }
 
-/// Whether a document was cut off: it is an incomplete object, and the body ends with it and without a line ending.
+/// Whether a document was cut off, which means that it is an incomplete object at the very end of the body, with no
+/// line ending after it.
 fn is_cut_off(document: &str, body: &str) -> bool {
     let is_last = document.as_bytes().as_ptr_range().end == body.as_bytes().as_ptr_range().end;
     is_last && document.starts_with('{') && Json::read_leniently(document).is_none()
@@ -239,7 +240,7 @@ fn action(line: &str) -> Option<(BulkAction, [Json<'_>; 3])> {
 /// from.
 type Candidates = std::ops::Range<usize>;
 
-/// Makes lines of documents.
+/// Converts documents to lines.
 struct Reader<'a> {
     wanted: Vec<PathValue<'a>>,
     times: Candidates,
@@ -250,8 +251,8 @@ struct Reader<'a> {
     id_name: Text,
     pipeline_name: Text,
     sources: Sources,
-    /// The fields of the current document that are used for something else, and so don't become metadata under their
-    /// own names.
+    /// The fields of the current document that already have another use, such as the message or the time. They don't
+    /// become metadata under their own names.
     used: Vec<Json<'a>>,
     buffer: Vec<u8>,
 }

@@ -25,7 +25,7 @@ pub fn fraction(text: &[u8]) -> (u32, usize) {
 /// Infers the year of a date that has none: the latest year that doesn't put the date after `latest_s`. `seconds_in`
 /// returns the Unix time of the date in a given year.
 pub fn year_until(this_year: i16, latest_s: i64, seconds_in: impl Fn(i16) -> Option<i64>) -> Option<i16> {
-    // The last 29 February may be four years ago.
+    // Search four years back, because the most recent 29 February may be that long ago.
     let mut years = (this_year - 4..=this_year + 1).rev();
     years.find(|year| seconds_in(*year).is_some_and(|seconds| seconds <= latest_s))
 }

@@ -31,7 +31,7 @@ pub struct LineContext<'a> {
     pub limits: LineLimits,
     /// The most memory that the lines of the request may take.
     pub max_memory_bytes: usize,
-    /// The time of lines that have none, in nanoseconds since the Unix epoch.
+    /// The timestamp for lines that don't state one, in nanoseconds since the Unix epoch.
     pub now_ns: u64,
     /// Names and values from the URL. Only JSON lines, `_bulk` and syslog have any.
     pub parameters: &'a [(String, String)],
@@ -42,8 +42,9 @@ pub struct LineContext<'a> {
 pub struct DecodedLines {
     /// The lines, in the order of the request.
     pub lines: Vec<Line>,
-    /// A hash of the request, for detecting resends. It is set only if an identical request can't be new data. For
-    /// that, every line must have its own time, and either two times differ or one is finer than a millisecond.
+    /// A hash of the request, for detecting resends. It is set only if an identical request must be a resend and can't
+    /// be new data. That is the case if every line has its own time, and either two of the times differ or a time has
+    /// sub-millisecond precision.
     pub fingerprint: Option<u64>,
     /// Whether to skip lines that are already stored with the same stream, time, text and metadata, whichever request
     /// brought them and however long ago. This costs a read. It is set when such duplicates can only be resends, as for
@@ -51,8 +52,8 @@ pub struct DecodedLines {
     pub only_missing: bool,
     /// How many of `lines` were truncated to fit the limits.
     pub truncated: u64,
-    /// How many of `lines` have the time of their arrival, because the one that they state is implausible or seems to
-    /// be in another time zone.
+    /// How many of `lines` were given their arrival time, because their stated time is implausible or seems to be in
+    /// another time zone.
     pub retimed: u64,
     /// About how much memory `lines` take.
     pub memory_bytes: usize,

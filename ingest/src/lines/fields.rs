@@ -11,13 +11,13 @@ use super::json_text::JsonText;
 use crate::DecodeError;
 use crate::texts::Texts;
 
-/// A longer name is truncated. Loki has the same limit for labels.
+/// The maximum length of a name. A longer name is truncated. Loki has the same limit for labels.
 const MAX_NAME_BYTES: usize = 1_024;
 /// The overhead that `quorate_line` counts for a field, besides its texts.
 const FIELD_BYTES: usize = size_of::<Label>() + 64;
 /// The memory that is reserved for the field into which excess fields are joined.
 const JOINED_BYTES: usize = 16 << 10;
-/// Up to this many names are scanned for repeats. In a longer list, repeats are found by hashing.
+/// The longest list in which repeated names are found by a linear scan. In a longer list, they are found by hashing.
 const MAX_SCANNED_NAMES: usize = 16;
 
 pub(super) fn memory_bytes((name, value): &Label) -> usize {
@@ -34,7 +34,8 @@ pub(super) fn is_label_name(name: &[u8]) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || *byte == b'_')
 }
 
-/// Returns the name that Loki gives to structured metadata, or, with a `prefix`, to a key in a map of that name.
+/// Returns the name that Loki gives to the structured metadata `key`. If `key` is nested in a map, `prefix` is the name
+/// of that map.
 pub(super) fn normalized(
     prefix: &str,
     key: &[u8],
@@ -58,7 +59,7 @@ pub(super) fn normalized(
         name.insert_str(0, "key");
     }
     if name.len() > MAX_NAME_BYTES {
-        // The hash keeps names with the same beginning distinct.
+        // Append a hash, so that two long names with the same beginning remain distinct after truncation.
         let hash = xxh3_64(name.as_bytes()) ^ xxh3_64(key).rotate_left(1);
         let end = (0..=MAX_NAME_BYTES - 17).rfind(|end| name.is_char_boundary(*end));
         name.truncate(end.unwrap_or(0));
@@ -94,7 +95,7 @@ pub(super) fn remove_repeats(fields: &mut Vec<Label>) {
     fields.reverse();
 }
 
-/// Appends `_2`, `_3` and so on to a name that an earlier field has.
+/// Makes repeated names unique by appending `_2`, `_3` and so on. The first field with each name is unchanged.
 #[cold]
 pub(super) fn number_repeats(fields: &mut [Label], texts: &mut Texts) -> Result<(), DecodeError> {
     let taken: HashSet<Text> = fields.iter().map(|(name, _)| name.clone()).collect();

@@ -54,10 +54,11 @@ impl LineFormat {
         }
     }
 
-    /// Reads a body that is not compressed. Every line in it is kept.
+    /// Decodes a body that is not compressed. No line of the body is dropped.
     ///
     /// # Errors
-    /// If the body as a whole or a parameter can't be read, or the lines take more than [`LineContext::max_memory_bytes`].
+    /// If the body as a whole or a parameter can't be read, or the lines take more than
+    /// [`LineContext::max_memory_bytes`].
     pub fn decode(self, body: &[u8], context: &LineContext<'_>) -> Result<DecodedLines, DecodeError> {
         self.decode_with(body, context, Additions::default())
     }
@@ -119,11 +120,11 @@ impl LineFormat {
     }
 }
 
-/// Reads a body of [`LineFormat::Bulk`]. Besides the parameters of JSON lines, it takes `_index` and `pipeline` for the
-/// actions that name none.
+/// Decodes a body of [`LineFormat::Bulk`]. It accepts the parameters of JSON lines, and `_index` and `pipeline` as
+/// defaults for the actions.
 ///
 /// # Errors
-/// As [`LineFormat::decode`]. A line that should be an action and isn't one makes the whole body unreadable.
+/// As [`LineFormat::decode`]. The whole body is refused if a line in the position of an action is not a valid action.
 pub fn decode_bulk(body: &[u8], context: &LineContext<'_>) -> Result<DecodedBulk, DecodeError> {
     let text = valid_text(body, context)?;
     let builder = Builder::new(context, body.len());

@@ -12,7 +12,7 @@ pub const MIN_SET_NS: u64 = 365 * 24 * 60 * MINUTE_NS;
 pub(super) const MIN_BACKLOG_NS: u64 = 1_000_000_000 * 1_000_000_000;
 /// A line counts as late if it arrives more than this long after its stated time.
 const MAX_DELAY_NS: u64 = MINUTE_NS;
-/// Zones differ by multiples of this.
+/// The offsets of time zones are assumed to differ by multiples of this duration.
 const ZONE_STEP_NS: u64 = 30 * MINUTE_NS;
 /// The possible distances between two time zones. Half an hour is excluded, because a delay of that length is far more
 /// often an outage.
@@ -40,7 +40,7 @@ pub enum Verdict {
     /// The time would be recent in another zone. That may be a coincidence: if the lines around it are late, the caller
     /// should treat this line as late too.
     OtherZone,
-    /// The line can't be from that time.
+    /// The line can't have been written at the stated time.
     Implausible,
 }
 
@@ -48,8 +48,8 @@ impl Guess {
     /// Judges the time of a line that can't have been written before `earliest_ns`.
     #[inline]
     pub fn verdict(self, earliest_ns: u64, arrival_ns: u64) -> Verdict {
-        // An arrival time in 1970 can't be used for comparison. A Kafka message has one if its producer's clock is not
-        // set.
+        // An arrival time in 1970 is useless for comparison, so trust the stated time. A Kafka message has such an
+        // arrival time if its producer's clock is not set.
         if arrival_ns < MIN_SET_NS {
             return Verdict::Recent;
         }

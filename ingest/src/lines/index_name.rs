@@ -1,12 +1,13 @@
-//! The part of an Elasticsearch index's name that stays the same from day to day.
+//! Finds the part of an Elasticsearch index name that stays the same from day to day.
 
 const SEPARATORS: [char; 3] = ['-', '_', '.'];
-/// The digits of the counter that a rollover appends, as in `logs-000001`.
+/// The number of digits in the counter that a rollover appends, as in `logs-000001`.
 const ROLLOVER_DIGITS: usize = 6;
 
 /// Returns the name without the date and the rollover counter at its end. A version, as in `filebeat-8.19.0`, is kept.
 pub(super) fn without_date(name: &str) -> &str {
-    // Elasticsearch fills in the date of a name such as `<logs-{now/d}>`.
+    // In a name such as `<logs-{now/d}>`, the braces are a date expression that Elasticsearch would expand. Keep only
+    // the part before them.
     if let Some((stem, _)) = name.strip_prefix('<').and_then(|name| name.split_once('{')) {
         return stem.trim_end_matches(SEPARATORS);
     }

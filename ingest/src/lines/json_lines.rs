@@ -27,7 +27,7 @@ const MAX_PATHS: usize = MAX_LABELS;
 #[derive(Default)]
 pub(super) struct Options<'a> {
     pub(super) time: Vec<&'a str>,
-    /// Whether the request names no fields for the time.
+    /// Whether the time field has to be guessed, because the request doesn't name one.
     pub(super) is_time_guessed: bool,
     pub(super) message: Vec<&'a str>,
     pub(super) labels: Vec<&'a str>,
@@ -73,8 +73,8 @@ impl<'a> Options<'a> {
         Ok(options)
     }
 
-    /// Hashes the parameters that affect decoding, for the fingerprint. Other parameters, such as a token, don't make a
-    /// request a different one.
+    /// Hashes the parameters that affect decoding, for the fingerprint. Other parameters, such as a token, are left
+    /// out, so a resend is recognized even if they differ.
     pub(super) fn hash(&self, seed: u64) -> u64 {
         let lists = [&self.time, &self.message, &self.labels, &self.extra_labels];
         let texts = lists.into_iter().flat_map(|list| list.iter().chain([&""]));
@@ -93,7 +93,7 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
         sources: Sources::default(),
         buffer: Vec::new(),
     };
-    // One value may be spread over several lines.
+    // Try the whole body first, because a single JSON value may span several lines.
     if let Some(records) = single_value(body) {
         let text = body.trim_end_matches(['\r', '\n']);
         return reader.records(text, records).map_err(of_request);
@@ -101,7 +101,8 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
     // Files that were concatenated may each begin with a byte order mark.
     let lines = lines_of(body).map(|line| line.trim_start_matches('\u{feff}'));
     for line in lines.filter(|line| !line.trim_ascii().is_empty()) {
-        // Among lines of text, `[]` is more likely a line than an empty batch.
+        // Accept a list only if it contains an object. Among lines of text, `[]` is more likely a log line than an
+        // empty batch.
         let outcome = match records_in(line).filter(|_| line.contains('{')) {
             Some(records) => reader.records(line, records),
             None => reader.line(line, None),
@@ -119,7 +120,8 @@ fn records_in(text: &str) -> Option<Json<'_>> {
     has_form.then(|| Json::read_leniently(text)).flatten()
 }
 
-/// Reads a body that is one JSON value as a whole. A body with an object on each line is not worth a repair.
+/// Parses the whole body as one JSON value. If the first line looks like a complete object, the body probably has an
+/// object on each line, so no time is spent on trying to repair it.
 fn single_value(body: &str) -> Option<Json<'_>> {
     let first_line = body.trim_ascii_start().lines().next()?.trim_ascii_end();
     match first_line.as_bytes() {
@@ -128,8 +130,9 @@ fn single_value(body: &str) -> Option<Json<'_>> {
     }
 }
 
-/// Splits a body into lines. Lone carriage returns end lines only if the body has no newline and has one between two
-/// JSON objects. In other texts they redraw a line, as a progress bar does.
+/// Splits a body into lines. A lone carriage return counts as a line ending only if the body has no newline, and has a
+/// carriage return between two JSON objects. In other texts, a carriage return is used to redraw a line, as in a
+/// progress bar.
 fn lines_of(body: &str) -> impl Iterator<Item = &str> {
     let has_only_returns = !body.contains('\n') && body.contains("}\r{");
     let end = if has_only_returns { '\r' } else { '\n' };
@@ -181,7 +184,8 @@ struct Reader<'a, 'b> {
 }
 
 impl<'a> Reader<'a, '_> {
-    /// Adds a line for an object, whose text is `text`, or for each item of a list.
+    /// Adds one line if `records` is an object, or a line for each item if it is a list. `text` is the raw text of
+    /// `records`.
     fn records(&mut self, text: &'a str, records: Json<'a>) -> Result<(), PushError> {
         if records.is_object() {
             return self.line(text, Some(records));
@@ -281,9 +285,10 @@ pub(super) fn time<'a>(
     for field in candidates.iter().filter_map(|(_, value)| *value) {
         let text = field.loose_text(buffer);
         match Time::parse(text, unit_by_size) {
-            // In a field that is only guessed to hold the time, a small number is a duration or a count.
+            // If the field is only guessed to hold the time, ignore a small number, which is probably a duration or a
+            // count.
             Time::Own(..MIN_BACKLOG_NS) if is_guessed && !text.contains(&b':') => {}
-            // A date without a time of day is part of the message.
+            // Also ignore a date without a time of day, which is content of the message and not its timestamp.
             Time::Own(_) if is_guessed && matches!(text, [_, _, _, _, b'-', _, _, b'-', _, _]) => {}
             time @ Time::Own(_) => return (time, Some(field)),
             time if matches!(first, Time::Missing) => first = time,
@@ -293,7 +298,7 @@ pub(super) fn time<'a>(
     (first, None)
 }
 
-/// Makes structured metadata of the fields that are not `used` otherwise.
+/// Adds all fields that are not in `used` as structured metadata.
 pub(super) fn add_fields(
     object: Json<'_>,
     used: &[Json<'_>],

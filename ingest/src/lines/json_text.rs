@@ -12,8 +12,8 @@ const MAX_KEYS: usize = 10_000;
 
 /// A JSON text of which only the start is kept, along with its full length.
 pub(super) struct JsonText {
-    /// The start of the text. It may slightly exceed the limit, so that the code that truncates it sees that it is too
-    /// long.
+    /// The start of the text. It may slightly exceed the limit, so that the caller can see that the text is too long
+    /// and truncate it.
     pub(super) start: Vec<u8>,
     pub(super) bytes: usize,
     /// Whether a value was too deep, or a map too large.
@@ -77,7 +77,7 @@ impl JsonText {
         self.put(b"\"");
     }
 
-    /// Writes an `AnyValue` of OTLP that is nested within `depth` others.
+    /// Writes an `AnyValue` of OTLP. `depth` is the number of values that enclose it.
     pub(super) fn value(&mut self, value: Message<'_>, depth: usize) -> Result<(), DecodeError> {
         match { value }.field()? {
             Some((ARRAY | KVLIST, Field::Bytes(_))) if depth == MAX_LINE_VALUE_DEPTH => {

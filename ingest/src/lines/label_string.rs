@@ -5,8 +5,8 @@ use quorate_line::{Label, quoted};
 use super::builder::Builder;
 use crate::{DecodeError, METRIC_NAME_LABEL};
 
-/// Parses a label string. One that can't be parsed becomes the value of a single label, so that its lines are kept and
-/// can be found.
+/// Parses a label string. If the string is malformed, it becomes the value of a single label, so that the stream's
+/// lines are still stored and can be found.
 pub(super) fn read(text: &[u8], builder: &mut Builder) -> Result<Vec<Label>, DecodeError> {
     // Most streams have at most this many labels, including the service that may be added.
     let mut labels = Vec::with_capacity(8);

@@ -42,7 +42,8 @@ fn entry(mut message: Message<'_>, source: &Source, builder: &mut Builder) -> Re
                 let [name, value] = pair.parts()?;
                 builder.field(name.bytes(), value.bytes())?;
             }
-            // This catches a remote write request, whose samples have numbers in these fields.
+            // Refuse a wrong wire type. This detects a remote write request that was sent here by mistake, because its
+            // samples have numbers in these fields.
             (ENTRY_TIMESTAMP | ENTRY_LINE | ENTRY_METADATA, _) => {
                 let what = "the body is not Loki's PushRequest: an entry has a field of another type";
                 return Err(DecodeError::Unreadable(what.into()));

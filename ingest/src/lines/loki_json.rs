@@ -1,6 +1,7 @@
 //! Reads Loki's push as JSON: `{"streams": [{"stream": {…}, "values": [["TIME", "TEXT", {…}]]}]}`.
 //!
-//! It does so in one pass. Walking a [`Json`] would scan each text again for each of the five levels around it.
+//! The body is read in one pass. Walking a [`Json`] would scan each line's text once for each of the five levels of
+//! nesting around it.
 
 use std::fmt;
 
@@ -31,7 +32,7 @@ struct Reader<'a> {
     builder: &'a mut Builder,
     of_name: Vec<u8>,
     of_value: Vec<u8>,
-    /// Why the reader has stopped. Serde's errors can't carry this.
+    /// The error that stopped the reader. It is kept here because serde's error type can't carry it.
     error: Option<PushError>,
 }
 
@@ -147,8 +148,8 @@ impl Reader<'_> {
     }
 }
 
-/// Fails if the `wanted` field is missing and an unknown field is present. Lines in a field with another name, as in
-/// Loki's first API, must not be acknowledged and then lost.
+/// Fails if the `wanted` field is missing and an unknown field is present. The unknown field may hold lines, as in
+/// Loki's first API, and ignoring it would acknowledge those lines without storing them.
 fn check_field<E: de::Error>(wanted: &str, is_there: bool, unknown: Option<Json<'_>>) -> Result<(), E> {
     match unknown.filter(|_| !is_there) {
         Some(name) => {
@@ -198,7 +199,8 @@ impl<'de> Visitor<'de> for Walk<'_, '_> {
         Ok(())
     }
 
-    /// Rejects a string without quoting it. Serde's own error would repeat the string, however long it is.
+    /// Rejects a string without including it in the error. Serde's default error would contain the whole string,
+    /// however long it is.
     fn visit_str<E: de::Error>(self, _: &str) -> Result<(), E> {
         Err(E::invalid_type(Unexpected::Other("string"), &self))
     }

@@ -143,7 +143,8 @@ impl Reader<'_> {
 
     fn record(&mut self, message: Message<'_>, source: &Source) -> Result<(), DecodeError> {
         let fields = Fields::<13>::of(message)?;
-        // This catches other signals: a span has its trace id in this field, and a metric its name.
+        // A log record's time is a number. If the field has bytes, the request is for another signal: a span has its
+        // trace id in this field, and a metric has its name there.
         if fields.count(record::TIME) > 0 {
             let what = "only log records are taken here; send spans to /v1/traces and metrics to /v1/metrics";
             return Err(DecodeError::Unreadable(what.into()));

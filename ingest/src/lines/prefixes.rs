@@ -2,9 +2,9 @@
 
 use crate::push::scan;
 
-/// The highest priority of syslog, which is the lowest severity of the last facility.
+/// The largest valid syslog priority. It combines the last facility with the least severe level.
 const MAX_PRIORITY: u64 = 191;
-/// A longer word is no mnemonic.
+/// The maximum length of a Cisco mnemonic. A longer word is not treated as a mnemonic.
 const MAX_MNEMONIC_BYTES: usize = 255;
 
 /// Splits a text that begins with a priority, such as `<11>`, into that number and the rest.

@@ -6,7 +6,7 @@ use jiff::tz::Offset;
 use super::guessed::Guess;
 use crate::push::scan;
 
-/// How much of an invalid time is kept.
+/// The maximum number of bytes that are kept of an invalid time.
 const MAX_SHOWN_BYTES: usize = 128;
 
 pub(super) enum Time {
@@ -37,8 +37,8 @@ impl Time {
         Time::Guessed { guess, earliest_ns }
     }
 
-    /// Converts Unix nanoseconds. 0 is `Missing`, because senders write it for no time. A time that an `i64` can't hold
-    /// is `Invalid`, because Loki's API can't ask for it.
+    /// Converts Unix nanoseconds. 0 becomes `Missing`, because senders write 0 if they have no time. A time that
+    /// doesn't fit into an `i64` becomes `Invalid`, because it can't be queried with Loki's API.
     #[inline]
     pub(super) fn of_ns(time_ns: i128) -> Time {
         match i64::try_from(time_ns) {
@@ -108,8 +108,8 @@ fn date_ns(text: &str) -> Option<i128> {
     Some(scan::date(text).or_else(in_utc)?.as_nanosecond())
 }
 
-/// Tracks whether the times in a request distinguish it from another request with the same lines. Only then can an
-/// equal request be treated as a resend.
+/// Tracks whether the timestamps in a request are specific enough to distinguish it from a later request with the same
+/// texts. Only if they are can an identical request be treated as a resend.
 #[derive(Default)]
 pub(super) struct StatedTimes {
     first_ns: Option<u64>,
@@ -123,7 +123,8 @@ impl StatedTimes {
         self.is_one_missing |= !time.is_valid();
         let time_ns = match time {
             Time::Own(time_ns) => *time_ns,
-            // A clock that was never set shows the same times after each start.
+            // Ignore guessed times before `earliest_ns`. They may come from a clock that was never set, which repeats
+            // the same times after each boot.
             Time::Guessed { guess, earliest_ns } if guess.time_ns >= *earliest_ns => guess.time_ns,
             _ => return,
         };

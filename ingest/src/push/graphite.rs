@@ -34,7 +34,8 @@ fn with_blanks(line: &[u8]) -> Option<Fields<'_>> {
     }
     let (rest, time) = last_word(line)?;
     let (path, value) = last_word(rest)?;
-    // A number in the path is more likely a part of the value, or of a line that has lost its line ending.
+    // Refuse the line if a later word of the path is a number. Such a number more likely belongs to the value, or to a
+    // previous line whose line ending was lost.
     let is_clear = words(path).skip(1).all(|word| number(word).is_none());
     is_clear.then_some((path, value, Some(time)))
 }

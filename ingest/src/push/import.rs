@@ -78,7 +78,7 @@ pub(super) fn decode_text(body: &[u8], sink: &mut Sink<'_>) -> Result<(), Decode
     family.describe(sink)
 }
 
-/// The metadata that the preceding lines have given for a metric.
+/// The metadata of a metric, as declared by the preceding lines.
 #[derive(Default)]
 struct Family<'a> {
     name: Cow<'a, str>,

@@ -27,7 +27,8 @@ pub(super) fn decode(body: &[u8], pairs_backslashes: bool, sink: &mut Sink<'_>) 
         let length = memchr::memchr(b'\n', start).map_or(start.len(), |end| end + 1);
         let line = start[..length].trim_ascii();
         if !line.is_empty() && !line.starts_with(b"#") {
-            // A quoted text may continue in the following lines.
+            // Returns the bytes that the reader has consumed beyond this line. There may be some, because a quoted text
+            // can span several lines.
             let beyond = |rest: &[u8]| start.get(length..start.len() - rest.len()).unwrap_or_default();
             let mut outcome = reader.point(sink);
             if matches!(outcome, Err(PushError::Item(_)))
@@ -76,11 +77,12 @@ struct Reader<'a> {
     to_ms: fn(i64) -> i64,
     database: &'a str,
     labels: LabelSet,
-    /// Fields are buffered until the timestamp, which comes last. `None` is a string field.
+    /// The fields of the current point. They are buffered until the timestamp has been read, because it comes last. A
+    /// string field has the value `None`.
     fields: Vec<(Cow<'a, [u8]>, Option<f64>)>,
-    /// Whether `\\` is read as one backslash. InfluxDB 1 and 2 read it as two, so no tag can end with a backslash. A
-    /// line that they would refuse is read again with this set, as its sender must have meant it. InfluxDB 3 reads
-    /// every line this way.
+    /// Whether `\\` is read as one backslash. InfluxDB 3 always reads it that way. InfluxDB 1 and 2 read it as two
+    /// backslashes, so that a tag can't end with a backslash. If a line is invalid under their rule, it is parsed again
+    /// with this flag set, because the sender must have meant one backslash.
     pairs_backslashes: bool,
 }
 
@@ -149,8 +151,8 @@ impl<'a> Reader<'a> {
         self.take(b'=').then_some(name)
     }
 
-    /// Reads the value of a tag. It may contain an unescaped `=`, but not after `\\,` or `\\ `, because there the next
-    /// tag or a field has begun.
+    /// Reads the value of a tag. The value may contain an unescaped `=`, except after `\\,` or `\\ `. In that case the
+    /// sender meant the value to end with a backslash, and the `=` belongs to the next tag or a field.
     #[inline]
     fn tag_value(&mut self) -> Result<Cow<'a, [u8]>, &'static str> {
         let start = self.rest;

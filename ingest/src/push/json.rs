@@ -20,7 +20,7 @@ pub(super) const MAX_DEPTH: usize = 32;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Json<'a> {
     raw: &'a str,
-    /// Whether the text may be valid only after it is [`repaired`].
+    /// Whether the text may be invalid JSON that has to be [`repaired`] before it can be parsed.
     may_need_repair: bool,
 }
 
@@ -103,7 +103,8 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// The bytes of a string that [`Json::text`] refuses because it has half of a surrogate pair. They are not UTF-8.
+    /// Returns the bytes of a string that [`Json::text`] refuses because it has half of a surrogate pair. The bytes are
+    /// not valid UTF-8.
     pub(crate) fn broken_text(self) -> Option<Vec<u8>> {
         let mut parser = serde_json::Deserializer::from_str(self.raw);
         parser.deserialize_bytes(StringBytes).ok()
@@ -280,8 +281,8 @@ pub(super) fn records<'a, 's>(
     };
     let trimmed = body.trim_ascii_start();
     let first_line = trimmed.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    // If the first line is incomplete and the error is a bare word in a later line, the body is one value that spans
-    // several lines.
+    // A bare word is an unquoted `NaN` or `Infinity`. If the error is such a word, and the first line is an incomplete
+    // value, the body is one value that spans several lines. So don't read it line by line.
     let is_spread =
         bare_word(body, &error).is_some() && Json::read(first_line).is_err_and(|error| error.is_eof());
     if trimmed.starts_with(b"[") || is_spread {
@@ -312,7 +313,7 @@ type Each<'f, 'a> = &'f mut dyn FnMut(Json<'a>, Json<'a>) -> Result<(), PushErro
 
 struct Walk<'f, 'a> {
     each: Each<'f, 'a>,
-    /// Why the walk has stopped. Serde's errors can't carry it.
+    /// The error that stopped the walk. It is kept here because serde's error type can't carry it.
     error: PushError,
 }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::raw_labels::put_label;
 
-/// A series with more labels is refused, whatever the tenant's limit is.
+/// The maximum number of labels of a series. A series with more is refused, whatever the tenant's limit is.
 pub(super) const MAX_LABELS: usize = 1_024;
 
 #[derive(Debug, Clone, Default)]
@@ -16,8 +16,8 @@ pub(super) struct LabelSet {
 }
 
 impl LabelSet {
-    /// Adds a label, unless its name or value is empty. The set grows to at most one label more than [`MAX_LABELS`],
-    /// which shows that there are too many.
+    /// Adds a label, unless its name or value is empty. The set stops growing at [`MAX_LABELS`] + 1 labels, which is
+    /// enough to detect that there are too many.
     #[inline]
     pub(super) fn push(&mut self, name: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
         let name = name.as_ref();

@@ -49,11 +49,11 @@ pub enum Format {
     JsonLines,
     /// Prometheus's text format.
     Text,
-    /// A table, whose columns a parameter names.
+    /// A CSV table. The parameter `format` says what its columns are.
     Csv,
     /// JSON objects of any shape, as Fluentd and Logstash send them.
     Events,
-    /// Our XML form.
+    /// Quorate's own XML format.
     Xml,
     /// What collectd's `write_http` sends: JSON, or lines with `PUTVAL`.
     Collectd,
@@ -74,7 +74,8 @@ pub struct Naming {
     pub otlp: otlp::Translation,
     /// For all other formats: whether `_` replaces characters that PromQL accepts only in quotes.
     pub escape_names: bool,
-    /// The keys of the items that Zabbix's agents are asked for. Newer agents respond with ids.
+    /// The keys of the items that Zabbix's agents are asked to send. Newer agents identify an item by its id instead of
+    /// its key.
     pub zabbix_items: Vec<String>,
     /// The database names that are listed when an InfluxDB client asks for them.
     pub influx_databases: Vec<String>,
@@ -83,7 +84,7 @@ pub struct Naming {
 /// What a decoder needs besides the body.
 #[derive(Debug, Clone, Copy)]
 pub struct Context<'a> {
-    /// The time of samples that have none, in ms since the Unix epoch.
+    /// The timestamp for samples that don't have one, in ms since the Unix epoch.
     pub now_ms: i64,
     /// Bounds of the request.
     pub limits: &'a DecodeLimits,
@@ -102,7 +103,7 @@ impl<'a> Context<'a> {
         found.map(|(_, value)| value.as_str())
     }
 
-    /// The time of samples that have none, in formats that take the parameter `timestamp`.
+    /// Returns the timestamp for samples that don't have one, in the formats that accept the parameter `timestamp`.
     fn given_time_ms(&self) -> Result<i64, DecodeError> {
         self.parameter("timestamp").map_or(Ok(self.now_ms), |given| {
             scan::integer(given.as_bytes()).ok_or_else(|| {
@@ -121,7 +122,7 @@ pub struct Decoded {
     /// The number of values that the format allows but that are not numbers, such as texts. They are not an error of
     /// the sender.
     pub skipped: u64,
-    /// Data points of OpenTelemetry. One may give many samples.
+    /// The number of OpenTelemetry data points. One data point may produce many samples.
     pub points: u64,
     /// The number of the first line or item that can't be read.
     pub first_unreadable: Option<usize>,
@@ -155,7 +156,7 @@ impl Format {
         }
     }
 
-    /// Reads a body that is not compressed. What `batch` held is replaced.
+    /// Decodes a body that is not compressed, and replaces the content of `batch` with the result.
     ///
     /// # Errors
     /// If the body as a whole can't be read, or exceeds a limit. `batch` is empty then.

@@ -12,8 +12,8 @@ use super::scan::{integer, number, split_once};
 use super::sink::Sink;
 use crate::DecodeError;
 
-/// The most memory that each byte of a pickle can take. An instruction of one byte can create a list, or an entry in a
-/// table that then doubles.
+/// The maximum bytes of memory that are allocated for each byte of a pickle. A one-byte instruction can create a list,
+/// or add an entry to a table and make the table double in size.
 pub(super) const MAX_GROWTH: usize = 112;
 
 const CUT: &str = "it is cut short";
@@ -39,7 +39,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             )?;
             continue;
         };
-        // A pickle can refer to one long path many times, so count the path for each use.
+        // A pickle can refer to one long path many times, so charge the path to the size limit each time it is used.
         sink.spend(path.len())?;
         let outcome = graphite::point(
             sink,
@@ -206,7 +206,7 @@ impl<'a> Machine<'a> {
             .rfold(0, |sum, byte| sum << 8 | u64::from(*byte)))
     }
 
-    /// Reads a length of `width` bytes, and then that many bytes.
+    /// Reads a length prefix that is `width` bytes wide, and then the bytes that it announces.
     fn counted(&mut self, width: usize) -> Result<&'a [u8], &'static str> {
         let length = self.unsigned(width)?;
         self.take(length as usize)

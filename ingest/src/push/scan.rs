@@ -33,8 +33,8 @@ pub(super) fn integer(text: &[u8]) -> Option<i64> {
     }
 }
 
-/// Parses a number that consists only of digits, as most do. It may have up to 19 digits, which always fit into a
-/// `u64`.
+/// Parses a number that consists only of digits, which is the common case. It may have up to 19 digits, which always
+/// fit into a `u64`.
 #[inline]
 pub(crate) fn digits(text: &[u8]) -> Option<u64> {
     if text.is_empty() || text.len() > 19 {

@@ -84,8 +84,8 @@ impl<'a> Sink<'a> {
         Ok(sink.decoded)
     }
 
-    /// Counts bytes against the request's size limit. Callers use it for bytes that a request contains once but that
-    /// are copied many times, so that a small request can't cause much work.
+    /// Counts bytes against the request's size limit. Callers use this for bytes that occur once in the request but are
+    /// copied many times. That keeps a small request from causing a lot of work.
     #[inline]
     pub(super) fn spend(&mut self, bytes: usize) -> Result<(), DecodeError> {
         self.spent_bytes += bytes;
@@ -158,7 +158,7 @@ impl<'a> Sink<'a> {
         escaped.into()
     }
 
-    /// Makes the samples of the last series deltas.
+    /// Marks the samples of the last series as deltas.
     pub(super) fn mark_deltas(&mut self) {
         self.batch.mark_deltas();
     }

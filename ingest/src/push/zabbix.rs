@@ -68,7 +68,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             .text()
             .or_else(by_id)
             .ok_or("expected `key`, or the `itemid` of one of sockets.zabbix_items")?;
-        // In state 1 the agent doesn't support the item, and the value says why.
+        // State 1 means that the agent doesn't support the item. The value is then an error message, so it is skipped.
         let Some(value) = value.number().filter(|_| state.integer() != Some(1)) else {
             sink.decoded.skipped += 1;
             return Ok(());

@@ -45,8 +45,8 @@ pub fn decode_json(
 }
 
 impl<const N: usize> Fields<'_, N> {
-    /// Reads the attributes in the field `number`. Also returns how many were dropped, here or by the sender. OTLP
-    /// always has the sender's count in the next field.
+    /// Reads the attributes in the field `number`. Also returns how many attributes were dropped, either by this
+    /// decoder or by the sender. OTLP always has the sender's count in the next field.
     #[inline]
     fn attributes(
         &self,
@@ -168,8 +168,8 @@ impl Decoder {
             scope_schema_url: reader.text(schema_url.bytes())?,
             ..of_resource.clone()
         });
-        // Charge the whole stream, less what reading the scope has charged already. The resource thus counts in full
-        // for each of its scopes, because it is also stored with each.
+        // Charge the memory of the whole stream, minus the amount that was already charged while reading the scope. So
+        // the resource is charged in full for each of its scopes, because it is also stored with each of them.
         let memory_bytes = stream.memory_bytes();
         reader
             .texts
@@ -267,7 +267,7 @@ fn span(
     let (events, dropped_events) = fields.items(span::EVENTS, reader, event)?;
     let (links, dropped_links) = fields.items(span::LINKS, reader, link)?;
     let end_ns = fields.number(span::END_TIME);
-    // A span without a start would stretch its trace back to 1970.
+    // If the start is missing, use the end. A start of 0 would stretch the trace back to 1970.
     let start_ns = if fields.number(span::START_TIME) == 0 {
         end_ns
     } else {
@@ -283,7 +283,8 @@ fn span(
         name: reader.text(fields.bytes(span::NAME))?,
         kind: Kind::from_number(fields.number(span::KIND)).unwrap_or_default(),
         start_ns,
-        // A clock can be set back during a span. Rejecting the span would orphan its children.
+        // The end may precede the start if the clock was set back. Use a duration of 0 then, because rejecting the span
+        // would orphan its children.
         duration_ns: end_ns.saturating_sub(start_ns),
         status: Status::from_number(status.number(status::CODE)).unwrap_or_default(),
         status_message: reader.text(status.bytes(status::MESSAGE))?,

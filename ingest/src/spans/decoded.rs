@@ -1,4 +1,4 @@
-//! The limits of a request with spans, and what is decoded within them.
+//! The limits for decoding a request with spans, and the result.
 
 use quorate_span::Span;
 
@@ -7,8 +7,8 @@ use quorate_span::Span;
 pub struct SpanLimits {
     /// The limit on a name, message or value, set by `max_span_attribute_bytes`. A longer one is truncated and marked.
     pub attribute_bytes: usize,
-    /// The most attributes in one list, and the most events and links of a span. Further ones are dropped and counted. The
-    /// limit is `max_span_attributes`.
+    /// The maximum number of attributes in one list, and of events and of links in a span, set by
+    /// `max_span_attributes`. Further ones are dropped and counted.
     pub attributes: usize,
 }
 
@@ -18,8 +18,8 @@ impl SpanLimits {
         attribute_bytes: 2_048,
         attributes: 128,
     };
-    /// A span is rejected if, after truncation, it takes more [memory](Span::memory_bytes) than this together with its
-    /// stream. Both have to fit into one Raft entry.
+    /// The maximum [memory](Span::memory_bytes) of a span together with its stream, because both have to fit into one
+    /// Raft entry. A span that is still larger after truncation is rejected.
     pub const SPAN_BYTES: usize = 512 << 10;
 }
 

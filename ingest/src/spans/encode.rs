@@ -22,8 +22,9 @@ pub(super) fn grouped(spans: &[Span]) -> Vec<ResourceSpans<'_>> {
     let mut resources = HashMap::new();
     let mut scopes = HashMap::new();
     for span in spans {
-        // Equal streams may have different addresses, so a stream at a new address is compared by its encoded bytes. It
-        // can't be hashed directly, since floats have no hash.
+        // Look the stream up by its address first. Equal streams may have different addresses, so a stream at a new
+        // address is then looked up by its encoded bytes. The stream itself can't be hashed, because it may contain
+        // floats.
         let (resource, scope) = *by_address.entry(Arc::as_ptr(&span.stream)).or_insert_with(|| {
             let mut of_resource = Writer::default();
             let mut of_scope = Writer::default();

@@ -24,7 +24,8 @@ pub(super) struct Translated {
 /// The state of one request.
 pub(super) struct Translator {
     decoder: Decoder,
-    /// The sources by their encoded resource and scope, so that spans share their streams.
+    /// The sources, keyed by their encoded resource and scope, so that spans with the same resource and scope share one
+    /// stream.
     sources: HashMap<(Vec<u8>, Vec<u8>), Source>,
 }
 
@@ -61,7 +62,8 @@ impl Translator {
     }
 }
 
-/// A string, number or boolean as text, which is empty if it is missing. Half of a surrogate pair is replaced.
+/// Returns a string, number or boolean as text, or an empty text if the value is missing. An unpaired surrogate is
+/// replaced.
 pub(super) fn text_of(value: Json<'_>) -> Result<String, PushError> {
     match value.text() {
         Some(text) => Ok(text.into_owned()),
@@ -78,7 +80,7 @@ pub(super) fn nanoseconds(micros: Json<'_>) -> Result<u64, PushError> {
     if micros.is_null() {
         return Ok(0);
     }
-    // A negative duration comes from a clock that was set back, and is repaired as in OTLP.
+    // A negative duration comes from a clock that was set back. It becomes 0, as in the OTLP decoder.
     let ns = micros
         .integer()
         .and_then(|micros| micros.max(0).checked_mul(1_000));

@@ -12,12 +12,13 @@ use crate::push::otlp::fields::any_value::{ARRAY, BOOL, BYTES, DOUBLE, INT, KVLI
 use crate::push::otlp::fields::{LIST_VALUES, RESOURCE_ATTRIBUTES};
 use crate::texts::{ALLOCATION_BYTES, TRUNCATION_MARK, Texts};
 
-/// How deep arrays and maps are nested at most. A deeper one is replaced by [`TRUNCATION_MARK`].
+/// The maximum nesting depth of arrays and maps. A deeper value is replaced by [`TRUNCATION_MARK`].
 pub const MAX_VALUE_DEPTH: usize = 8;
 
-/// What an item of an array or map counts towards [`SpanLimits::attribute_bytes`], besides its texts.
+/// The bytes that each item of an array or map counts towards [`SpanLimits::attribute_bytes`], in addition to its
+/// texts.
 const ITEM_BYTES: usize = 8;
-/// Up to this many keys are scanned for repeats. In a longer list, repeats are found by hashing.
+/// The longest list in which repeated keys are found by a linear scan. In a longer list, they are found by hashing.
 const MAX_SCANNED_KEYS: usize = 32;
 
 /// The name of the limit on a request's memory, as error messages show it.
@@ -75,7 +76,8 @@ impl ValueReader {
         }
     }
 
-    /// An empty list with room for as many of `sent` items as the limit allows.
+    /// Returns an empty list with capacity for `sent` items, or for the limit of attributes if that is smaller. The
+    /// capacity is charged to the request's memory.
     #[inline]
     pub(super) fn list<T>(&mut self, sent: usize) -> Result<Vec<T>, DecodeError> {
         let items = sent.min(self.limits.attributes);
@@ -112,7 +114,8 @@ impl ValueReader {
         Ok((kept.list, kept.dropped))
     }
 
-    /// Like `attributes`, for a `Resource`. Its service is kept whatever the limits are, since spans are found by it.
+    /// Like `attributes`, for a `Resource`. The service name is kept even if it exceeds the limits, because searches
+    /// find spans by it.
     pub(super) fn resource(&mut self, resource: Message<'_>) -> Result<(Vec<Attribute>, usize), DecodeError> {
         let mut rest = resource;
         let mut sent = 0;

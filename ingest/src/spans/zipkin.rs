@@ -167,7 +167,8 @@ fn kind_of(sent: &str, tags: Json<'_>, span: &mut Writer) -> Result<Kind, PushEr
         span.attribute(span::ATTRIBUTES, "zipkin.kind", &Value::from(sent));
         return Ok(Kind::Unspecified);
     }
-    // OpenTelemetry's exporters name their scope, and send an internal span without a kind.
+    // OpenTelemetry's exporters leave out the kind of an internal span. They can be recognized by the tag with their
+    // scope's name.
     let [scope] = tags.get(["otel.scope.name"])?;
     Ok(if scope.is_null() {
         Kind::Unspecified
@@ -329,9 +330,10 @@ fn event_of_sdk(annotation: &str) -> Option<(String, Packed<'_>)> {
         .then(|| (name.to_owned(), Packed(attributes, 0)))
 }
 
-/// Gives a start to each span that lacks one. Tracers send late tags and annotations as a span without a timestamp,
-/// which would stretch its trace back to 1970. Such a span gets the time of its first annotation, or else the start of
-/// a span with its id, or else the earliest start of its trace in the request.
+/// Estimates a start for each span that lacks one. Tracers send late tags and annotations as a span without a
+/// timestamp, which would stretch its trace back to 1970. Such a span gets the first of these times that exists: the
+/// time of its first annotation, the start of another span with the same id, or the earliest start of its trace in the
+/// request.
 fn estimate_starts(spans: &mut [Span]) {
     let is_absent = |span: &Span| span.start_ns == ABSENT_START_NS;
     if !spans.iter().any(is_absent) {
@@ -352,8 +354,8 @@ fn estimate_starts(spans: &mut [Span]) {
 }
 
 /// Adds 1 to 999 ns to the start of a partial span, depending on a hash of its content. Tracers may send a span in
-/// parts, all but one of which lack the timestamp or the duration. With exactly the same start, the parts would be
-/// treated as copies, of which only one is shown.
+/// parts, and then only one part has both the timestamp and the duration. If the parts had exactly the same start, they
+/// would be treated as duplicates, and only one would be shown.
 fn keep_apart(span: &mut Span) {
     if span.duration_ns == 0 || find(&span.attributes, START_ABSENT).is_some() {
         let content = format!("{:?}", (&span.name, span.status, &span.attributes, &span.events));

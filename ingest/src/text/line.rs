@@ -11,7 +11,7 @@ pub(super) const NORMAL_NAN_BITS: u64 = 0x7ff8_0000_0000_0001;
 /// Name and value.
 pub(super) type TextLabel<'a> = (Cow<'a, str>, Cow<'a, str>);
 
-/// One line and a position in it, in bytes and on a character boundary.
+/// One line, and a position in it. The position is a byte offset, and is always on a character boundary.
 pub(super) struct Line<'a> {
     text: &'a str,
     pos: usize,
@@ -82,8 +82,8 @@ impl<'a> Line<'a> {
         self.series().map(|_| &self.text[start..self.pos])
     }
 
-    /// A fast path for [`Line::unchecked_series`]: consumes `expected` if that function would return it. `expected`
-    /// must be a text that it has returned for another line.
+    /// A fast path for [`Line::unchecked_series`]: consumes `expected` if the line's series is exactly that text.
+    /// `expected` must be a text that `unchecked_series` has returned for another line.
     pub(super) fn take_series(&mut self, expected: &str) -> Option<&'a str> {
         let start = self.pos;
         if !self.rest().starts_with(expected) {
@@ -113,7 +113,8 @@ impl<'a> Line<'a> {
             if self.take(b'}') {
                 return Ok(());
             }
-            // Prometheus accepts labels without a comma between them, so some targets leave it out.
+            // Prometheus accepts labels without a comma between them, and some targets rely on that. So report a
+            // missing comma only if no valid label follows.
             let start = self.pos;
             self.label(labels).map_err(|error| {
                 if lacks_comma {

@@ -117,7 +117,7 @@ pub fn parse_text(input: &str, default_ts_ms: i64) -> Result<Vec<TextSample<'_>>
     TextParser::new(input, default_ts_ms).collect()
 }
 
-/// Reads line by line; an error doesn't keep it from reading the next line.
+/// An iterator over the entries of a text, line by line. After an error, it continues with the next line.
 #[derive(Debug, Clone)]
 pub struct TextEntries<'a> {
     lines: std::iter::Enumerate<std::str::Split<'a, char>>,
@@ -294,7 +294,7 @@ mod tests {
             (r"C:\Apps\x", r"C:\Apps\x"),
             (r"C:\\Apps\\x", r"C:\Apps\x"),
             (r"\d+\ü\\", r"\d+\ü\"),
-            // As in Prometheus, `\n` is a newline, whatever was meant.
+            // As in Prometheus, `\n` is a newline, even in a Windows path.
             (r"C:\new", "C:\new"),
         ] {
             let line = format!("m{{path=\"{written}\"}} 1");

@@ -1,4 +1,4 @@
-//! The fields in which loggers put the level, and which of several takes precedence.
+//! The fields in which loggers put the level, and their order of precedence.
 
 use quorate_attribute::Text;
 use quorate_line::Label;
@@ -32,16 +32,16 @@ const NAMES: [&str; 18] = [
     "syslog_severity",
     "priority",
 ];
-/// The number of names at the start of `NAMES` that accept any value. A label or metadata with such a name supplies its
-/// value as the level if no field has a known level.
+/// The number of names at the start of `NAMES` that accept any value. If no field has a known level, the value of a
+/// label or metadata field with one of these names is used verbatim as the level.
 const VERBATIM_NAMES: usize = 3;
 
 /// A field whose name is one of [`NAMES`].
 #[derive(Clone, Copy)]
 pub(in crate::lines) struct LevelField {
     rank: usize,
-    /// Whether the name is `PRIORITY` in capitals, which only the journal writes. Other priorities belong to jobs or
-    /// tickets.
+    /// Whether the name is `PRIORITY` in capitals, which only systemd's journal writes. In other spellings, the field
+    /// is usually the priority of a job or a ticket.
     is_of_journal: bool,
 }
 
@@ -58,8 +58,8 @@ impl LevelField {
     }
 }
 
-/// Whether a label with this name can describe the level of the lines. A stream's `priority` label describes its
-/// workload instead.
+/// Whether a label with this name can state the level of a stream's lines. The label `priority` is excluded, because it
+/// describes the workload.
 #[inline]
 pub(in crate::lines) fn is_label(name: &str) -> bool {
     !name.eq_ignore_ascii_case("priority")
@@ -79,7 +79,7 @@ impl Best {
         }
     }
 
-    /// Whether no better field can follow.
+    /// Whether the level is final, because no other field can take precedence over it.
     pub(super) fn is_final(&self) -> bool {
         matches!(self.0, Some((0, _)))
     }
@@ -117,7 +117,8 @@ fn of_name(name: &[u8]) -> Option<Level> {
     }
 }
 
-/// Strips the offset from a level such as `WARN+2`, which is how Go's `slog` names a level between two others.
+/// Strips the offset from a level such as `WARN+2`. Go's `slog` uses such offsets for levels that lie between two named
+/// levels.
 #[inline]
 fn without_distance(value: &[u8]) -> &[u8] {
     match value {

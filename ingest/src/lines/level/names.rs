@@ -1,4 +1,4 @@
-//! The levels, and the words and numbers that loggers have for them.
+//! The log levels, and the words and numbers that loggers use for them.
 
 use self::Level::*;
 
@@ -24,15 +24,15 @@ pub(in crate::lines) const SEVERITIES: [&str; 8] = [
     "emerg", "alert", "crit", "err", "warning", "notice", "info", "debug",
 ];
 
-/// The length of `informational`.
+/// The length of the longest word for a level, which is `informational`.
 const LONGEST_WORD: usize = 13;
 
 /// A word for a level.
 #[derive(Clone, Copy)]
 pub(super) struct Word {
     pub(super) level: Level,
-    /// Whether the word also names a level within a sentence. The other words have further meanings, as in "stack
-    /// trace".
+    /// Whether the word counts as a level even in the middle of a sentence. This is false for words that have other
+    /// meanings too, such as "trace" in "stack trace".
     pub(super) counts_in_prose: bool,
 }
 

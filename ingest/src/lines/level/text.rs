@@ -17,7 +17,8 @@ struct Fields<'a> {
     best: Best,
     /// The level that the format implies if no field has one.
     implied: Option<Level>,
-    /// Whether the line is GELF, whose `level` is a severity of syslog. In other formats, those numbers differ.
+    /// Whether the line is GELF, whose numeric `level` is a syslog severity. Other formats give the same numbers other
+    /// meanings.
     is_gelf: bool,
     /// The number in the field `level`.
     level_number: Option<u64>,
@@ -45,7 +46,8 @@ fn of_format<'a>(text: &'a str, fields: &mut Fields<'a>) -> Option<Level> {
     } else if let Some(level) = headers::level(bytes) {
         return Some(level);
     } else if let Some(equals) = first_field(bytes) {
-        // In `INFO setting level=debug`, the field is a part of the message.
+        // A level word before the first field takes precedence. In `INFO setting level=debug`, the level is `INFO`, and
+        // `level=debug` is part of the message.
         if let Some(found) = words::first(&bytes[..=equals]).filter(|found| found.is_marked) {
             return Some(found.level);
         }
@@ -142,7 +144,7 @@ fn in_logfmt(text: &str, best: &mut Best) -> Option<()> {
     let mut buffer = Vec::new();
     while !best.is_final() {
         let (name, value) = pairs.read(&mut buffer).ok()??;
-        // An application's `priority=critical` is too common to be taken for a level.
+        // Skip `priority`. Applications often log something like `priority=critical` without meaning the log level.
         if let Some(field) = LevelField::named(name.as_bytes()).filter(|_| name != "priority") {
             best.offer(field, value.as_bytes());
         }

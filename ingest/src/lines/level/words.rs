@@ -6,7 +6,7 @@ use super::names::{self, Level};
 const ESCAPE: u8 = 0x1b;
 /// The beginnings of an ANSI colour code: raw, escaped in JSON, and escaped by rsyslog.
 const COLOUR_STARTS: [&[u8]; 3] = [b"\x1b[", b"\\u001b[", b"#033["];
-/// The names of a logger's own setting.
+/// Phrases with which a logger reports its configured level. The word after such a phrase is not the level of the line.
 const SETTINGS: [&[u8]; 2] = [b"log level", b"logging level"];
 /// What may stand between the name of a setting and its value.
 const SETTING_LINKS: [&[u8]; 6] = [b"", b":", b" to", b" is", b" set to", b" changed to"];
@@ -115,17 +115,18 @@ impl WordInContext<'_> {
     #[inline]
     fn as_word(&self) -> Option<Found> {
         let word = names::word(self.word)?;
-        // Here the word is the name of a field, or the HTTP method TRACE.
+        // The word is no level if it is the name of a field, the HTTP method TRACE, or the value of a setting.
         if matches!(self.after, [b'=', ..] | [b'"', b':', ..])
             || self.word == b"TRACE" && self.after.starts_with(b" /")
             || self.is_value_of_setting()
         {
             return None;
         }
-        // In `DON'T PANIC!`, the capitals are those of a sentence.
+        // Capitals don't mark a level if the word ends an exclamation or a question, as in `DON'T PANIC!`.
         let ends_sentence = !self.is_first && matches!(self.after, [b'!' | b'?', ..]);
         let is_capitals = self.word.iter().all(u8::is_ascii_uppercase) && !ends_sentence;
-        // In `[trace:4bf9]`, the word names a field.
+        // A word after an opening bracket doesn't count as a prefix, because in `[trace:4bf9]` it is the name of a
+        // field.
         let is_first = self.is_first && !self.before.ends_with(b"[");
         let is_prefix = is_first && matches!(self.after, [b':' | b'\t' | ESCAPE, ..]);
         let is_marked = is_capitals || is_prefix || self.is_in_brackets();

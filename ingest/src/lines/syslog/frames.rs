@@ -1,15 +1,15 @@
 //! Finds the messages in a connection. As RFC 6587 describes, each frame either begins with its length or ends with a newline.
 
-/// Only this much of a longer message is kept.
+/// The maximum size of a message. A longer message is truncated.
 pub const MAX_FRAME_BYTES: usize = 256 << 10;
-/// The most digits of a frame's length. A longer number is not treated as a length.
+/// The maximum number of digits in a frame's length prefix. A longer number is not treated as a length.
 const MAX_DIGITS: usize = 9;
-/// A buffer up to this size is kept for the next message.
+/// The largest buffer that is kept and reused for the next message.
 const KEPT_BYTES: usize = 4 << 10;
 
 #[derive(Debug, Clone, Copy, Default)]
 enum State {
-    /// The bytes so far may be a length.
+    /// At the start of a frame, where the bytes read so far may still turn out to be a length prefix.
     #[default]
     Start,
     /// Within a frame that began with its length. Holds the number of bytes that are still to come.

@@ -1,4 +1,4 @@
-//! Makes a line of each message.
+//! Converts syslog messages to lines.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -57,7 +57,8 @@ pub struct Frame<'a> {
     pub sender: Option<IpAddr>,
 }
 
-/// Makes a line of each message that isn't blank, and adds `labels` to it. The result has no fingerprint, because senders never repeat a batch.
+/// Converts each message that isn't blank to a line, and adds `labels` to it. The result has no fingerprint, because
+/// senders never repeat a batch.
 ///
 /// # Errors
 /// Only if the lines take more than [`LineContext::max_memory_bytes`].

@@ -1,4 +1,5 @@
-//! The BSD format. RFC 3164 only describes what senders did, and each part may be missing. What isn't recognized stays in the text.
+//! Parses the BSD format of syslog. RFC 3164 only describes existing practice, so any part of a message may be missing.
+//! Anything that isn't recognized stays in the message's text.
 
 use super::message::{Message, split_while, without_bom, word};
 use super::times::Times;
@@ -15,7 +16,8 @@ pub(super) fn parse<'a>(text: &'a [u8], has_priority: bool, times: &Times<'_>) -
     if let Some((time, rest)) = time(start, times) {
         message.time = time;
         message.text = rest;
-        // BSD's syslogd writes this without a host.
+        // No host follows if a colon comes next, or in `last message repeated`, which BSD's syslogd writes without a
+        // host.
         if !rest.starts_with(b":") && !rest.starts_with(b" last message repeated ") {
             host(&mut message);
         }
@@ -62,7 +64,7 @@ fn host(message: &mut Message<'_>) {
         _ => first,
     };
     if is_host(name) && !rest.is_empty() {
-        // UniFi's devices name themselves twice.
+        // UniFi's devices write their host name twice.
         let (second, after) = word(rest);
         let is_repeated = second == name && word(after).0.ends_with(b":");
         message.host = name;
@@ -118,7 +120,7 @@ fn cisco<'a>(mut text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
     None
 }
 
-/// Whether a word is the time since a start as Cisco writes it: `00:00:46`, `1d02h`, `1w2d` or `2y13w`.
+/// Whether a word is an uptime as Cisco writes it: `00:00:46`, `1d02h`, `1w2d` or `2y13w`.
 fn is_uptime(word: &[u8]) -> bool {
     const SHAPES: [&[u8]; 5] = [b"0:0:0", b"0:0:0.0", b"0d0h", b"0w0d", b"0y0w"];
     let runs = word.chunk_by(|one, other| one.is_ascii_digit() && other.is_ascii_digit());
@@ -156,7 +158,7 @@ fn tag(message: &mut Message<'_>) {
         [b':'] | [b':', b' ', ..] => (&b""[..], rest),
         _ => return,
     };
-    // A number here is a counter. As an app name, it would put each message into its own stream.
+    // Don't accept a number as the app name. It is probably a counter, and would put each message into its own stream.
     let is_name = app.len() <= MAX_NAME_BYTES && !app.iter().all(u8::is_ascii_digit);
     if is_name && procid.len() <= MAX_NAME_BYTES {
         message.app = app;

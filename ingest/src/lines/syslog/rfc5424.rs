@@ -35,14 +35,15 @@ pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>
         [b'-'] => (&b""[..], &b""[..]),
         [b'-', b' ', text @ ..] => (&b""[..], text),
         _ => match elements(rest, &mut |_, _, _| {}) {
-            // Without a text, the elements also serve as the text, since they are all there is to read.
+            // If no text follows the structured data, use the structured data as the text too, so that the line isn't
+            // empty.
             Some([] | [b' ']) => (rest, rest),
             Some([b' ', text @ ..]) => (&rest[..rest.len() - text.len()], text),
             // Heroku omits the structured data entirely. Malformed structured data stays in the text too.
             _ => (&b""[..], rest),
         },
     };
-    // rsyslog keeps the space that followed the tag of a message in the older format.
+    // Drop a leading space. When rsyslog converts a message from RFC 3164, it keeps the space that followed the tag.
     let text = text.strip_prefix(b" ").unwrap_or(text);
     Some(Message {
         time,
@@ -69,7 +70,8 @@ fn elements<'a>(
     loop {
         let (id, mut rest) = name(text.strip_prefix(b"[")?)?;
         if rest.starts_with(b"]") {
-            // A text like `[main] started` is not an element. Element ids without `@` are registered ones, which have
+            // Accept an element without parameters only if its id has an `@`, so that a text like `[main] started` is
+            // not taken for an element. Valid ids without `@` are registered with IANA, and those elements have
             // parameters.
             id.contains(&b'@').then(|| found(id, b"", b"true"))?;
         }

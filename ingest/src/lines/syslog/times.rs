@@ -11,13 +11,13 @@ use crate::lines::calendar;
 use crate::lines::guessed::{MAX_AHEAD_NS, MIN_BACKLOG_NS};
 use crate::lines::time::{Time, has_zone};
 
-/// A time without a year gets the year that puts it within this distance of its arrival. It is implausible if no year
-/// does.
+/// The maximum distance between a message's arrival and its time, if the time has no year. The year is chosen to
+/// satisfy this limit. If no year does, the time is implausible.
 const MAX_DISTANCE_S: i64 = 31 * 86_400;
 /// The greatest length of an RFC 3339 time.
 const MAX_TIME_BYTES: usize = 40;
 
-/// The time zone of senders whose times name none.
+/// The time zone that is assumed for times without a zone.
 #[derive(Debug, Clone)]
 pub struct Zone(TimeZone);
 
@@ -113,8 +113,8 @@ impl<'a> Times<'a> {
         Some((time.into_guess(is_utc, earliest_ns), rest))
     }
 
-    /// Returns the earliest plausible time of a message. A clock that was never set begins with the first hour of some
-    /// year, so a time that may come from one is trusted only if it is close to the arrival.
+    /// Returns the earliest plausible time of a message. A clock that was never set starts in the first hour of some
+    /// year. If the time may come from such a clock, it is trusted only if it is close to the arrival.
     fn earliest_ns(&self, may_be_unset: bool, has_year: bool) -> u64 {
         let now_ns = u64::try_from(self.now.as_nanosecond()).unwrap_or(0);
         match (may_be_unset, has_year) {

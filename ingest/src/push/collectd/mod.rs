@@ -100,14 +100,15 @@ fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), PushError> {
             identifier.series(ending, "", sink)?;
             sink.sample(timestamp_ms, value)?;
         } else {
-            // Skip it as the JSON decoder does, which gets `null` from collectd for a value that isn't finite.
+            // Skip the value, to be consistent with the JSON decoder. In JSON, collectd sends `null` for a value that
+            // isn't finite.
             sink.decoded.skipped += 1;
         }
     }
     Ok(())
 }
 
-/// Takes the next word. In quotes it may have blanks, and a backslash escapes.
+/// Takes the next word. A quoted word may contain blanks, and characters that are escaped with a backslash.
 fn word(rest: &mut &str) -> String {
     let mut word = String::new();
     let mut is_quoted = false;

@@ -89,10 +89,11 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         }
         number += memchr::memchr_iter(line_end, &start[..start.len() - rest.len()]).count();
     }
-    // Exports often begin with the newest row, after which the older ones would be out of order.
+    // Sort by time. Exports often begin with the newest row, and the older rows would then be out of order.
     sink.sort_single_samples();
     match header.or(comment) {
-        // What looked like a header may just as well be the only row, with an invalid value.
+        // If no data follows, report the supposed header as an error. It may be the only data row, with an invalid
+        // value.
         Some((number, line)) if !table.has_data => {
             let outcome = Err("it has no number, and no row with values follows".into());
             sink.settle(outcome, ("line", number, line))
@@ -211,8 +212,8 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// Fails if the header has one of the format's names in a different column, because the values would get the wrong
-    /// names.
+    /// Fails if the header has one of the names in `format`, but in a different column than `format` says. The values
+    /// would otherwise be stored under the wrong names.
     fn check_header(&self) -> Result<(), PushError> {
         let indexes: HashMap<_, _> = (0..self.row.width.min(MAX_COLUMNS))
             .map(|index| (self.row.cell(index).to_ascii_lowercase(), index))

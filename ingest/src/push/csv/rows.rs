@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
-/// The limit on columns. Further cells are only counted, and no format can name them.
+/// The maximum number of columns. Further cells are only counted, and the parameter `format` can't refer to them.
 pub(super) const MAX_COLUMNS: usize = 4_096;
 
 /// Holds one row at a time.
 pub(super) struct Row {
     reader: Reader,
     pub(super) delimiter: u8,
-    /// The texts of the cells, and room for more.
+    /// A buffer with the texts of the cells, followed by unused space.
     texts: Vec<u8>,
     cells: Vec<Range<usize>>,
     /// The number of cells in the row.

@@ -26,7 +26,8 @@ pub(super) struct Resource {
     promoted: ByName,
     /// `job` and `instance`.
     target: ByName,
-    /// The labels of `target_info`. `None` if it would carry no information, or no series could be joined with it.
+    /// The labels of `target_info`. `None` if that series would carry no information, or if no other series could be
+    /// joined with it.
     pub(super) target_info: Option<LabelSet>,
 }
 
@@ -73,7 +74,7 @@ impl Resource {
         })
     }
 
-    /// About how much [`Resource::shared`] copies.
+    /// Returns about how many bytes [`Resource::shared`] copies.
     pub(super) fn bytes(&self) -> usize {
         self.promoted
             .iter()

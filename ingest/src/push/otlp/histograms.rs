@@ -8,7 +8,7 @@ use crate::{BucketSpan, HistogramRef, WireCount, wire};
 const MAX_BUCKETS: usize = 16 << 10;
 const TOO_MANY: &str = "it has more than 16,384 buckets";
 const TOO_LARGE: &str = "a bucket's count or index is too large";
-/// Schemas of native histograms.
+/// The range of valid schemas of native histograms.
 const COARSEST: i32 = -4;
 const FINEST: i32 = 8;
 const CUSTOM: i32 = -53;
@@ -119,13 +119,13 @@ impl Native {
 #[derive(Default)]
 struct Side {
     spans: Vec<BucketSpan>,
-    /// The difference of each count from the one before.
+    /// The bucket counts, each stored as the difference from the previous count.
     differences: Vec<i64>,
 }
 
 impl Side {
-    /// Builds a side from pairs of index and count, in ascending order of index. Counts with the same index are added,
-    /// and empty buckets are left out.
+    /// Builds the positive or negative side of a histogram from pairs of index and count, in ascending order of index.
+    /// Counts with the same index are added, and empty buckets are left out.
     fn of(buckets: impl Iterator<Item = (i64, u64)>) -> Result<Side, PushError> {
         let filled: Vec<_> = buckets.filter(|(_, count)| *count > 0).collect();
         let mut side = Side::default();

@@ -9,7 +9,7 @@ use crate::push::json::{Json, MAX_DEPTH, of_request};
 use crate::push::sink::PushError;
 use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 
-/// How deep arrays and maps in a log record are nested at most. A deeper one is truncated.
+/// The maximum nesting depth of arrays and maps in a log record. Deeper values are truncated.
 pub(crate) const MAX_LINE_VALUE_DEPTH: usize = 20;
 /// The error for a point's attribute whose nesting exceeds [`MAX_DEPTH`] protobuf messages.
 const TOO_DEEP: &str =
@@ -41,7 +41,7 @@ enum Type {
     ScopeMetrics,
     Scope,
     Metric,
-    /// Gauge, sum, histogram or summary, by the type of its points.
+    /// A gauge, sum, histogram or summary. Holds the type of its data points.
     Data(&'static Type),
     NumberPoint,
     HistogramPoint,
@@ -63,7 +63,7 @@ enum Type {
     LogRecord,
     KeyValue,
     AnyValue,
-    /// An array or a map, by the type of its items.
+    /// An array or a map. Holds the type of its items.
     List(&'static Type),
 }
 
@@ -217,8 +217,8 @@ pub(super) fn metrics_to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u
     to_protobuf(Request, body, max_bytes, "max_decompressed_bytes")
 }
 
-/// Converts a request with spans to protobuf. The result may take `max_bytes` or as much as the body, whichever is
-/// more. `limit` is the name of that limit in error messages.
+/// Converts a request with spans to protobuf. The size of the result is limited to `max_bytes` or to the size of the
+/// body, whichever is larger. `limit` is the name of that limit in error messages.
 pub(crate) fn spans_to_protobuf(
     body: &[u8],
     max_bytes: usize,
@@ -263,8 +263,8 @@ struct Writer {
 
 impl Writer {
     fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), PushError> {
-        // The decoders of spans and lines truncate values before they reach these depths, so they never read what is
-        // left out here.
+        // Limit the nesting depth. For metrics, exceeding it is an error. For spans and lines, deeper values are
+        // silently left out, because their decoders truncate values before this depth anyway.
         match self.request {
             Request if depth == MAX_DEPTH => return Err(TOO_DEEP.into()),
             TraceRequest if depth == MAX_DEPTH => return Ok(()),
@@ -272,7 +272,7 @@ impl Writer {
             LogsRequest if depth == 6 + 3 * MAX_LINE_VALUE_DEPTH => return Ok(()),
             _ => {}
         }
-        // Some senders leave out the object around the values.
+        // Accept a bare list, because some senders leave out the object that should wrap the values.
         if let (List(item), true) = (message, object.is_list()) {
             return object.items(|value| self.value((1, *item), value, depth));
         }
@@ -313,7 +313,8 @@ impl Writer {
             return Err(DecodeError::too_large(self.limit, self.out.len(), self.max_bytes).into());
         }
         let (number, kind) = match kind {
-            // JavaScript's SDK sends every whole number as `intValue`, however large. This makes it a `doubleValue`.
+            // JavaScript's SDK sends every whole number as `intValue`, however large. Convert one that doesn't fit to a
+            // `doubleValue`.
             IntValue if is_huge(value) => (4, Double),
             IntValue => (number, Varint),
             _ => (number, kind),
@@ -377,7 +378,8 @@ impl Writer {
     }
 }
 
-/// Whether a top-level field holds the data of a signal. Data of another signal must not be acknowledged.
+/// Whether a top-level field holds metrics, spans or logs. A request with data of the wrong signal must be refused,
+/// because that data would be acknowledged but not stored.
 fn is_signal(name: &str) -> bool {
     matches!(
         &*camel_case(name),

@@ -27,8 +27,8 @@ const CUMULATIVE: u64 = 2;
 
 /// The interval between samples of `target_info`, which is half of the lookback of queries.
 const TARGET_INFO_STEP_MS: i64 = 150_000;
-/// The longest range that is filled with samples of `target_info`, so that one wrong time doesn't produce millions of
-/// samples.
+/// The longest time range that is filled with samples of `target_info`. Without this limit, one wrong timestamp could
+/// produce millions of samples.
 const TARGET_INFO_SPAN_MS: i64 = 86_400_000;
 
 /// How names and labels are made. The default is that of Prometheus.

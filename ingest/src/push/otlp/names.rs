@@ -121,7 +121,7 @@ fn unit_word(unit: &[u8]) -> &[u8] {
         b"KiBy" => b"kibibytes",
         b"MiBy" => b"mebibytes",
         b"GiBy" => b"gibibytes",
-        // The misspelling is Prometheus's.
+        // The misspelling is deliberate, because Prometheus has it too.
         b"TiBy" => b"tibibytes",
         b"A" => b"amperes",
         b"Cel" => b"celsius",

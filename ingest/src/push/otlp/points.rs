@@ -12,7 +12,8 @@ use crate::push::sink::{PushError, Sink};
 
 /// The stale marker, which ends a series.
 const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
-/// The limit on the total characters in an exemplar's labels. Above it, only the trace and span ids are kept.
+/// The maximum total number of characters in an exemplar's labels. If the labels have more, only the trace and span ids
+/// are kept.
 const MAX_EXEMPLAR_CHARS: usize = 128;
 /// The limit on a point's exemplars. Further ones are left out. SDKs send at most one for each bucket.
 const MAX_EXEMPLARS: usize = 1_024;
@@ -97,7 +98,7 @@ impl Points {
 struct Point<'a, 's> {
     metric: &'a Metric<'a>,
     labels: &'a mut LabelSet,
-    /// The exemplars that are not attached to a series yet, the smallest last.
+    /// The exemplars that are not attached to a series yet, in descending order of value.
     exemplars: Vec<Exemplar>,
     start_ms: i64,
     timestamp_ms: i64,

@@ -26,8 +26,8 @@ struct PartialSuccess {
     error_message: String,
 }
 
-/// The number of rejected items, whose field has another name for each signal. Protobuf's JSON writes integers of 64 bits
-/// as strings.
+/// The number of rejected items. The field's name depends on the signal. The number is a string, because protobuf's
+/// JSON mapping writes 64-bit integers that way.
 #[derive(Serialize)]
 enum RejectedCount {
     #[serde(rename = "rejectedDataPoints")]
@@ -45,13 +45,13 @@ struct Status<'a> {
     message: &'a str,
 }
 
-/// Encodes an `ExportMetricsServiceResponse`. `rejected` is the number of points that aren't stored, and why.
+/// Encodes an `ExportMetricsServiceResponse`. `rejected` has the number of points that weren't stored, and the reason.
 pub fn response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
     export_response(RejectedCount::DataPoints, rejected, as_json)
 }
 
-/// Encodes an `ExportTraceServiceResponse`. `rejected` is the number of spans that aren't stored, and why. With the
-/// number 0, the message is a warning.
+/// Encodes an `ExportTraceServiceResponse`. `rejected` has the number of spans that weren't stored, and the reason. If
+/// the number is 0, the message is only a warning.
 pub fn spans_response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
     export_response(RejectedCount::Spans, rejected, as_json)
 }

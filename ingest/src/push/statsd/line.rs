@@ -8,7 +8,7 @@ use crate::push::datadog::{NEGATIVE_COUNT, NO_VALUE, joined, split_tag};
 use crate::push::labels::LabelSet;
 use crate::push::scan::{integer, ms_by_size, number, split_once};
 
-/// The size limit of a name together with its tags.
+/// The maximum combined size of a name and its tags.
 const MAX_SERIES_BYTES: usize = 8 << 10;
 const MALFORMED: &str = "expected name:value|type";
 
@@ -20,7 +20,7 @@ pub(super) enum Kind {
     Timer,
 }
 
-/// A line of which every value is valid.
+/// A parsed line whose values have all been validated.
 pub(super) struct Line<'a> {
     pub(super) name: Cow<'a, [u8]>,
     pub(super) labels: LabelSet,
@@ -50,7 +50,7 @@ impl<'a> Line<'a> {
         let has_tags_in_name = name.len() < head.len();
         let mut parts = SmallVec::<ValueGroup<'a>, 1>::new();
         let mut time_ms = None;
-        // The values whose type has not been read yet. A colon after a type or a rate begins the next values.
+        // The values whose type has not been read yet. After a type or a rate, a colon begins the next group of values.
         let mut waiting = Some(values);
         for section in sections {
             let (word, next) = split_once(section, b':').map_or((section, None), |(a, b)| (a, Some(b)));

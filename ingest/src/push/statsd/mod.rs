@@ -19,8 +19,8 @@ use crate::{Batch, BucketSpan, DecodeError, HistogramRef, WireCount};
 /// The histogram schema of timers, in which each bucket is 9 % wider than the one before.
 const SCHEMA: i32 = 3;
 const ZERO_THRESHOLD: f64 = 1e-128;
-/// The approximate memory of a series besides its texts. `CELL_BYTES` is that of a label, a bucket or a member of a
-/// set.
+/// The approximate memory of a series, not counting its texts. `CELL_BYTES` is the approximate memory of a label, a
+/// bucket or a member of a set.
 const SERIES_BYTES: usize = 512;
 const CELL_BYTES: usize = 32;
 const FULL: &str = "the memory for StatsD is used up; raise sockets.statsd_max_bytes";
@@ -71,7 +71,8 @@ impl Gathered {
         }
     }
 
-    /// Adds lines to the aggregation. `batch` gets no series, only [`Batch::refused`].
+    /// Adds lines to the aggregation. No series are added to `batch`. It is only used to report invalid lines in
+    /// [`Batch::refused`].
     ///
     /// # Errors
     /// If a parameter of `context` is invalid, or all lines have the wrong line ending.
@@ -103,8 +104,8 @@ impl Gathered {
         let mut key = Vec::with_capacity(16 + name.len() + labels.bytes().len());
         key.push(kind as u8);
         key.extend(line.time_ms.unwrap_or(0).to_le_bytes());
-        // Names that become equal when escaped must be aggregated as one, because a series accepts only one delta per
-        // time.
+        // Escape the names before aggregating. Names that become equal when escaped end up in one series, and a series
+        // accepts only one delta per timestamp.
         if context.naming.escape_names {
             put_escaped(&mut key, name, b"")
         } else {
@@ -149,9 +150,9 @@ impl Gathered {
         Ok(())
     }
 
-    /// Takes out what has been aggregated, for [`fill`]. A series is then forgotten if its last line arrived before
-    /// `forget_before_ms` or stated a time. The others stay for the next flush: gauges keep their value, and the other
-    /// types are reset.
+    /// Takes the aggregated values, to be passed to [`fill`]. A series is then removed if its last line arrived before
+    /// `forget_before_ms`, or if its lines stated a time. The remaining series stay for the next flush: gauges keep
+    /// their value, and the other types are reset.
     pub fn flush(&mut self, forget_before_ms: i64) -> Vec<Series> {
         let taken = self.series.values_mut().map(|series| Series {
             identity: series.identity.clone(),
@@ -165,7 +166,8 @@ impl Gathered {
             },
         });
         let mut taken: Vec<_> = taken.collect();
-        // A sum shows each delta at its own time only if the deltas arrive in time order.
+        // Sort by time. A delta is added to the stored sum at its own timestamp only if the deltas arrive in time
+        // order.
         taken.sort_unstable_by_key(|series| series.time_ms.unwrap_or(i64::MAX));
         self.series
             .retain(|_, series| series.time_ms.is_none() && series.heard_ms >= forget_before_ms);
@@ -204,8 +206,8 @@ impl Series {
         let now_ms = sink.context.now_ms;
         let time_ms = match (self.time_ms, &self.state) {
             (None, _) => now_ms,
-            // Equal deltas with the same timestamp count as a resend. To avoid that, add an offset of less than a
-            // second that differs by node and by flush.
+            // A delta that has the same value and timestamp as a stored one is dropped as a resend. To avoid that,
+            // shift the timestamp by less than a second, by an offset that differs between nodes and between flushes.
             (Some(time_ms), State::Counter(_) | State::Timer(_)) => {
                 time_ms.saturating_add((now_ms % 1_000 + now_ms / 1_000).rem_euclid(1_000))
             }

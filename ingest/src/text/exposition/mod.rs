@@ -40,7 +40,7 @@ pub enum ExpositionError {
     /// A protobuf message is invalid.
     #[error(transparent)]
     Protobuf(#[from] DecodeError),
-    /// The [`ExpositionReader`] has stopped the reading, for this reason.
+    /// The [`ExpositionReader`] has refused to continue. Holds its reason.
     #[error("{0}")]
     Refused(String),
 }
@@ -103,17 +103,18 @@ pub trait ExpositionReader {
     fn needs_descriptions(&self) -> bool {
         true
     }
-    /// Returns the series that probably comes next, which saves searching for its end in a text format. It must be the
-    /// [`ExpositionSample::series`] of an earlier sample in the same format, whose labels were valid.
+    /// Returns the series that probably comes next. In a text format, this saves searching for the end of the series.
+    /// The value must be the [`ExpositionSample::series`] of an earlier sample that was in the same format and had
+    /// valid labels.
     fn expected_series(&self) -> Option<&str> {
         None
     }
 }
 
-/// Reads a body.
+/// Parses a body, and passes its content to the reader.
 ///
 /// # Errors
-/// At the first error. What the reader got until then must not be used.
+/// Stops at the first error. The caller must then discard everything that the reader has received.
 pub fn read_exposition(
     body: &[u8],
     format: ExpositionFormat,

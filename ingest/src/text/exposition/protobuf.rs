@@ -84,7 +84,7 @@ pub(super) fn read(
     Ok(())
 }
 
-/// One `Metric`, which may be many series.
+/// One `Metric` message, which may produce many series.
 struct Metric<'a> {
     name: &'a str,
     labels: Vec<TextLabel<'a>>,

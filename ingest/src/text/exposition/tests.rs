@@ -188,7 +188,7 @@ proptest! {
         }
     }
 
-    /// Skipping a series must end where reading it does.
+    /// The fast scan for the end of a series must find the same end as the full parser.
     #[test]
     fn the_quick_way_agrees_with_the_parser(line in r#"a? ?\{(b="[a\\"{} ]{0,4}",?){0,2}\} 1"#) {
         let slow = crate::parse_text(&line, 0).ok().map(|samples| {
