@@ -1,4 +1,4 @@
-//! Each way in which a request or a series can be bad, by name.
+//! Tests each way in which a request or a series can be invalid, and the error that it gets.
 
 use quorate_ingest::{
     Batch, DecodeError, DecodeLimits, InvalidReason, MetadataRef, SeriesError, WireCount,
@@ -105,7 +105,7 @@ fn bomb() {
         "the request exceeds max_decompressed_bytes: 2097152 > 1048576"
     );
     assert_eq!(batch.retained_bytes(), 0);
-    // Raw bytes are held to the same limit.
+    // The same limit applies to a request that is not compressed.
     assert_eq!(
         decode_write_request(&vec![0; 1 << 21], &limits, &mut batch),
         Err(error)
@@ -257,7 +257,7 @@ fn invalid_utf8() {
     );
     let error = refusal(&[(b"__name__", b"m"), (b"\xc3", b"v")], &DecodeLimits::DEFAULT);
     assert_eq!(error.reason, InvalidReason::InvalidUtf8);
-    // Each half is validated separately: a character may not begin in a name and end in its value.
+    // The name and the value are validated separately, so a character may not begin in the name and end in the value.
     let error = refusal(
         &[(b"__name__", b"m"), (b"a\xc3", b"\xa9")],
         &DecodeLimits::DEFAULT,

@@ -13,7 +13,7 @@ struct Request {
     sequence: u64,
     #[prost(message, repeated, tag = "2")]
     timeseries: Vec<TimeSeries>,
-    /// A field of a later version, with a number that remote write 2.0 uses.
+    /// An unknown field, as a later version of the gRPC API might add. Remote write 2.0 uses the same field number.
     #[prost(string, tag = "4")]
     unknown: String,
 }

@@ -1,4 +1,4 @@
-//! A batch that has seen a request of the same size decodes without allocating.
+//! Tests that decoding doesn't allocate if the batch has already been used for a request of the same size.
 
 use quorate_allocations::allocations;
 use quorate_ingest::{

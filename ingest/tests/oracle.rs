@@ -1,4 +1,4 @@
-//! The decoder against prost, which decodes the same bytes into the messages the schema describes.
+//! Compares the decoder with prost, which decodes the same bytes into the messages of the protobuf schema.
 
 use std::collections::BTreeMap;
 
@@ -51,7 +51,8 @@ fn exemplar_fields() -> impl Strategy<Value = Vec<u8>> {
 }
 
 fn histogram_fields() -> impl Strategy<Value = Vec<u8>> {
-    // Two histograms concatenated in one field. A field that occurs twice is then either overwritten or appended to.
+    // Two histograms concatenated in one field. Their fields then occur twice, so the second value must overwrite the
+    // first, or be appended to it if the field is repeated.
     let twice = (histogram(), histogram()).prop_map(|(a, b)| [a.encode_to_vec(), b.encode_to_vec()].concat());
     prop_oneof![4 => histogram().prop_map(|h| h.encode_to_vec()), 1 => twice]
         .prop_flat_map(
@@ -187,7 +188,7 @@ fn check_against_prost(raw: &[u8], batch: &mut Batch) {
         assert_eq!(format!("{exemplars:?}"), format!("{:?}", theirs.exemplars));
         let value = |bytes: &[Exemplar]| bytes.iter().map(|e| e.value.to_bits()).collect::<Vec<_>>();
         assert_eq!(value(&exemplars), value(&theirs.exemplars));
-        // Encoded, so that all bits of all fields are compared.
+        // Compare the histograms in encoded form, so that every bit of every field is compared.
         let histograms: Vec<Vec<u8>> = ours
             .histograms()
             .map(|h| histogram_message(&h).encode_to_vec())

@@ -45,7 +45,7 @@ struct Sample2 {
 
 #[derive(Clone, PartialEq, Message)]
 struct Exemplar2 {
-    // Not packed, although no sender writes it that way. Both forms are read.
+    // This field is not packed, although real senders always pack it. The decoder accepts both forms.
     #[prost(uint32, repeated, packed = "false", tag = "1")]
     labels_refs: Vec<u32>,
     #[prost(double, tag = "2")]
@@ -64,7 +64,7 @@ struct Metadata2 {
     unit_ref: u32,
 }
 
-/// Gives each text a number, once.
+/// A symbol table, which gives each distinct text a number.
 struct Symbols(Vec<Vec<u8>>);
 
 impl Symbols {

@@ -17,7 +17,8 @@ use crate::remote_write;
 use crate::values::Batch;
 use crate::workload::{now_ms, remote_series_of};
 
-/// A sender's writer number is this plus its node's id. The load's writers have lower numbers, and probes higher ones.
+/// The base of the senders' writer numbers. A sender's number is this base plus its node's id. The writers of the load
+/// have lower numbers, and probes have higher numbers.
 const FIRST_WRITER: u32 = 900;
 /// The number of series of each sender.
 const SERIES: u32 = 50;
@@ -107,7 +108,7 @@ fn run(node: &Node, stop: &AtomicBool, recorder: &Recorder) -> Result<Seen> {
         match http.get(&query) {
             Ok(response) if response.status == 200 => seen.answered += 1,
             Ok(response) => seen.refuse("query", &response),
-            // Nobody listens while the node is replaced.
+            // Ignore connection errors, because nothing listens on the port while the node is being replaced.
             Err(_) => {}
         }
         std::thread::sleep(PACE);

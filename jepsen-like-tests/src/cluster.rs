@@ -63,7 +63,7 @@ impl Node {
             }
             None => Channel::from_shared(format!("http://{}", self.grpc))?,
         };
-        // Keep-alive pings replace a connection that a fault has silently broken.
+        // Enable keep-alive pings, so that a connection that a fault has silently broken is replaced.
         let endpoint = endpoint
             .http2_keep_alive_interval(timeout)
             .keep_alive_timeout(timeout);
@@ -159,8 +159,8 @@ impl Cluster {
     }
 }
 
-/// Returns a `quorate` command that stores no metrics of its own and has no standard rules, because the checkers have
-/// to know every stored series and every query.
+/// Returns a `quorate` command for a node that doesn't store its own metrics and has no standard rules. The checkers
+/// have to know every stored series and every query.
 pub(crate) fn without_own_series(program: &Path) -> Command {
     let mut command = Command::new(program);
     command.envs([

@@ -26,7 +26,8 @@ pub struct CpuMonitor {
 }
 
 impl CpuMonitor {
-    /// Starts the monitor. If the kernel lacks a counter, the history gets no samples, and checkers excuse nothing.
+    /// Starts the monitor. If the kernel lacks a counter, the history gets no samples, so checkers never attribute a
+    /// missed time bound to starvation.
     pub fn start(recorder: &Recorder) -> CpuMonitor {
         let (stop, stopped) = mpsc::channel();
         let recorder = recorder.clone();
@@ -133,7 +134,7 @@ impl Counters {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Machine {
     cpus: u64,
-    /// The busy time without interrupts, which are left out because they carry the packets of the run.
+    /// The busy time, not counting interrupts. They are left out because they handle the run's own network packets.
     busy_ticks: u64,
     steal_ticks: u64,
 }

@@ -1,4 +1,4 @@
-//! How long each shard takes no writes after its leader was killed, and how long queries fail.
+//! Measures how long each shard accepts no writes after its leader was killed, and how long queries fail.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -88,8 +88,8 @@ struct Outage {
     orphan: Orphan,
 }
 
-/// Measures, for every kill of a single node and every shard that it led, the time until the first acknowledgement of a
-/// write that a later leader committed.
+/// Measures the failover of every shard whose leader was the only node killed. It is the time from the kill until the
+/// first acknowledgement of a write that a later leader committed.
 pub fn write_failovers(history: &[Operation]) -> Times {
     let acks = Acks::of(history);
     let one_killed = [None, Some(FaultKind::KillLeader), Some(FaultKind::KillRandom)];
@@ -100,7 +100,7 @@ pub fn write_failovers(history: &[Operation]) -> Times {
 }
 
 /// Like `write_failovers`, but for each kind of fault that left shards without their leader. If the old leader still
-/// leads after the healing, its first acknowledgement after the healing ends the outage.
+/// leads once the fault is healed, the outage ends with that leader's first acknowledgement after the healing.
 pub fn failovers_by_kind(history: &[Operation]) -> BTreeMap<FaultKind, Times> {
     let acks = Acks::of(history);
     let mut times: BTreeMap<FaultKind, Vec<Option<u64>>> = BTreeMap::new();
@@ -360,7 +360,7 @@ mod tests {
         let times = write_failovers(&history(vec![
             ack(90, 1, 4),
             kill(100),
-            // Committed by the old leader, arrived late.
+            // The old leader committed this write, but its acknowledgement arrived after the kill.
             ack(105, 1, 4),
             ack(110, 3, 9),
             ack(600, 2, 8),
@@ -428,7 +428,7 @@ mod tests {
         let times = failovers_by_kind(&history(vec![
             ack(90, 1, 4),
             fault(100, Phase::Begin),
-            // Committed before the fault, arrived late.
+            // This write was committed before the fault, but its acknowledgement arrived later.
             ack(110, 1, 4),
             ack(400, 2, 8),
             fault(600, Phase::End),

@@ -1,4 +1,5 @@
-//! An HTTP client for a node or for Prometheus. No status counts as an error.
+//! An HTTP client for a node or for Prometheus. It returns responses with any status, and doesn't treat 4xx or 5xx as
+//! errors.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -9,7 +10,7 @@ use serde_json::Value;
 
 use crate::certificates::Login;
 
-/// Largest response taken, in bytes.
+/// The maximum size of a response, in bytes.
 const MAX_RESPONSE_BYTES: u64 = 1 << 30;
 
 /// A response.
@@ -134,7 +135,7 @@ impl Http {
     pub fn figure(&self, prefix: &str) -> Result<f64> {
         let text = self.get("/metrics")?.text();
         let lines = text.lines().filter(|line| {
-            // A whole name, not the beginning of a longer one.
+            // Match only a whole metric name, and not the beginning of a longer name.
             line.strip_prefix(prefix)
                 .is_some_and(|rest| prefix.ends_with('}') || rest.starts_with(['{', ' ']))
         });
@@ -165,8 +166,8 @@ fn read_response(mut response: ureq::http::Response<ureq::Body>) -> Result<Respo
     })
 }
 
-/// Posts a body over a connection of its own in pieces, with a pause before each, and returns the response
-/// however early it comes: a server need not read all of a request that it refuses.
+/// Posts a body in pieces over a new connection, with a pause before each piece. Returns the response even if it
+/// arrives before the whole body is sent, because a server needn't read all of a request that it refuses.
 pub fn post_in_pieces(
     address: &str,
     path: &str,

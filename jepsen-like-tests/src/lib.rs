@@ -1,12 +1,12 @@
 //! Black-box tests of real `quorate` processes: load, faults, and a check of what survived.
 //!
-//! A test starts a cluster ([`cluster`]), puts load on it ([`workload`]) that records every write and its outcome
-//! ([`history`]), breaks things, heals them, reads everything back ([`readback`]) and checks ([`checker`],
-//! [`failover`]). An outcome that is not known counts as neither stored nor lost.
+//! A test starts a cluster ([`cluster`]) and puts load on it ([`workload`]), recording every write and its outcome
+//! ([`history`]). It injects faults, heals them, reads everything back ([`readback`]) and checks the result
+//! ([`checker`], [`failover`]). A write with an unknown outcome counts as neither stored nor lost.
 //!
-//! The fault suite does so on a [`testbed`], where nodes have networks, disks and clocks that can be broken. A
-//! [`nemesis`] breaks them according to a seeded plan. A [`run`] covers everything from starting the testbed to the
-//! verdict, and the program `jepsen` adds up the results of runs.
+//! The fault suite runs on a [`testbed`], where nodes have networks, disks and clocks that can be broken. A [`nemesis`]
+//! breaks them according to a seeded plan. A [`run`] covers everything from starting the testbed to the verdict, and
+//! the program `jepsen` adds up the results of runs.
 
 pub mod agents;
 pub mod availability;

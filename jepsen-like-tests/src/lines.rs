@@ -17,10 +17,10 @@ use crate::spans::{RequestKey, SPANS, TraceKey, part_of, spans_of};
 pub const GROUPS: RangeInclusive<u32> = 0x2_0040..=0x2_0042;
 /// The route of Loki's push.
 pub const PUSH: &str = "/loki/api/v1/push";
-/// The trace at this position of each round has lines that are equal within each request.
+/// The position, within each round, of the trace whose lines in the same request are equal to each other.
 pub const PAIRED: u8 = 2;
-/// The trace at this position of each round has lines that are all equal. It has a stream of its own, so that a Raft
-/// group often gets the same lines from several requests, and nothing else.
+/// The position, within each round, of the trace whose lines are all equal. That trace has its own stream. So a Raft
+/// group often gets parts from different requests that consist of exactly the same lines.
 pub const SHARED: u8 = 3;
 const FIRST_ROUND_S: u64 = 1_000_000_000;
 /// The time between two rounds. Each round falls into another minute, which may move its streams to other groups.
@@ -47,7 +47,7 @@ pub fn time_before_s(round: u32) -> u64 {
     FIRST_ROUND_S + ROUND_S * u64::from(round)
 }
 
-/// The indexes of the lines of a trace that equal this one.
+/// Returns the indexes of a trace's lines that are equal to the line `index`.
 pub fn equal_to(trace: TraceKey, index: u8) -> Range<u8> {
     match trace.position {
         SHARED => 0..SPANS,

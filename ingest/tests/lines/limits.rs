@@ -1,4 +1,4 @@
-//! What exceeds a limit is truncated and marked, and a request takes bounded memory.
+//! Tests that anything beyond a limit is truncated and marked, and that a request takes bounded memory.
 
 use super::*;
 

@@ -103,7 +103,7 @@ fn only_a_request_that_can_not_be_true_twice_has_a_fingerprint() {
         assert!(of(times).is_some() && of(times) == of(times), "{times:?}");
     }
     assert_ne!(of(&["1"]), of(&["2"]));
-    // A resend may reach a node with another clock and other limits.
+    // A resend may reach a node with a different clock and different limits, so these must not affect the fingerprint.
     let other = LineContext {
         limits: LineLimits {
             line_bytes: 1,

@@ -24,7 +24,8 @@ fn read_at(now: &str, zone: &str, message: &[u8], cut_bytes: usize) -> Line {
     decoded.lines.remove(0)
 }
 
-/// The time, the host, the app, the metadata without the level and the sender, and the text.
+/// Parses a message, and returns its time, host, app, metadata and text. The level and the sender are left out of the
+/// metadata.
 fn parts(message: &str) -> String {
     let mut line = read_at("2024-10-12T00:00:00Z", "Europe/Berlin", message.as_bytes(), 0);
     assert_eq!(find(&line.metadata, "sender_address"), Some("192.0.2.1"));
@@ -265,7 +266,7 @@ fn a_time_without_a_year_is_near_its_arrival() {
             "Feb 29 00:00:00",
             "2024-02-29T00:00:00Z",
         ),
-        // This hour comes twice.
+        // This local time occurs twice, because clocks are set back.
         (
             "2024-10-27T00:30:01Z",
             "Europe/Berlin",
@@ -308,7 +309,8 @@ fn additions_replace_what_a_body_has_and_are_kept_first() {
     );
 }
 
-/// The messages of a connection that is read in pieces, each with the number of cut bytes.
+/// Splits the bytes of a connection into messages, reading `piece_bytes` at a time. Returns each message with the
+/// number of bytes that were cut from it.
 fn frames(bytes: &[u8], piece_bytes: usize) -> Vec<(String, usize)> {
     let mut framer = Framer::default();
     let mut all = Vec::new();

@@ -67,7 +67,7 @@ pub(crate) struct Histogram {
     pub(crate) negative_counts: Vec<f64>,
     #[prost(message, repeated, tag = "11")]
     pub(crate) positive_spans: Vec<Span>,
-    // Not packed, as old senders do; both forms are read.
+    // This field is not packed, which is how old senders write it. The decoder accepts both forms.
     #[prost(sint64, repeated, packed = "false", tag = "12")]
     pub(crate) positive_deltas: Vec<i64>,
     #[prost(double, repeated, packed = "false", tag = "13")]
@@ -120,7 +120,7 @@ pub(crate) struct Sample {
     pub(crate) timestamp: i64,
 }
 
-/// Fields that no message here knows, of all wire types, and groups.
+/// Generates a field that none of these messages has. It may have any wire type, including a group.
 pub(crate) fn unknown_field() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![
         any::<u64>().prop_map(|value| {

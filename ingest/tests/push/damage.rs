@@ -1,4 +1,5 @@
-//! No bytes make a decoder panic or exceed its limits. `make fuzz` searches for longer.
+//! Tests that damaged input never makes a decoder panic or exceed its limits. `make fuzz` does a longer search for such
+//! input.
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -165,7 +166,7 @@ fn depth_is_bounded() {
 #[test]
 fn a_pickle_takes_no_more_memory_than_it_is_charged() {
     for instructions in [&b"]"[..], b"(", b"\x85", b"\x94", b"]\x94", b"]Na", b"Va\n"] {
-        // These counts come just after a table or a list has doubled in size.
+        // With these counts, a table or a list has just doubled in size, which is the worst case for memory.
         for times in [7_169, 8_193] {
             let body = [b"]", &instructions.repeat(times)[..]].concat();
             let (_, bytes) = quorate_allocations::peak_of(|| decode(Format::GraphitePickle, &body, false));

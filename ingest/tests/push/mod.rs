@@ -1,4 +1,4 @@
-//! The formats that agents push: which series they give, and what damage does to them.
+//! Tests the formats that agents push: the series that they produce, and the handling of damaged input.
 
 mod csv;
 pub(crate) mod damage;
@@ -42,7 +42,8 @@ fn read_with(format: Format, body: impl AsRef<[u8]>, query: &str, naming: &Namin
     }
 }
 
-/// A line for each series, as `name{a=b} value@time`, with `+=` before deltas; then what was refused and skipped.
+/// Formats a batch with one line for each series, as `name{a=b} value@time`. Deltas are preceded by `+=`. Further lines
+/// say what was refused and skipped.
 fn show(batch: &Batch, decoded: Decoded) -> Vec<String> {
     let mut lines = Vec::new();
     let mut canonical = Vec::new();

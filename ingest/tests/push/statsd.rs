@@ -1,4 +1,4 @@
-//! What StatsD gathers between flushes.
+//! Tests how StatsD lines are aggregated between flushes.
 
 use quorate_ingest::push::statsd::{Gathered, fill};
 
@@ -161,7 +161,7 @@ fn a_value_with_a_time_is_stored_there_and_once() {
             "a{} 1@10000"
         ]
     );
-    // The second delta gets another millisecond. With the same timestamp, it would be taken for a resend.
+    // The second delta is shifted to a different millisecond. With the same timestamp, it would be taken for a resend.
     assert_eq!(flush_at(20_000)[0], "b_total{} += 4@6020");
     assert_eq!(flush(&mut gathered, 0), ["a{} 1@99"]);
 }

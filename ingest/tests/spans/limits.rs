@@ -285,7 +285,7 @@ fn no_request_expands_beyond_its_memory() {
         assert!(
             matches!(error, DecodeError::TooLarge { .. }) && error.to_string().contains("send fewer spans")
         );
-        // The list of spans doubles as it grows.
+        // The bound is generous because the list of spans doubles its capacity as it grows.
         assert!(peak_bytes < 300_000, "{peak_bytes}");
         let needed = from_protobuf(&bytes).memory_bytes;
         assert!(read(needed).0.is_ok() && read(needed - 1).0.is_err());

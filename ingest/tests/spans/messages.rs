@@ -1,4 +1,4 @@
-//! OTLP's messages of traces as prost has them.
+//! OTLP's messages for traces, as prost types.
 
 use prost::{Message, Oneof};
 

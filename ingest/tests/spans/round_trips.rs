@@ -1,4 +1,4 @@
-//! Any spans survive both formats, and damage makes no decoder panic.
+//! Tests that arbitrary spans survive a round trip through both formats, and that damaged input makes no decoder panic.
 
 use std::sync::Arc;
 

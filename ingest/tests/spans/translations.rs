@@ -189,7 +189,7 @@ fn zipkins_spans_have_the_limits_of_otlp() {
         (1, 128, 2)
     );
     assert_eq!(span.attributes[0].value.to_string().len(), 2_048);
-    // Even the resources of rejected spans count.
+    // The resources count towards the memory limit even if their spans are rejected.
     let spans = (0..20_000).map(|number| json!({"localEndpoint": {"serviceName": number}}));
     let body = serde_json::Value::from_iter(spans).to_string();
     let (outcome, peak_bytes) =

@@ -22,20 +22,20 @@ const FAMILIES: u64 = 7;
 /// Where the timestamps of a part lie.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Times {
-    /// After all earlier ones.
+    /// Later than all previous timestamps.
     InOrder,
     /// A little in the past.
     Late,
     /// Far in the past, in the future, or at whole seconds, which other clients use too.
     Anywhere,
-    /// Where samples are stored already.
+    /// At timestamps that already have a sample.
     Taken,
 }
 
 /// Generates the batches of one client.
 pub struct Batches {
     random: Random,
-    /// The random numbers for deltas, which a third of all runs have.
+    /// The random generator for deltas, or `None` in a run without deltas. A third of all runs have deltas.
     deltas: Option<Random>,
     /// The random numbers that decide whether a part is a backfill.
     backfills: Random,
@@ -114,7 +114,7 @@ impl Batches {
                     self.by_id.insert(*id, *series);
                 }
             }
-            // A series that was retired is sent with its labels again.
+            // Forget the ids that the shard no longer knows, so that a retired series is sent with its labels again.
             self.ids.retain(|_, id| !outcome.unknown_ids().contains(id));
         }
         if outcomes.iter().all(Expected::is_stored) {
@@ -205,7 +205,7 @@ impl Batches {
         }
     }
 
-    /// A series of the tenant: an old one, or now and then a new one.
+    /// Picks a series of the tenant. It is usually an existing series, and now and then a new one.
     fn some_series(&mut self, tenant: usize) -> Series {
         let tenants = TENANTS.len() as u32;
         let number = if self.random.permille(60) {
@@ -223,7 +223,7 @@ impl Batches {
     fn time(&mut self, kind: Times, now_ms: i64) -> i64 {
         match kind {
             Times::InOrder => {
-                // Later than every sample before; never far ahead of the clock.
+                // Choose a timestamp that is later than all previous ones, but never far ahead of the clock.
                 self.newest_ms = now_ms.max(self.newest_ms + 1);
                 self.newest_ms
             }

@@ -118,7 +118,7 @@ impl Worker {
 
     /// Writes once and reads at every node, after all faults have healed. Returns whether all of that succeeded.
     pub async fn is_served(mut self) -> bool {
-        // After a partition a leader may wait a second before it tries a follower again.
+        // Keep retrying, because after a partition a leader may wait a second before it contacts a follower again.
         self.gives_up = false;
         let order = self.order();
         let mut served = self.write(order).await;
@@ -127,8 +127,8 @@ impl Worker {
                 linearizable: true,
                 ..self.query()
             };
-            // A node that has just caught up from a snapshot gets the following entries only after the leader has
-            // paused.
+            // Keep retrying. A node that has just caught up from a snapshot gets the following entries only after a
+            // pause of the leader.
             let until = R::now() + SERVE_LIMIT;
             let mut answered = false;
             while !answered && R::now() < until {
@@ -163,8 +163,8 @@ impl Worker {
         }
     }
 
-    /// Makes a node run one step of counting span metrics. The node is usually the leader. If it isn't, it acts like a
-    /// leader that was replaced.
+    /// Makes a node run one step of computing span metrics. The node is usually the leader. Any other node plays the
+    /// role of a deposed leader that doesn't know it yet.
     async fn count(&mut self) {
         let any = self.random.between(1, self.world.plan.last_node());
         let node = self
@@ -180,7 +180,7 @@ impl Worker {
         };
         let Some(store) = held.records() else { return };
         let random = Random::new(self.random.bits());
-        // The task fails when its process ends.
+        // Ignore the error, which only means that the node's process has ended.
         let _ = life
             .spawn(metrics::step(self.world.clone(), node, group, store, random))
             .await;
@@ -190,7 +190,7 @@ impl Worker {
         self.write_until(order, R::now() + TRY_LIMIT).await
     }
 
-    /// Sends a command until it is acknowledged or time is up, and returns whether it was.
+    /// Retries a command until it is acknowledged or the time `until` is reached. Returns whether it was acknowledged.
     async fn write_until(&mut self, order: Order, until: Duration) -> bool {
         self.requests += 1;
         let name = format!("client {} write {}", self.client.number, self.requests);

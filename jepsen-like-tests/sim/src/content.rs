@@ -17,9 +17,9 @@ use crate::value::{Value, histogram_of};
 /// How a sample names its series.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Named {
-    /// By the ordinal of a series that came with its labels.
+    /// By its position among the series that the part sends with labels.
     Labels(usize),
-    /// By the id that an earlier outcome gave.
+    /// By the id that the outcome of an earlier write has assigned.
     Id(u64),
 }
 
@@ -28,7 +28,7 @@ pub enum Named {
 pub struct Part {
     /// Number of the tenant.
     pub tenant: usize,
-    /// Whether the out-of-order window is lifted.
+    /// Whether samples outside the out-of-order window are accepted.
     pub backfill: bool,
     /// Series that come with labels.
     pub series: Vec<Series>,
@@ -69,7 +69,7 @@ pub enum Order {
     Limits(Limits),
     /// Gives a tenant, by number, a quota of series.
     Quota(usize, Quota),
-    /// Returns a tenant's unused quota. Holds the tenant's number and the quota epoch.
+    /// Gives back the unused part of a tenant's quota. Holds the tenant's number and the quota epoch.
     Return(usize, u64),
     /// Replaces the per-tenant retentions, in milliseconds.
     Retentions(BTreeMap<usize, u64>),

@@ -1,12 +1,15 @@
-//! A node's disk: production's RocksDB, with the log and the series store in it, on a file system in memory.
+//! A node's disk. It is the production RocksDB, with the Raft log and the series store, on an in-memory file system.
 //!
-//! At the moment of a crash the files are copied to a new directory, which is what the next process opens. RocksDB
-//! itself syncs SST files and its manifest before it relies on them, so those are kept. Its write-ahead log is kept up
-//! to the last sync. What is left of the rest depends on the crash. After SIGKILL all of it is kept. After a power cut
-//! the file is cut at any byte, or keeps its length and has zeros from any sector on. Destructors of the killed process
-//! still run, but on the old directory.
+//! At the moment of a crash, the files are copied to a new directory, which the next process opens. The destructors of
+//! the killed process still run, but on the old directory.
 //!
-//! Most nodes begin a journal at some time. From then on, the journal's newest segment is the log that loses its end.
+//! RocksDB syncs its SST files and its manifest before it relies on them, so those always survive. Its write-ahead log
+//! survives up to the last sync. What happens to the unsynced tail depends on the crash. After SIGKILL, the whole tail
+//! survives. After a power cut, the file is either truncated at a random byte, or keeps its length but has zeros from a
+//! random sector on.
+//!
+//! Most nodes switch to the journal at some point. From then on, a crash damages the tail of the journal's newest
+//! segment instead.
 
 use std::fs;
 use std::io;
@@ -25,7 +28,7 @@ use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 use crate::random::Random;
 use crate::records::files::Files;
 
-/// Bytes that a disk writes at once.
+/// The size of a sector, which a disk writes atomically.
 const SECTOR: u64 = 512;
 const RECORDS: &str = "records";
 
@@ -39,11 +42,11 @@ pub struct DiskBehaviour {
     pub sync_min: Duration,
     /// The longest time that a sync takes.
     pub sync_max: Duration,
-    /// The next sync fails, and what it should have synced is lost from the page cache.
+    /// Whether the next sync fails. The data that it should have synced is then lost from the page cache.
     pub fail_next_sync: bool,
 }
 
-/// What survives of a crash.
+/// Which data survives a crash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Survival {
     /// Everything written.
@@ -65,7 +68,7 @@ struct DiskState {
     random: Random,
     /// The write-ahead log in use and how much of it is synced.
     synced: Option<(PathBuf, u64)>,
-    /// RocksDB may have begun another write-ahead log.
+    /// Whether RocksDB may have begun a new write-ahead log since the last sync.
     wal_may_be_new: bool,
     /// Bytes of the write-ahead log that a failed sync lost.
     lost: Option<(PathBuf, Range<u64>)>,
@@ -123,7 +126,7 @@ impl Disk {
         self.image(self.state.lock().image).join(RECORDS)
     }
 
-    /// Notes that a file or directory is synced, if it is among the records of this disk.
+    /// Notes that a file or directory was synced. Paths outside of this disk's directory of records are ignored.
     pub fn sync_records(&self, path: &Path) -> io::Result<()> {
         let root = self.records();
         path.strip_prefix(&root)
@@ -164,7 +167,7 @@ impl Disk {
         state.wal_may_be_new |= has_journal;
         state.syncs += 1;
         match &mut state.synced {
-            // This avoids listing the database's large directory for each sync.
+            // Reuse the known path if possible, to avoid listing the database's large directory for each sync.
             Some((wal, synced)) if !state.wal_may_be_new => *synced = fs::metadata(wal)?.len(),
             _ => {
                 state.synced = newest_wal(&self.image(state.image).join("db"))?;
@@ -187,7 +190,8 @@ impl Disk {
         let old = self.image(state.image);
         let new = self.image(state.image + 1);
         fs::create_dir_all(&new)?;
-        // Links SST files and copies the rest, whatever RocksDB's threads are doing. It must not flush.
+        // A checkpoint links the SST files and copies the rest, and is safe while RocksDB's threads are working. The
+        // huge log size keeps it from flushing the memtables, which would save unsynced data.
         Checkpoint::new(db)?.create_checkpoint_with_log_size(new.join("db"), u64::MAX)?;
         for folder in ["scratch", "db/journal"]
             .into_iter()
@@ -263,7 +267,7 @@ impl DiskState {
         let file = fs::OpenOptions::new().write(true).open(&wal)?;
         let zeros_from = kept.next_multiple_of(SECTOR);
         if zeros_from < written && self.random.below(2) == 0 {
-            // The file's new length reached the disk before its bytes did.
+            // Simulate that the file's new length reached the disk, but its content did not.
             file.write_all_at(&vec![0; (written - zeros_from) as usize], zeros_from)?;
             return Ok(written - zeros_from);
         }
@@ -272,7 +276,8 @@ impl DiskState {
     }
 }
 
-/// The newest segment of the journal, or else the newest write-ahead log, and its length.
+/// Returns the path and length of the journal's newest segment, or of the newest write-ahead log if there is no
+/// journal.
 fn newest_wal(dir: &Path) -> io::Result<Option<(PathBuf, u64)>> {
     let mut newest: Option<(u64, PathBuf)> = None;
     for entry in fs::read_dir(dir.join("journal")).or_else(|_| fs::read_dir(dir))? {
@@ -319,7 +324,7 @@ fn families() -> Vec<ColumnFamilyDescriptor> {
 
 /// Observes each write before it happens.
 pub trait Watcher: Send + Sync {
-    /// The operations about to be written.
+    /// Called with the operations that are about to be written.
     fn writing(&self, device: &dyn LogDevice, ops: &[DeviceOp]);
 }
 

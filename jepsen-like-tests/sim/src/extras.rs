@@ -1,5 +1,5 @@
-//! The exemplars and the metadata that a shard must keep: a tenant's newest exemplars and first metric families, up to
-//! their limits.
+//! Models the exemplars and metadata that a shard must keep. For each tenant, these are the newest exemplars and the
+//! first metric families, up to their limits.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use quorate_storage::{Shard, StorageError};
 use crate::content::{family_name, metadata, trace};
 use crate::series::{Catalogue, Series, TENANTS};
 
-/// Stands for an exemplar or a description that nobody sent.
+/// The number that stands for an exemplar or metadata that no client has sent.
 const STRANGE: u32 = u32::MAX;
 
 /// The exemplars and metadata of a shard, in the form in which they are compared.
@@ -16,12 +16,12 @@ const STRANGE: u32 = u32::MAX;
 pub struct Extras {
     /// Timestamp and number of each exemplar of a series.
     pub exemplars: BTreeMap<Series, Vec<(i64, u32)>>,
-    /// The revision of each family, by the tenant's number and the family's.
+    /// The metadata revision of each family, keyed by the numbers of the tenant and the family.
     pub families: BTreeMap<(usize, u32), u32>,
 }
 
 impl Extras {
-    /// Everything that a replica has.
+    /// Reads all exemplars and metadata of a replica.
     pub fn of(shard: &Shard, catalogue: &Catalogue) -> Result<Self, StorageError> {
         let mut all = Self::default();
         for (tenant, name) in TENANTS.iter().enumerate() {
@@ -116,7 +116,7 @@ impl Kept {
         }
     }
 
-    /// Returns what a read has to return. `seen` selects the exemplars that have not expired and whose series isn't
+    /// Returns the expected result of a read. `seen` selects the exemplars that have not expired and whose series isn't
     /// retired.
     pub fn read(&self, seen: impl Fn(usize, &Exemplar) -> bool) -> Extras {
         let mut exemplars: BTreeMap<Series, Vec<(i64, u32)>> = BTreeMap::new();

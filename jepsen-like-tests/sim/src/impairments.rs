@@ -1,5 +1,5 @@
-//! Impairments of single links other than cuts. A link can refuse connections, be slow, narrow or lossy, or be replaced
-//! by a relay.
+//! Ways in which a single link can be impaired without being cut. A link can refuse connections, be slow, be narrow
+//! (have little bandwidth), lose packets, or be replaced by a relay.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,23 +11,24 @@ pub type Address = u64;
 /// A directed link from one address to another.
 pub type Pair = (Address, Address);
 
-/// What Linux adds to the round trip before it repeats a packet for the first time.
+/// The time that Linux adds to the round trip before it first retransmits a packet.
 const MIN_RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Simulated entries are tiny. On a narrow link, each stands for a real one of this many times its size.
+/// The factor by which the size of entries is multiplied on a narrow link, because simulated entries are much smaller
+/// than real ones.
 const ENTRY_SCALE: u32 = 250;
-/// How long the buffer of a narrow link delays other connections while entries fill it.
+/// The maximum time for which entries that are queued on a narrow link delay the messages of other connections.
 const BUFFER_DELAY: Duration = Duration::from_millis(100);
 
 /// The smallest message that a black hole drops.
 const MTU: usize = 1_400;
-/// A delay that is longer than any trouble lasts.
+/// A delay that is longer than any network fault lasts.
 const NEVER_IN_TIME: Duration = Duration::from_secs(120);
 
 /// The size of a message in bytes. The variant says which kind of connection carries the message.
 #[derive(Debug, Clone, Copy)]
 pub enum Size {
-    /// The message waits for the entries before it.
+    /// A message on the connection for entries. It queues behind the earlier entries.
     Entries(usize),
     /// The message has a connection of its own.
     Other(usize),
@@ -49,7 +50,7 @@ pub struct Impairments {
     pub failed_dials: BTreeSet<Pair>,
     /// The extra one-way delay of each link.
     pub delays: BTreeMap<Pair, Duration>,
-    /// The most that is added to such a delay at random.
+    /// The maximum random delay that is added to each of the `delays`.
     pub jitter: Duration,
     /// The share of the messages on delayed links that TCP has to retransmit, in permille. Later messages wait for
     /// them.
@@ -80,7 +81,7 @@ impl Impairments {
         [Some(from), relay, Some(to)].into_iter().flatten().collect()
     }
 
-    /// Whether no link holds messages back.
+    /// Whether no link delays messages.
     pub fn is_prompt(&self) -> bool {
         self.delays.is_empty() && self.rates.is_empty() && self.black_holes.is_empty()
     }

@@ -55,7 +55,7 @@ impl Meta {
             id: "simulated".into(),
             ring: Vec::new(),
             replication_factor: initial_replicas.len() as u32,
-            // The shard gets its limits from the plan.
+            // The values don't matter, because the shard gets its limits from the plan.
             limits: ClusterLimits::new(|_| 0),
             nodes: (1..=initial_replicas.len() as u64 + 1)
                 .map(|id| (id, node(id)))

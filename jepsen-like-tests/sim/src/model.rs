@@ -1,4 +1,5 @@
-//! What a shard must hold and answer, written as plainly as possible, for every index of its log.
+//! A reference model of what a shard must hold and return at every index of its log. It is written as plainly as
+//! possible.
 
 mod cuts;
 mod deltas;
@@ -67,7 +68,7 @@ impl From<&PartOutcome> for Expected {
 /// Samples of series in time order, as a read gives them; series without samples are left out.
 pub type Samples = BTreeMap<Series, Vec<(i64, Value)>>;
 
-/// A series, as long as it is registered.
+/// The state of a series while it is registered.
 struct Live {
     id: u64,
     /// The oldest and the newest timestamp that the series has had since all its samples were last deleted.
@@ -76,8 +77,8 @@ struct Live {
     last_span: i64,
 }
 
-/// A stored sample. It exists from the log index in its key in `History::samples` until the index `until`, which
-/// deleted it.
+/// A stored sample. It was stored at the log index that is part of its key in `History::samples`, and deleted at the
+/// index `until`.
 struct Stored {
     value: Value,
     until: u64,
@@ -86,9 +87,9 @@ struct Stored {
 #[derive(Default)]
 struct History {
     live: Option<Live>,
-    /// The oldest and the newest time of each series with these labels that has ended.
+    /// The oldest and the newest timestamp of each ended series that had these labels.
     ended_ms: Vec<(i64, i64)>,
-    /// By timestamp and index.
+    /// The samples, keyed by timestamp and by the log index that stored them.
     samples: BTreeMap<(i64, u64), Stored>,
 }
 
@@ -97,7 +98,8 @@ struct History {
 struct Share {
     granted: u64,
     returned: u64,
-    /// Whether nothing was granted beyond the series that already existed. Such a quota admits no new series.
+    /// Whether the quota only covers the series that already existed, because no more was ever granted. Such a quota
+    /// admits no new series.
     is_inherited: bool,
 }
 
@@ -128,7 +130,7 @@ struct Tenant {
     cuts: Vec<(u64, i64)>,
 }
 
-/// The shard after every index applied so far.
+/// The state of the shard after each log index that has been applied so far.
 pub struct Model {
     limits: Limits,
     /// Whether an entry has set the limits.
@@ -250,8 +252,8 @@ impl Model {
         };
         for (named, t, value) in of_kind(false).chain(of_kind(true)) {
             if let Some(series) = self.series_of(part, *named, *t, &mut expected) {
-                // A float after an older sample in the same activity span doesn't affect when series end, so it is not
-                // noted.
+                // Don't note a float that follows an older sample in the same activity span, because such a float
+                // doesn't affect when series end.
                 let follows = self
                     .newest_ms(series)
                     .is_some_and(|ms| ms < *t && span_of(ms) == span_of(*t));
@@ -278,7 +280,8 @@ impl Model {
                 if !self.counts(span_of(t)) || live.is_some_and(|live| self.counts(live.last_span)) {
                     return Some(series);
                 }
-                // The series has to be sent with its labels again to be admitted under the limits.
+                // The series is inactive, and this sample would make it active again. Report its id as unknown, so that
+                // the client resends the labels and the series limits are checked.
                 expected.unknown_ids.insert(id);
             }
         }
@@ -434,7 +437,7 @@ impl Model {
         after.checked_sub(1).map_or(i64::MIN, |at| cuts[at].1)
     }
 
-    /// What a read of these series in this inclusive window must give after `index`.
+    /// Returns the samples that a read of these series must return after `index`. The time window includes both ends.
     pub fn read(
         &self,
         index: Option<u64>,
@@ -481,7 +484,7 @@ impl Model {
         })
     }
 
-    /// Why a sample that a read returned after `index` should not be there.
+    /// Returns the name of the rule that is broken by a read that returned this unexpected sample after `index`.
     pub fn why_not(&self, index: Option<u64>, series: Series, t: i64, value: Value) -> &'static str {
         let index = index.unwrap_or(0);
         let history = self.series.get(&series).map(|history| &history.samples);
@@ -494,7 +497,7 @@ impl Model {
         }
     }
 
-    /// The retention cut of a series now.
+    /// Returns the current retention cut of a series.
     pub fn cut_ms(&self, series: Series) -> i64 {
         self.tenants[tenant_of(series)].cut_ms
     }

@@ -1,4 +1,4 @@
-//! What has happened in moves, counted by step, so that a run shows which steps its crashes have hit.
+//! Counts the moves and their crashes by step, to show which steps the crashes of a run have hit.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ pub struct MoveCounts {
     pub undone: u64,
     /// Commands to the meta group that were lost.
     pub lost_commands: u64,
-    /// Commands that took effect though their proposer got an error, at once or later.
+    /// Commands that took effect, at once or later, although their proposer got an error.
     pub unanswered_commands: u64,
     /// How many moves have reached each step.
     reached: [u64; MoveStep::ALL.len()],

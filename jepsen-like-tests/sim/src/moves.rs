@@ -19,7 +19,8 @@ use crate::runtime::{Death, NodeRuntime as R};
 use crate::world::{Tenure, World};
 
 const LOOK: Duration = Duration::from_millis(50);
-/// How often, and for how long at most, a joint configuration is polled for. It lasts only about one round trip.
+/// The interval at which the harness polls for a joint configuration, which lasts only about one round trip.
+/// `JOINT_LIMIT` is how long it polls at most.
 const JOINT_LOOK: Duration = Duration::from_micros(100);
 const JOINT_LIMIT: Duration = Duration::from_millis(100);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,7 +38,7 @@ struct Move {
     is_over: AtomicBool,
 }
 
-/// Carries out one move, after those that began before it.
+/// Waits for earlier moves to end, and then carries out one move.
 pub async fn move_replica(
     world: &Arc<World>,
     source: Victim,
@@ -100,14 +101,14 @@ impl Move {
             if let Some(running) = self.world.running(node) {
                 let reconciling = running.life.spawn(reconcile(self.clone(), running.group.clone()));
                 drop(running);
-                // The task fails when its process ends.
+                // Ignore the error, which only means that the node's process has ended.
                 let _ = reconciling.await;
             }
             R::sleep(LOOK).await;
         }
     }
 
-    /// Waits until the meta group has ended the move, and erases the replica that it has dropped.
+    /// Waits until the meta group has ended the move, and erases the replica that is no longer in the placement.
     async fn end(self: &Arc<Self>) {
         while self.world.meta().placement().moving.is_some() {
             R::sleep(LOOK).await;
@@ -139,7 +140,7 @@ impl Move {
         pending.await.unwrap_or(false)
     }
 
-    /// Restarts `node`, which then finds a replica that has left, and erases it.
+    /// Restarts `node`. When it starts, it finds that its replica has left the group, and erases the replica.
     async fn erase(self: &Arc<Self>, node: Address) {
         let world = &self.world;
         let replica = world.with_node(node, |state| {
@@ -250,8 +251,8 @@ impl Move {
     }
 }
 
-/// Runs the reconciler in a node's process until the move is over. A leader that was deposed and doesn't know it takes
-/// steps too.
+/// Runs the reconciler in a node's process until the move is over. A deposed leader that doesn't know it yet keeps
+/// taking steps too.
 async fn reconcile(moving: Arc<Move>, group: Group<R>) {
     let mut reconciler = MembershipReconciler::with_context(Process {
         moving: moving.clone(),

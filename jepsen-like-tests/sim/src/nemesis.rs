@@ -17,10 +17,10 @@ use crate::world::node::Running;
 const LOOK: Duration = Duration::from_millis(50);
 /// How long a node may take to stop or to come up before the next is restarted.
 const RESTART_LIMIT: Duration = Duration::from_secs(5);
-/// How long a follower without a leader may take to ask for votes again, unless another fault keeps it from that.
+/// The time within which a follower without a leader asks for votes again, unless another fault prevents that.
 const REQUEST_WITHIN: Duration = Duration::from_secs(1);
-/// Link conditions under which an election and a write fit into half a lease. The other half may have passed since the
-/// last heartbeat.
+/// Link conditions under which an election and a write fit into half a lease. Only half is available, because the other
+/// half may already have passed since the last heartbeat.
 const QUICK: Conditions = Conditions {
     delay_min: Duration::from_micros(100),
     delay_max: Duration::from_micros(500),
@@ -177,7 +177,7 @@ async fn lease_trap(world: &Arc<World>, first: Duration) {
     let candidate = others.remove(0);
     let both = |a: Address, b: Address| [(a, b), (b, a)];
     world.counts().others += 1;
-    // The candidate must have the whole log.
+    // Pause the writes, so that the candidate has the whole log and can win an election.
     world.hold_writes(true);
     R::sleep(LOOK * 8).await;
     let to_candidate = both(leader, candidate);
@@ -255,7 +255,8 @@ async fn rolling_restart(world: &Arc<World>) {
     for node in world.nodes() {
         if let Some(Running { life, log, .. }) = world.running(node) {
             let stopping = life.spawn(async move { log.shutdown().await });
-            // A node that is killed meanwhile doesn't shut down, and the fault that killed it starts it again.
+            // Ignore the result. If another fault kills the node meanwhile, the shutdown never finishes, and that fault
+            // restarts the node.
             let _ = R::timeout(RESTART_LIMIT, stopping).await;
             life.kill(Death::Stopped);
         }
@@ -270,7 +271,8 @@ async fn rolling_restart(world: &Arc<World>) {
 /// because a committed entry may be on only two disks.
 async fn wipe(world: &Arc<World>, node: Address) {
     if let Some(life) = world.life_of(node) {
-        // After any other kind of death, the node's supervisor would start it again with the old replica.
+        // Use `Death::Stopped`. After any other kind of death, the node would be restarted automatically with its old
+        // replica.
         life.kill(Death::Stopped);
     }
     if !world.with_node(node, |state| state.is_down()) {
@@ -284,7 +286,7 @@ async fn wipe(world: &Arc<World>, node: Address) {
     world.start(node).await;
 }
 
-/// Replicas that the group is to have.
+/// Returns the replicas that the group should have.
 pub fn wanted(world: &World) -> BTreeSet<ReplicaId> {
     let nodes = world.nodes();
     nodes

@@ -29,9 +29,9 @@ pub const CLIENTS: Address = 0;
 /// The group that is simulated.
 pub const GROUP: u32 = 1;
 
-/// Messages in flight in one stream at most.
+/// The maximum number of messages in flight in one stream.
 const WINDOW: usize = 64;
-/// Frames of a snapshot in flight at most.
+/// The maximum number of snapshot frames in flight.
 const SNAPSHOT_WINDOW: usize = 2;
 /// How long a connection waits for a link that is cut.
 const WAIT_LIMIT: Duration = Duration::from_secs(4);
@@ -152,7 +152,8 @@ impl Hub {
         }
     }
 
-    /// Waits until `from` sends `to` a control message. The message is still in flight when this returns.
+    /// Waits until the node `from` sends a control message to the node `to`. The message is still in flight when this
+    /// returns.
     pub async fn until_control(&self, from: Address, to: Address) {
         let (notify, notified) = oneshot::channel();
         self.state
@@ -164,7 +165,7 @@ impl Hub {
         let _ = notified.await; // dropping the sender is the signal
     }
 
-    /// Reads the counts of messages, or changes which are lost.
+    /// Gives access to the message counts, and to the choice of which kind of message is dropped.
     pub(crate) fn messages<T>(&self, access: impl FnOnce(&mut Messages) -> T) -> T {
         access(&mut self.state.lock().messages)
     }
@@ -222,7 +223,7 @@ impl Hub {
         self.state.lock().delay()
     }
 
-    /// Carries one message; false if it got lost.
+    /// Transmits one message, and returns `false` if it was lost.
     pub async fn carry(&self, from: Address, to: Address) -> bool {
         self.carry_along(&[from, to], Size::Other(0)).await
     }
@@ -339,7 +340,7 @@ impl<T: Send + 'static> Outlet<T> {
     async fn send(&mut self, message: T, bytes: usize) -> bool {
         let delay = match self.hub.delivery() {
             Delivery::Arrives(delay) => delay,
-            // Sent again by TCP.
+            // TCP retransmits a lost message, so it is only delayed.
             Delivery::Lost => self.hub.delay() + Duration::from_millis(200),
         };
         let at = (R::now() + delay + self.hub.extra_delay(&self.path, Size::Entries(bytes))).max(self.last);
@@ -371,7 +372,7 @@ impl<T: Send + 'static> Inlet<T> {
         Some(Ok(message))
     }
 
-    /// Messages until the stream ends or breaks.
+    /// Returns a stream of the messages, which goes on until the sender is done or the connection breaks.
     fn into_stream(self) -> BoxStream<'static, Result<T, NetworkError>> {
         let messages = stream::unfold(Some(self), |inlet| async move {
             let mut inlet = inlet?;
@@ -437,7 +438,7 @@ impl Network for Link {
                     if duplicating.chance(again) {
                         late_duplicate(&duplicating, target, request.clone());
                     }
-                    // A connection is reset when it is refused, or when its peer gets another route.
+                    // Reset the connection if the link now refuses it, or if the route to the peer has changed.
                     let bytes = request.len();
                     let route = duplicating.connect(from, to, false);
                     if route.as_ref() != Ok(&path) || !out.send(request, bytes).await {
@@ -555,7 +556,7 @@ impl Network for Link {
             }));
             drop(peer);
             let sending = async move {
-                // Only the response, or the caller's timeout, ends the call.
+                // This future never completes, so that only the response or the caller's timeout ends the call.
                 let mut frames = frames;
                 while let Some(frame) = frames.next().await {
                     let bytes = frame.len();
@@ -604,7 +605,8 @@ fn gated(
         async move {
             loop {
                 if ahead.ended {
-                    // The stream is dropped, and the gate opened, when the snapshot is installed.
+                    // Keep holding the gate. It is released when this stream is dropped, which happens once the
+                    // snapshot is installed.
                     return std::future::pending().await;
                 }
                 let frame = match ahead.inlet.receive().await {

@@ -1,4 +1,4 @@
-//! The ways in which a network half works, by number.
+//! The numbered cases of partial network failure.
 
 use std::time::Duration;
 
@@ -8,10 +8,11 @@ use crate::random::Random;
 /// The node that leads when a fault begins, and the preferred leader.
 pub const FIRST_LEADER: Address = 1;
 
-/// What the nodes may do about a fault. The weaker remedies are tried alone, because the stronger ones would hide their bugs.
+/// The ways in which nodes may react to a fault. The weaker remedies are also tested on their own, because the stronger
+/// remedies would hide bugs in them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Remedies {
-    /// Only elections, as among nodes that report no links.
+    /// Only elections, as in a cluster whose nodes don't report the state of their links.
     Elections,
     /// Leaders also hand over their groups, as with `peer_relay: false`.
     Handovers,
@@ -37,9 +38,10 @@ pub enum Trouble {
     Distant(Duration),
     /// The leader's links carry 1 Mbit/s, and clients write more than that to it.
     Narrow,
-    /// The leader's links drop large packets, and carry its heartbeats. With five nodes, its link to the last one works.
+    /// The leader's links drop large packets, but still carry its heartbeats. With five nodes, its link to the last
+    /// node works normally.
     BlackHole,
-    /// The link between the leader and a follower fails and works in turn, for this long each time.
+    /// The link between the leader and a follower alternates between failing and working. Each phase lasts this long.
     Flapping(Duration),
     /// All nodes are 150 ms apart, with 20 ms of jitter and 1 % loss.
     Regions,
@@ -53,10 +55,10 @@ pub enum Trouble {
     NoDiscovery,
 }
 
-/// What a trouble means for the node that leads when it begins.
+/// What must happen to the node that leads when a network fault begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
-    /// The leader's majority is near and healthy, so not even its term may end.
+    /// The leader has a healthy majority nearby, so it must stay the leader, and in the same term.
     Stays,
     /// The leader has to hand over, because another voter is clearly better.
     GivesWay,
@@ -78,7 +80,7 @@ pub struct Case {
 
 const REMEDIES: [Remedies; 3] = [Remedies::Elections, Remedies::Handovers, Remedies::Relays];
 
-/// All links between this many nodes.
+/// Returns all directed links in a cluster of `nodes` nodes.
 pub fn links_of(nodes: u64) -> Vec<Pair> {
     let pairs = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| (from, to)));
     pairs.filter(|(from, to)| from != to).collect()
@@ -137,7 +139,8 @@ fn named() -> Vec<Case> {
     cases.into_iter().map(case).chain(larger).collect()
 }
 
-/// Five to nine nodes with three voters: in two sites, or with some links cut.
+/// Returns a case with five to nine nodes, of which three are voters. The nodes are either split into two sites, or
+/// have some links cut.
 fn larger_than_its_group(number: u64) -> Case {
     let mut random = Random::new(number).fork("larger", 0);
     let nodes = random.between(5, 9);
@@ -195,7 +198,7 @@ impl Case {
         };
         let mut random = Random::new(number).fork("links", 0);
         let mut bit = 0..;
-        // With more cuts, hardly any majority would be left.
+        // Cut at most 40 % of the links. With more cuts, hardly any case would have a connected majority.
         let share = random.between(50, 400);
         links.retain(|_| match nodes {
             3 => bit.next().is_some_and(|bit| cut >> bit & 1 == 1),
@@ -220,7 +223,8 @@ impl Case {
             Trouble::Lost(links) => links.contains(&(from, to)) || links.contains(&(to, from)),
             Trouble::Refused(links) => links.contains(&(from, to)),
             Trouble::Distant(_) | Trouble::Narrow | Trouble::BlackHole => touches(FIRST_LEADER),
-            // No majority stays connected for long. Each failover is checked separately instead.
+            // Treat all links as broken, because no majority stays connected for long. Each failover is checked
+            // separately instead.
             Trouble::RegionsWithFailovers => true,
             Trouble::RegionsWithoutOne => touches(3),
             Trouble::ClosedPort
@@ -262,7 +266,7 @@ impl Case {
         serving
     }
 
-    /// What has to become of the first leader, if the trouble leaves no doubt about it.
+    /// Returns what must happen to the first leader, or `None` if the fault allows more than one outcome.
     pub fn fate_of_leader(&self) -> Option<Fate> {
         let is_one_link = |links: &[Pair]| {
             links

@@ -22,7 +22,7 @@ use crate::votes::vote_message;
 pub enum Kind {
     /// A command with this digest.
     Command(u64),
-    /// Nothing.
+    /// A blank entry.
     Blank,
     /// A membership with this digest.
     Membership(u64),
@@ -51,7 +51,7 @@ struct Sent {
 #[derive(Default)]
 pub struct Observer {
     violation: Option<Violation>,
-    /// What each proposed command carries, by its digest.
+    /// The content of each proposed command, keyed by the command's digest.
     commands: BTreeMap<u64, Content>,
     /// The applied entries, by log index. Index 0 is the first membership.
     applied: Vec<Applied>,
@@ -72,7 +72,7 @@ pub struct Observer {
     replication: Replication,
     /// The highest index that was acknowledged.
     floor: Option<u64>,
-    /// The highest index that a response showed.
+    /// The highest index that the response to a read has reflected.
     shown: Option<u64>,
     /// The number of samples in the requests that were acknowledged as completely stored.
     pub acked_samples: u64,
@@ -97,7 +97,8 @@ impl Observer {
         self.violation.as_ref()
     }
 
-    /// Records a change of the voters or of their logs, and checks that enough voters have what was acknowledged.
+    /// Records a change of the voters or of their logs, and checks that a majority of the voters still has all
+    /// acknowledged entries.
     pub fn replicated(&mut self, change: impl FnOnce(&mut Replication)) {
         change(&mut self.replication);
         if let Some(detail) = self.replication.shortfall() {
@@ -236,7 +237,8 @@ impl Observer {
         }
     }
 
-    /// Checks the log that a replica recovered: no vote that a peer has seen may be missing.
+    /// Checks the log that a replica has recovered after a restart. It must still have every vote that the replica has
+    /// sent to a peer.
     pub fn recovered(&mut self, node: Address, replica: ReplicaId, log: &RecoveredLog) {
         let given = self.votes.range((replica, 0)..=(replica, u64::MAX)).next_back();
         let Some(((_, term), candidate)) = given else {
@@ -348,13 +350,13 @@ impl Observer {
         }
     }
 
-    /// Returns the highest index that was acknowledged and the highest that was read. A linearizable read that begins
-    /// now must reach both.
+    /// Returns the highest index that was acknowledged, and the highest index that was read. A linearizable read that
+    /// begins now must be served at or above both.
     pub fn floor(&self) -> (Option<u64>, Option<u64>) {
         (self.floor, self.shown)
     }
 
-    /// Records that a client has got a response that shows everything up to `index`.
+    /// Records that a client has received a response that reflects all entries up to `index`.
     pub fn showed(&mut self, index: Option<u64>) {
         self.shown = self.shown.max(index);
     }

@@ -15,7 +15,8 @@ pub fn order(random: &mut Random, plan: &Plan, now_ms: i64) -> Order {
     match random.below(100) {
         0..40 if limited => {
             let tenant = random.below(TENANTS.len() as u64) as usize;
-            // Some grants belong to a past or a future epoch.
+            // Some grants get the next epoch instead of the plan's. Depending on the shard's current epoch, a grant may
+            // thus be stale or early.
             let epoch = plan.limits.quota_epoch + u64::from(random.permille(100));
             let series = random.below(60);
             if plan.limits.active_series && random.permille(250) {

@@ -1,5 +1,4 @@
-//! What happens in a run: everything here follows from the seed, and a shrunk run is the same plan with parts
-//! left out.
+//! The plan of a run, which is derived entirely from the seed. A shrunk run has the same plan with parts left out.
 
 use std::time::Duration;
 
@@ -50,9 +49,9 @@ pub enum MoveStep {
     AddLearner,
     /// The learner gets a snapshot or the log.
     CatchUp,
-    /// The leader asks the meta group to promote it.
+    /// The leader asks the meta group to promote the learner.
     Promote,
-    /// A leader that is to leave hands over to a voter that stays.
+    /// If the leader's own replica is leaving, the leader hands over to a voter that stays.
     HandOver,
     /// The leader changes the voters.
     Switch,
@@ -122,7 +121,7 @@ pub struct MoveCrash {
 pub struct SyncCrash {
     /// What the store is doing.
     pub work: Work,
-    /// How many syncs of such work pass first, on any node.
+    /// The number of syncs during such work that succeed before the crash, counted over all nodes.
     pub after_syncs: u64,
     /// How the node crashes.
     pub crash: Crash,
@@ -130,16 +129,16 @@ pub struct SyncCrash {
     pub down: Duration,
 }
 
-/// A point of a node's work.
+/// A point in a node's work near which a crash can be injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {
-    /// The rows of a flush are in RocksDB, its meta row is about to be written.
+    /// The rows of a flush are in RocksDB, and its meta row is about to be written.
     Flush,
-    /// A flush is visible, the log is about to be purged.
+    /// A flush is visible, and the log is about to be purged.
     Purge,
     /// A vote is about to be written.
     Vote,
-    /// Entries that conflict with a leader's are about to be cut off.
+    /// Entries that conflict with the leader's log are about to be truncated.
     Truncate,
     /// A snapshot was installed.
     Install,
@@ -187,8 +186,8 @@ pub enum Fault {
         clients: bool,
     },
     /// While nothing is written, a follower is cut off until it stands for election. Then the other followers restart,
-    /// and are cut off from the leader too. If they voted at once, a second leader would be elected within the old
-    /// leader's lease.
+    /// and are cut off from the leader too. If they granted their votes right after the restart, a second leader would
+    /// be elected within the old leader's lease.
     LeaseTrap {
         /// How long the follower is cut off first, at least.
         first: Duration,
@@ -238,7 +237,7 @@ pub enum Fault {
         /// How long the pause lasts.
         lasts: Duration,
     },
-    /// A node's clock is off from then on.
+    /// A node's clock is set to a wrong time, and is not corrected afterwards.
     Clock {
         /// The node.
         node: Address,
@@ -287,7 +286,7 @@ pub enum Duty {
     /// The client deletes samples, and changes limits, quotas and retentions. In a group of records, it deletes some
     /// records and lets others expire.
     Operate,
-    /// The client makes the leader take the steps of counting span metrics.
+    /// The client makes the leader run the steps that compute span metrics.
     Count,
 }
 
@@ -379,7 +378,7 @@ impl Plan {
             })
             .collect();
         faults.sort_by_key(|(at, _)| *at);
-        // Losing two disks may lose what a majority had, so at most one is replaced.
+        // Replace at most one disk. Replacing two could lose an entry that a majority had stored.
         let mut wiped = false;
         faults.retain(|(_, fault)| {
             !matches!(fault, Fault::Wipe { .. }) || !std::mem::replace(&mut wiped, true)
@@ -507,7 +506,7 @@ fn add_moves(faults: &mut Vec<(Duration, Fault)>, seed: u64, nodes: u64, lasts: 
         let source = victim(r, nodes);
         let mut crashes: Vec<MoveCrash> = (0..r.between(0, 4)).map(|_| move_crash(r)).collect();
         if r.permille(200) {
-            // The target stays away after its promotion, so that the move is reverted.
+            // The target stays down after its promotion, so that the move is reverted.
             let step = MoveStep::Promote;
             let party = Party::Target;
             let down = millis(r, 1_500, 4_000);
@@ -691,7 +690,7 @@ fn links(r: &mut Random, nodes: u64) -> Vec<(Address, Address)> {
             let (few, rest) = all.split_at(nodes as usize / 2);
             both(few, rest)
         }
-        // Two sides that only the bridge still reaches.
+        // Two sides that can't reach each other, although both reach the bridge node.
         1 => {
             let (left, right) = all[1..].split_at(nodes as usize / 2);
             both(left, right)

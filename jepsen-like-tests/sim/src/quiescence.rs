@@ -31,16 +31,16 @@ const REQUEST_WITHIN: Duration = Duration::from_millis(1_200);
 const REQUEST_AFTER_OFFER_WITHIN: Duration = Duration::from_millis(2_200);
 /// The time within which a leader has to be elected. Votes split by chance, so this leaves room for twenty elections.
 const ELECTS_WITHIN: Duration = Duration::from_secs(10);
-/// The time within which all replicas have to apply a write. It allows for a spare's lag, a sync, a heartbeat, and
-/// their messages.
+/// The time within which all replicas have to apply a write. It allows for a spare's lag, a sync, a heartbeat, and the
+/// delays of the messages.
 const APPLIES_WITHIN: Duration = Duration::from_millis(1_500);
 /// The longest pause before a leader opens a broken stream again.
 const BACKOFF: Duration = Duration::from_secs(1);
 /// The time within which a leader has to report a lost quorum. It allows for the quorum timeout, and a response that
 /// was in flight.
 const REPORTS_WITHIN: Duration = Duration::from_millis(1_300);
-/// The time within which a leader without a quorum has to let its followers elect. It allows for a heartbeat interval,
-/// and a probe of the voters that gets no response.
+/// The time within which a leader without a quorum has to allow its followers to elect a new leader. It allows for a
+/// heartbeat interval, and a probe of the voters that gets no response.
 const PAUSES_WITHIN: Duration = Duration::from_millis(600);
 /// The time within which a stuck write has to wake the group. It allows for the write's last progress, and two
 /// heartbeats that find no further progress.
@@ -59,7 +59,7 @@ pub(crate) enum Lost {
     Both,
 }
 
-/// A fault that hits a quiescent group.
+/// A fault that is injected into a quiescent group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trap {
     /// A single write is committed, and no other follows. A follower may be cut off just at the commit.
@@ -80,7 +80,7 @@ pub(crate) enum Trap {
     OfferLost,
 }
 
-/// The traps of a seed. Two of five runs have some.
+/// Returns the traps of a seed. Two out of five runs have traps.
 pub(crate) fn traps(seed: u64) -> Vec<Trap> {
     let mut all = vec![
         Trap::LastCommit,
@@ -104,7 +104,7 @@ type Broken = (&'static str, String);
 
 /// Lets a healthy group become quiescent, injects the fault, checks what follows, and heals the fault.
 pub(crate) async fn spring(world: &Arc<World>, trap: Trap) {
-    // A late duplicate of a heartbeat would get through a cut, and delay an election.
+    // Turn off loss and duplication. A late duplicate of a heartbeat would get through a cut, and delay an election.
     world.hub.set_conditions(Conditions {
         loss_permille: 0,
         duplicate_permille: 0,
@@ -177,8 +177,8 @@ fn groups(world: &World) -> impl Iterator<Item = Group<R>> {
     nodes.filter_map(move |node| Some(world.running(node)?.group))
 }
 
-/// Checks that a leader of a later term than `term` is elected. The first request for pre-votes has a tight bound,
-/// because chance plays no part in it.
+/// Checks that a leader is elected in a term after `term`. The first request for pre-votes has a tight time bound,
+/// because unlike the election it can't be delayed by split votes.
 async fn fails_over(world: &World, term: u64, request_within: Duration) -> Result<(), Broken> {
     let pre_votes = || world.hub.messages(|all| all.sent(|kind| kind == PRE_VOTE));
     let before = pre_votes();
@@ -213,7 +213,7 @@ impl Idle {
                 self.world
                     .with_node(self.leader, |state| state.set_down(Duration::ZERO));
                 let life = self.running.life.clone();
-                // Nothing must keep the dead process's database open.
+                // Drop these handles, because they would keep the dead process's database open.
                 drop(self.running);
                 life.kill(Death::Killed);
                 fails_over(&self.world, self.term, REQUEST_WITHIN).await
@@ -295,7 +295,8 @@ impl Idle {
             };
             let mut limit = APPLIES_WITHIN;
             if is_cut {
-                // One heartbeat is lost at least, and no election is due yet.
+                // Cut the links for long enough to lose at least one heartbeat, but not long enough to start an
+                // election.
                 self.world.hub.cut(&links);
                 R::sleep(Duration::from_millis(320)).await;
                 self.world.hub.heal(&links);
@@ -352,8 +353,9 @@ impl Idle {
         require(reported, checker, late)
     }
 
-    /// Checks that node heartbeats don't cover the group. If openraft hangs, only the group's own heartbeats stop, so
-    /// node heartbeats would keep the followers from starting an election.
+    /// Checks that the leader's node heartbeats no longer name the group. If openraft hangs, the group's own heartbeats
+    /// stop but node heartbeats go on. If those named the group, they would keep the followers from starting an
+    /// election.
     async fn sends_own_heartbeats(&self) -> Result<(), Broken> {
         let hub = &self.world.hub;
         let sent = || hub.messages(|all| [all.naming_heartbeats, all.sent(|kind| kind == HEARTBEAT)]);

@@ -6,7 +6,7 @@
 pub struct Random(u64);
 
 impl Random {
-    /// The generator of a seed.
+    /// Creates a generator from a seed.
     pub fn new(seed: u64) -> Self {
         Self(mix(seed ^ 0x5155_4f52_4154_4500))
     }
@@ -38,7 +38,7 @@ impl Random {
         self.below(1000) < chance
     }
 
-    /// One of the items.
+    /// Returns a random item.
     pub fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
         &items[self.below(items.len() as u64) as usize]
     }

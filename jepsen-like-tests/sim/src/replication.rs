@@ -59,8 +59,8 @@ impl Replication {
             }
             DeviceOp::Truncate(log, from) => {
                 let extent = self.extents.entry(log.replica).or_default();
-                // The term of the remaining last entry is unknown until the next append, and is assumed to be high
-                // enough.
+                // After a truncation, the term of the new last entry is unknown until the next append. Keep the old
+                // term, which is at least as high.
                 let cut = |last: LogPosition| {
                     let index = last.index.min(from.checked_sub(1)?);
                     Some(LogPosition { index, ..last })
@@ -91,7 +91,7 @@ impl Replication {
         self.extents.remove(&replica);
     }
 
-    /// Says what is wrong, if too few voters have the newest acknowledged entry.
+    /// Returns an error message if too few voters have the newest acknowledged entry.
     pub fn shortfall(&self) -> Option<String> {
         let entry = self.acknowledged?;
         let (_, voters) = self.voters.as_ref()?;

@@ -1,4 +1,5 @@
-//! One run: faults and clients, then healing, then the proof that everything is there and works again.
+//! Carries out one run. It injects faults while clients work, heals the faults, and then checks that all data is there
+//! and that the group works again.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -52,7 +53,7 @@ pub struct Outcome {
     pub entries: u64,
     /// Checksums of replicas that were compared.
     pub compared: u64,
-    /// Deletions, and series that were retired.
+    /// The numbers of deletions and of retired series.
     pub gone: (u64, u64),
     /// Series that ended.
     pub ended: u64,
@@ -141,7 +142,7 @@ async fn act(world: &Arc<World>) {
     for node in world.nodes() {
         world.start(node).await;
     }
-    // A move changes the members itself, step by step.
+    // A run with moves doesn't need this task, because a move makes its own membership changes.
     if !world.plan.has_moves() {
         world.spawn(nemesis::reconcile(world.clone()));
     }
@@ -206,7 +207,7 @@ async fn propose_limits(world: &Arc<World>) {
     world.violate("not_live", "the new cluster has no leader that commits".into());
 }
 
-/// Ends everything that faults left behind.
+/// Heals all faults that are still in effect.
 async fn heal(world: &Arc<World>) {
     world.trace(format_args!("healing"));
     let calm = Conditions {

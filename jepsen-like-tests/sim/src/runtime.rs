@@ -1,8 +1,8 @@
-//! The simulated runtime, with an owner for every task: a [`Life`], which is one run of one node's process.
+//! The simulated runtime. Every task is owned by a [`Life`], which is one run of one node's process.
 //!
-//! [`NodeRuntime`] wraps [`SimRuntime`]. A task belongs to the life that was being polled when it was spawned, so that a
-//! process can be killed between any two polls of any of its tasks: its futures are dropped together and nothing of it
-//! runs again.
+//! [`NodeRuntime`] wraps [`SimRuntime`]. A task belongs to the life that was being polled when the task was spawned.
+//! That allows a process to be killed between any two polls of its tasks: all its futures are dropped together, and
+//! none of its code runs again.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -40,7 +40,7 @@ pub fn abort(reason: &str) {
     die(Death::Aborted(reason.to_owned()));
 }
 
-/// Ends the life whose task runs now, in the middle of a poll. It runs no panic hook.
+/// Ends the life whose task is running, in the middle of a poll and without running the panic hook.
 pub fn die(death: Death) {
     if !std::thread::panicking() {
         resume_unwind(Box::new(death));
@@ -151,7 +151,7 @@ impl Life {
         };
         let remains = on_death.map(|call| call(death));
         loop {
-            // Dropping a task may spawn another, which is then dead at once and not in the list.
+            // Dropping a task may spawn another task. That task is dead from the start, and is not added to the list.
             let tasks = std::mem::take(&mut self.state.lock().tasks);
             if tasks.is_empty() {
                 break;
@@ -197,7 +197,7 @@ struct Schedule {
     /// The lives being polled or dropped, innermost last.
     lives: Vec<Arc<Life>>,
     next_task: u64,
-    /// Every life of the run, so that none outlives it.
+    /// Every life of the run. They are tracked so that no life outlives the run.
     all: Vec<Weak<Life>>,
 }
 

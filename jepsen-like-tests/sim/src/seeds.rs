@@ -1,4 +1,4 @@
-//! Many seeds on several threads, until one fails.
+//! Runs many seeds on several threads, until one fails.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -79,12 +79,12 @@ impl Summary {
         self.storage.2 += outcome.over_limit;
     }
 
-    /// Runs in a second.
+    /// Returns the number of runs per second of real time.
     pub fn seeds_per_second(&self) -> f64 {
         self.seeds as f64 / self.took.as_secs_f64().max(1e-9)
     }
 
-    /// Virtual seconds in a second.
+    /// Returns the seconds of virtual time per second of real time.
     pub fn speed(&self) -> f64 {
         self.simulated.as_secs_f64() / self.took.as_secs_f64().max(1e-9)
     }
@@ -128,7 +128,8 @@ impl std::fmt::Display for Summary {
     }
 }
 
-/// Runs seeds from the range, in order, until it is empty, time is up, or one fails. `plan` makes the plan of each.
+/// Runs the seeds of the range in order, until all have run, time is up, or a seed fails. `plan` makes the plan for
+/// each seed.
 pub fn run_seeds(
     plan: fn(u64) -> Plan,
     seeds: Range<u64>,

@@ -11,12 +11,12 @@ pub type Series = u32;
 
 /// The tenants.
 pub const TENANTS: [&str; 2] = ["acme", "zoo"];
-/// There are never more series of plain samples than this.
+/// The maximum number of series with plain samples.
 pub const MAX_SERIES: u32 = 4_000;
 /// The series that sum deltas.
 pub const SUMS: Range<Series> = MAX_SERIES..MAX_SERIES + 4;
 
-/// The hidden series that holds the deltas of a sum one by one.
+/// Returns the hidden series that holds the individual deltas of a sum.
 pub fn hidden_of(sum: Series) -> Series {
     sum - SUMS.start + SUMS.end
 }

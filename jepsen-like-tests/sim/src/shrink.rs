@@ -23,8 +23,8 @@ struct Search<F> {
     best: Shrunk,
 }
 
-/// Shrinks a plan for at most `budget`. `fails` runs a plan and returns what it saw if that breaks
-/// the same rule.
+/// Shrinks a plan, taking at most the time `budget`. `fails` runs a plan, and returns the details of the violation if
+/// the run breaks the same rule as the original plan.
 pub fn shrink(
     plan: &Plan,
     from: Selection,
@@ -65,7 +65,7 @@ impl<F: FnMut(Plan) -> Option<String>> Search<F> {
         true
     }
 
-    /// Delta debugging: leaves out ever smaller pieces.
+    /// Removes items by delta debugging: it tries to leave out chunks of decreasing size.
     fn fewer(&mut self, mut kept: Vec<usize>, set: impl Fn(&mut Selection, Vec<usize>)) {
         let mut piece = kept.len().div_ceil(2);
         while piece > 0 && !kept.is_empty() {

@@ -8,9 +8,9 @@ use xxhash_rust::xxh3::xxh3_64;
 pub enum Value {
     /// A number, by its bits.
     Float(u64),
-    /// What [`histogram_of`] makes of this seed.
+    /// The histogram that [`histogram_of`] generates from this seed.
     Histogram(u64),
-    /// A histogram that belongs to no seed, by the digest of its bytes.
+    /// A histogram that no seed generates, identified by the digest of its bytes.
     Strange(u64),
 }
 

@@ -1,4 +1,4 @@
-//! Reading the messages in which replicas ask for votes and give them.
+//! Parses the messages in which replicas request and grant votes.
 
 /// Parses a vote request or response. Returns the term, the candidate, and the flag after the vote, which in a response
 /// says whether the vote was granted.

@@ -1,8 +1,9 @@
 //! Fails each disk call in turn while a node flushes, compacts, purges and installs a snapshot. The node must then
 //! restart with everything that it had acknowledged.
 //!
-//! The node is a process of its own, without groups and frontends: the log's device, the store, and the steps of
-//! `node/samples/replica/src`. `jepsen-like-tests/shim/faults.c` is preloaded into it and makes the call fail.
+//! The node runs as a separate process, without Raft groups or frontends. It has only the log device and the store, and
+//! takes the same steps as `node/samples/replica/src`. `jepsen-like-tests/shim/faults.c` is preloaded into the process,
+//! and makes the call fail.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -28,7 +29,7 @@ use quorate_storage::{
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 
 const CHILD: &str = "disk_errors::child_node_at_work";
-/// The replica that flushes and compacts, and the one that installs its snapshot.
+/// The ids of the replicas. `FROM` flushes and compacts, and the other replica installs a snapshot of `FROM`.
 const FROM: u64 = 1;
 const TO: u64 = 2;
 const ENTRIES: u64 = 9;

@@ -42,7 +42,7 @@ fn a_move_ends_whoever_crashes_in_whichever_step() {
     for step in MoveStep::ALL {
         for party in Party::ALL {
             let mut crashes = vec![crash(step, party, 300)];
-            // Only a move whose target stays away is reverted.
+            // A move is reverted only if its target stays down.
             match (step, party) {
                 (MoveStep::Revert, Party::Target) => continue,
                 (MoveStep::Revert, _) => crashes.push(crash(MoveStep::Promote, Party::Target, 4_000)),

@@ -14,7 +14,7 @@ fn no_seed_breaks_a_rule() {
     let from = number_from_env("QUORATE_SIM_FROM", 0);
     let summary = run_seeds(Plan::new, from..u64::MAX, Some(limit), 2).unwrap();
     println!("{summary}");
-    // Shown without --nocapture too: CI reports how many seeds it ran.
+    // Print the number of seeds, so that CI can report it.
     eprintln!("simulation: {} seeds", summary.seeds);
     if let Some((seed, violation)) = &summary.failed {
         panic!(

@@ -1,4 +1,4 @@
-//! Directed cuts of the links between nodes, as lost packets and as refused dials.
+//! Cuts links between nodes in one direction, either by dropping packets or by refusing connections.
 
 use std::str::FromStr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What nodes send each other while no client uses them.
+//! Measures the traffic between nodes while no client uses them.
 
 use std::time::{Duration, Instant};
 
@@ -22,7 +22,7 @@ const MEASURED: Duration = Duration::from_secs(60);
 pub fn idle_bytes_per_second(options: &Options, own_metrics_interval: &str) -> Result<f64> {
     let settings = [
         ("shards", SHARDS.to_string()),
-        // The testbed would otherwise change the default.
+        // Set the default explicitly, because the testbed would otherwise use a different value.
         ("spread", "1".to_owned()),
         ("own_metrics_interval", own_metrics_interval.to_owned()),
     ];

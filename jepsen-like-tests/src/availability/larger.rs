@@ -1,4 +1,5 @@
-//! A cluster that is larger than its groups: in two sites, without new connections, with a bad resolver, and with cut links.
+//! Measures a cluster that has more nodes than a group has replicas. The faults are a split into two sites, the failure
+//! of new connections, a bad DNS resolver, and cut links.
 
 use anyhow::Result;
 use rand::SeedableRng as _;
@@ -10,7 +11,7 @@ use crate::history::{FaultKind, Impairment, Latency, Link, ResolverFault};
 use crate::nemesis::{count_elections, random_cuts};
 use crate::testbed::Wire;
 
-/// The nodes of the smaller site. Some groups have a majority in it, and others have not.
+/// The nodes of the smaller site. Some groups have their majority in this site, and others don't.
 const SMALL_SITE: [u64; 2] = [1, 2];
 /// The round trips between the sites. The first is within what elections support, and the second is beyond it.
 const SITE_ROUND_TRIPS_MS: [u64; 2] = [100, 400];
@@ -55,8 +56,8 @@ pub fn larger(options: &Options, nodes: usize, cuts: usize) -> Result<Report> {
     )
 }
 
-/// Applies each kind of resolver fault to all nodes. A node is restarted only under the slow resolver, because under
-/// the others it couldn't find its peers.
+/// Applies each kind of resolver fault to all nodes. A node is restarted only while the resolver is slow, because with
+/// the other resolver faults it couldn't find its peers.
 fn break_resolvers(experiment: &Experiment<'_>, nodes: &[u64]) -> Result<()> {
     let faults = [
         (ResolverFault::Dead, None),

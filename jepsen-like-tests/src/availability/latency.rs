@@ -1,4 +1,4 @@
-//! Writes on slow links: three regions, and one node that is far away or has little bandwidth.
+//! Measures writes over slow links: between three regions, and with one node that is far away or has little bandwidth.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -95,7 +95,7 @@ pub fn distant(options: &Options, measured: Duration) -> Result<Report> {
                 context.led(node).pop().context("it leads none")
             })?;
             let quiet_us = span_after(context, Duration::ZERO, measured);
-            // The last quiet writes end before the fault begins.
+            // Wait one more second, so that the last writes of the fault-free period end before the fault begins.
             std::thread::sleep(measured + Duration::from_secs(1));
             let impaired_us = span_after(context, RECOVERY, measured);
             experiment.impair(kind, impairments, RECOVERY + measured)?;

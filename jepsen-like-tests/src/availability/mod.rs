@@ -1,7 +1,8 @@
-//! Measures how a cluster serves while its network half works. The program `availability` prints the figures.
+//! Measures the availability of a cluster during partial network failures. The program `availability` prints the
+//! figures.
 //!
 //! Each measurement has one cluster with default settings, under a light load and the probes of
-//! [`crate::workload::services`]. Faults follow each other, and in the end all checkers run.
+//! [`crate::workload::services`]. Faults are applied one after another, and in the end all checkers run.
 
 mod cuts;
 mod idle;
@@ -30,8 +31,8 @@ use crate::testbed::{Testbed, TestbedOptions, Wire};
 use crate::workload::services::{Brokers, Services};
 use crate::{nemesis, readback, workload};
 
-/// The shortest duration of a fault that is worth checking. A request that is sent up to two seconds after the recovery
-/// period then still has enough time to count as hanging.
+/// The shortest duration of a fault that is worth checking. It leaves enough time to detect that a request hangs, if
+/// the request is sent up to two seconds after the recovery period.
 pub const MIN_HOLD: Duration = RECOVERY
     .saturating_add(MAX_DELAY)
     .saturating_add(Duration::from_secs(2));
@@ -186,7 +187,7 @@ fn measure<T>(
 ) -> Result<Report> {
     let directory = options.out_dir.join(format!("{}-{name}", options.seed));
     std::fs::create_dir_all(&directory)?;
-    // The testbed would otherwise change the default of `spread`.
+    // Set the default of `spread` explicitly, because the testbed would otherwise use a different value.
     let settings = [("replication_factor", shape.replicas), ("spread", 1)];
     let mut testbed = Testbed::prepare(&TestbedOptions {
         nodes: shape.nodes,

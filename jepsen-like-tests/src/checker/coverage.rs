@@ -1,5 +1,5 @@
-//! Checks that a run proves something: every planned fault happened and was healed, something was written and read, and
-//! no process ended by itself.
+//! Checks that a run is meaningful: every planned fault was injected and healed, something was written and read, and no
+//! process ended by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The model: which samples a read must see and which it may see, from what clients knew and from log indexes.
+//! The model of which samples a read must see, and which it may see. It is derived from what clients knew and from log
+//! indexes.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -15,7 +16,7 @@ pub(super) const STALE_BITS: u64 = 0x7ff0_0000_0000_0002;
 pub(super) struct Candidate {
     pub(super) timestamp_ms: i64,
     pub(super) bits: u64,
-    /// Why the read has to see it, if it has to.
+    /// The reason why the read must see the sample, or `None` if the sample is optional.
     pub(super) must: Option<Why>,
 }
 
@@ -24,7 +25,7 @@ pub(super) struct Candidate {
 pub(super) enum Why {
     /// The sample was committed at or below the log index at which the read was made.
     Prefix,
-    /// The read's level promises the sample.
+    /// The read level guarantees that the sample is visible.
     Level,
 }
 
@@ -125,7 +126,8 @@ impl<'a> Model<'a> {
             own,
             promised_us: None,
         };
-        // The read's end doesn't matter, because the ages of replicas are measured during the read.
+        // Look for clock drift only at the start of the read. The read's end doesn't matter, because the staleness of
+        // replicas is measured during the read.
         let drifts = |shard: &ShardRead| self.drifts.touch(shard.node, read.began_us, read.began_us);
         view.promised_us = match read.level {
             Level::Linearizable => Some(read.began_us),
@@ -152,7 +154,7 @@ pub(super) struct View<'r> {
 }
 
 impl View<'_> {
-    /// The replicas in which the series may have been looked for.
+    /// Returns the replicas that were read and may hold the series.
     fn replicas(&self) -> impl Iterator<Item = &ShardRead> {
         let may_have = |shard: &&ShardRead| self.own.is_none_or(|own| own == shard.shard);
         self.shards.iter().filter(may_have)
@@ -174,7 +176,7 @@ impl View<'_> {
         self.all_were(known, |commit, read| commit.none_before > read.after)
     }
 
-    /// Whether `holds` is true for each pair of a commit that may contain the series and a replica of that commit's
+    /// Whether `holds` is true for every commit that may contain the series, paired with each replica of the commit's
     /// shard that was read. Returns `false` if there is no such commit, or if a commit's shard wasn't read.
     fn all_were(&self, known: &BatchOutcome, holds: impl Fn(&Commit, &ShardRead) -> bool) -> bool {
         let may_have = |commit: &&Commit| self.own.is_none_or(|own| own == commit.shard);

@@ -1,8 +1,8 @@
-//! Reads are as fresh as their read level promises. A linearizable read has an index at or above every write that
-//! was acknowledged before the read began. A bounded read has an index at or above every write that was
-//! acknowledged longer ago than its bound, or than the age that the server states.
+//! Checks that reads are as fresh as their read level promises. A linearizable read must be served at an index at or
+//! above every write that was acknowledged before the read began. A bounded read must include every write whose
+//! acknowledgement is older than the read's staleness bound, or older than the staleness that the server reports.
 //!
-//! Times are those of one monotonic clock, of the process that asks.
+//! All times come from the monotonic clock of the process that sends the requests.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::history::{
 };
 use crate::values::Kind;
 
-/// Checks the indexes that responses say they were read at.
+/// Checks the log indexes at which the responses say that the reads were served.
 pub fn check_indexes(history: &[Operation]) -> Vec<Violation> {
     let mut acked: Marks<u64> = Marks::default();
     for (time_us, receipt) in acknowledged(history) {
@@ -90,7 +90,8 @@ impl Drifts {
                 .entry(*id)
                 .or_insert_with(|| (victims.clone(), operation.time_us, u64::MAX));
             if *phase == Phase::End {
-                // Ages that were measured from a moment during the drift stay wrong for a while.
+                // Extend the period beyond the fault, because a staleness that was measured from a moment during the
+                // drift stays wrong for a while.
                 drift.2 = operation.time_us.saturating_add(3 * BOUND_US);
             }
         }
@@ -275,7 +276,7 @@ mod tests {
 
     #[test]
     fn accepts_queries_that_see_the_newest_probe() {
-        // Acknowledged in another order than sent.
+        // The probes are acknowledged in a different order than they were sent.
         let mut script = probes(&[1, 3, 2]);
         query(&mut script, Level::Linearizable, Some(3));
         query(&mut script, Level::Linearizable, Some(4));

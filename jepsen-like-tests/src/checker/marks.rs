@@ -31,7 +31,7 @@ impl<T: Copy + Ord> Marks<T> {
     }
 }
 
-/// Receipts of a history, with the times at which they arrived.
+/// Returns the receipts of a history, each with the time at which it arrived.
 pub(super) fn acknowledged(history: &[Operation]) -> impl Iterator<Item = (u64, &Receipt)> {
     history.iter().flat_map(|operation| {
         let receipts = match &operation.action {

@@ -1,5 +1,5 @@
 //! Checks what nodes return after an operator's mistake. Some mistakes destroy the majority that held a sample, so the
-//! usual rules are too strict. But a loss has to be reported, and must never harm another sample.
+//! usual rules are too strict. But a node has to report such a loss, and no other sample may be affected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -8,7 +8,7 @@ use super::results::find;
 use crate::history::{BatchOutcome, Outcomes, State};
 use crate::values::{Entry, Kind};
 
-/// A linearizable read of all samples, or of all that one kind of writer sent.
+/// A linearizable read of all samples, or of all samples from one kind of writer.
 #[derive(Debug, Clone, Default)]
 pub struct Reading {
     /// The node that responded.
@@ -25,7 +25,7 @@ pub struct Reading {
     pub strangers: Vec<String>,
 }
 
-/// The writes that were under way at some time between two moments of a history.
+/// A time span of a history. It selects the writes that were in flight at some time within it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
     /// Writes that were acknowledged before this time are outside the span.
@@ -49,7 +49,7 @@ impl Span {
 /// What may be lost because of a mistake. By default, nothing may.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Allowance {
-    /// Writes that Raft can't protect. They may be lost if a node reports it.
+    /// Writes that Raft can't protect. They may be lost, provided that a node reports the loss.
     pub if_reported: Option<Span>,
     /// Writes that left no trace on any disk, so that no node can notice their loss.
     pub unknowable: Option<Span>,
@@ -202,7 +202,8 @@ fn check_shown(outcomes: &Outcomes, readings: &[Reading], entry: Entry, first: &
             entry,
         });
     };
-    // These writers send a batch again after it was acknowledged, which may bring back a lost sample.
+    // These writers resend a batch after it was acknowledged, which may bring back a lost sample. So their
+    // acknowledgement doesn't prove that the sample was there from then on.
     let is_resent = matches!(Kind::of(entry.series.writer), Kind::Storm | Kind::Overwrite);
     let acked_us = known.acked_us.filter(|_| !is_resent).unwrap_or(u64::MAX);
     let other = lacking(readings, entry, acked_us.min(first.ended_us))?;

@@ -1,9 +1,9 @@
-//! Checks a history against what the cluster holds in the end. Every rule is a sort and a merge. Each has its own file,
-//! with a history that it accepts and one that it must reject.
+//! Checks a history against what the cluster holds in the end. Every rule works by sorting and merging. Each rule has
+//! its own file, whose tests have a history that the rule must accept and one that it must reject.
 //!
-//! A rule may only report what no correct cluster can do. A write with an unknown outcome may be stored in full, in
-//! part, late or not at all. Clocks of nodes are never compared with times of a history, which come from one monotonic
-//! clock.
+//! A rule may only report behaviour that no correct cluster can show. A write with an unknown outcome may be stored in
+//! full, in part, late or not at all. The clocks of nodes are never compared with the times in a history, which come
+//! from one monotonic clock.
 
 mod availability;
 mod coverage;
@@ -57,7 +57,8 @@ pub use terms::check_terms;
 pub use verdict::Verdict;
 pub use violation::{CHECKERS, STARVED, Violation};
 
-/// Checks a history alone. If the cluster was read back into it, that is checked too.
+/// Checks a history without access to the cluster. If the history includes a final read of the cluster's data, that
+/// data is checked too.
 pub fn check_history(history: &[Operation]) -> Verdict {
     let outcomes = Outcomes::of(history);
     let (placement, split) = Placement::of(history);

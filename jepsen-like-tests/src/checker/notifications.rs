@@ -1,5 +1,5 @@
-//! Each beginning and each end of an alert is notified. It is sent again only with the same id, and only if a node failed
-//! before it could record the delivery (ALR-1).
+//! Checks that a notification is sent when an alert begins and when it ends. A notification may be repeated only with
+//! the same id, and only if a node failed before it could record the delivery (ALR-1).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,8 +26,8 @@ pub struct Notification {
     pub at_ms: i64,
 }
 
-/// Checks the notifications of each event that was caused, in the order of their arrival. `kills_ms` are the times at
-/// which nodes were killed.
+/// Checks the notifications for each alert event that the test has caused, in the order of their arrival. `kills_ms`
+/// are the times at which nodes were killed.
 pub fn check_notifications(
     events: &BTreeMap<AlertEvent, Vec<Notification>>,
     kills_ms: &[i64],

@@ -77,7 +77,7 @@ fn outages(history: &[Operation]) -> Vec<Range<u64>> {
     outages
 }
 
-/// The services that an operation shows to work.
+/// Returns the services that an operation proves to be working.
 fn services(operation: &Operation) -> Vec<String> {
     match &operation.action {
         _ if operation.stage != Stage::Ok => Vec::new(),

@@ -98,7 +98,8 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
     }
     let held_series: u64 = copy.values().map(|sum| sum.series).sum();
     let held_samples: u64 = copy.values().map(|sum| sum.samples).sum();
-    // A shard counts a series again each time that it ends and comes back. Each such life has at least one sample.
+    // A shard counts a series again each time that the series ends and comes back. It comes back with at least one
+    // sample, so the samples bound the number of returns.
     let max_series = series + kept.map_or(0, |kept| kept.possible_returns());
     (!(series..=max_series).contains(&held_series) || held_samples != samples).then(|| Violation::Owner {
         detail: format!(

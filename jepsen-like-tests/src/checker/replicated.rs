@@ -1,5 +1,6 @@
-//! A cluster at rest is fully replicated. Every group has all its voters, on distinct active members that run, and no
-//! replica is joining or leaving. Ids are unique, the replicas of a shard are equal, and removed nodes are refused.
+//! Checks that a cluster at rest is fully replicated. Every group must have all its voters, on distinct members that
+//! are active and running, and no replica may be joining or leaving. Ids must be unique, the replicas of a shard must
+//! be equal, and removed nodes must be refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -145,7 +146,7 @@ fn check_groups(survey: &Survey, membership: &MembershipStatus) -> Vec<String> {
     problems
 }
 
-/// Checks that each voter of the placement also has a vote in Raft. The placement only states what is wanted.
+/// Checks that each voter of the placement is also a voter in Raft. The placement only states the desired membership.
 fn check_raft(status: &StatusResponse) -> Vec<String> {
     let mut problems = Vec::new();
     for group in &status.groups {

@@ -1,5 +1,5 @@
-//! Retries are idempotent: all attempts of a batch together store each sample once, no acknowledged sample is refused
-//! later, and only what can't be stored is refused.
+//! Checks that retries are idempotent. All attempts of a batch together must store each sample once, no acknowledged
+//! sample may be refused later, and only samples that can't be stored may be refused.
 
 use std::collections::HashMap;
 
@@ -44,7 +44,8 @@ pub fn check_resends(history: &[Operation]) -> Vec<Violation> {
             });
         }
     }
-    // An acknowledged sample is stored, so it is a duplicate when it comes again.
+    // A batch must not be both acknowledged and refused. An acknowledged sample is stored, so a resend of it must count
+    // as a duplicate.
     for batch in overruled {
         if stored.get(&batch).is_some_and(|(_, acked)| *acked) {
             violations.push(Violation::RefusedRetryable {

@@ -1,5 +1,5 @@
-//! Checks the content of results. A raw read or a PromQL query must return what the model's samples can give:
-//! everything that the read must see, and nothing that it may not.
+//! Checks the content of results. The result of a raw read or a PromQL query must be derivable from the model's
+//! samples. It must reflect every sample that the read must see, and no sample that the read must not see.
 
 use std::collections::BTreeMap;
 
@@ -262,7 +262,7 @@ impl Check<'_, '_> {
     }
 
     fn points(&mut self, id: SeriesId, points: &[(i64, u64)], own: &[Candidate]) {
-        // PromQL may give a NaN another payload.
+        // Except in raw reads, treat all NaNs as equal, because PromQL may change the payload of a NaN.
         let is_raw = self.read.query.form == Form::Raw;
         let same = |left: u64, right: u64| {
             left == right || (!is_raw && f64::from_bits(left).is_nan() && f64::from_bits(right).is_nan())
@@ -358,7 +358,7 @@ impl Check<'_, '_> {
     }
 }
 
-/// How many samples of a series a window may hold.
+/// Returns the bounds on the number of samples that a series may have in a window.
 fn count(own: &[Candidate]) -> Bounds {
     let mut bounds = Bounds {
         min: 0.0,

@@ -1,13 +1,14 @@
 //! Checks that every cycle of every scraped target is stored once (SCR-1), and that a series ends only if the target no
 //! longer exposes it (SCR-2).
 //!
-//! A page is one response of a target. It has two series, `page` and one of the `turn` series, and the value of both is
-//! the page's number.
+//! A page is one response of a target. It has two series: `page`, and one of several `turn` series. The value of both
+//! is the page's number.
 //!
-//! For half of the targets, consecutive pages have different `turn` series. That reveals two scrapes in one cycle,
-//! although only the first value of a series is stored. The other targets are steady: they keep their `turn` series for
-//! many pages, so their cycles are stored in one write. For these, a cycle that mixes two pages has different values in
-//! its two series.
+//! For half of the targets, consecutive pages have different `turn` series. If such a target is scraped twice in one
+//! cycle, two `turn` series get a sample, although `page` keeps only its first value.
+//!
+//! The other targets are steady: they keep their `turn` series for many pages, so that each cycle is stored in one
+//! write. If a cycle of such a target mixes two pages, its two series have different values.
 
 use std::collections::BTreeMap;
 
@@ -68,8 +69,8 @@ pub fn check(target: u64, history: &History, (from_ms, to_ms): Span) -> Vec<(&'s
     broken
 }
 
-/// Whether two nodes were killed during a cycle. If one owned the target and the other was the next owner, the cycle
-/// may stay empty.
+/// Whether two nodes were killed during a cycle. Such a cycle may stay empty, because the nodes may have been the
+/// target's owner and the owner's successor.
 pub fn has_two_kills(cycle_ms: i64, kills_ms: &[i64]) -> bool {
     let cycle = cycle_ms..cycle_ms + INTERVAL_MS;
     kills_ms.iter().filter(|kill_ms| cycle.contains(kill_ms)).count() >= 2

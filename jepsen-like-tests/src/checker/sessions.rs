@@ -139,7 +139,7 @@ mod tests {
         let mut script = Script::default();
         read_at(&mut script, 1, 5, 7);
         script.fault(1, FaultKind::Pause, Phase::Begin, &[1]);
-        // The restart is that of another node.
+        // The restart of a different node doesn't excuse going back.
         script.add(Stage::Info, Action::Restart { node: 2 });
         read_at(&mut script, 1, 6, 8);
         let back = Violation::NotMonotonic {

@@ -1,18 +1,20 @@
-//! Decides whether the breach of a time bound is the cluster's fault, or whether other work has starved it.
+//! Decides whether a missed time bound is the cluster's fault, or whether other work on the machine has starved the
+//! nodes of CPU.
 
 use std::ops::Range;
 
 use super::Violation;
 use crate::history::{Action, CpuSample, Operation};
 
-/// A time window counts as starved if the nodes have lost this share of it to other work. One busy thread gets this
-/// share of the processors when it competes with four threads of the run. The daemons of an idle machine get far less.
+/// The share of a time window that the nodes must have lost to other work for the window to count as starved. This is
+/// the share that one busy outside thread gets when it competes with four threads of the run. The daemons of an idle
+/// machine take far less.
 const STARVED_PERCENT: u64 = 20;
 
 /// A time bound that was missed.
 #[derive(Debug)]
 pub(super) struct Overrun {
-    /// The time that the cluster had, up to the moment of the breach.
+    /// The time window that the cluster was allowed, up to the moment at which the bound was missed.
     pub(super) window_us: Range<u64>,
     /// What was late, and when.
     pub(super) detail: String,
@@ -79,12 +81,14 @@ fn describe(percent: u64) -> String {
 
 /// Returns the time that the nodes have lost to work outside the run.
 ///
-/// The result is at most the time that this work took per processor, so nodes that spin and wait for each other lose
-/// nothing. It is also at most the time that the nodes waited, so paused or dead nodes lose nothing.
+/// The result is capped in two ways. It is at most the CPU time of the outside work per processor, so nodes that only
+/// compete with each other lose nothing. It is also at most the time that the nodes waited for a processor, so paused
+/// or dead nodes lose nothing.
 fn lost_us(sample: &CpuSample) -> u64 {
     let cpus = sample.cpus.max(1);
     let taken_us = (sample.outside_us + sample.steal_us) / cpus;
-    // A thread whose processor is stolen counts as running, so its wait has to be added.
+    // Add the steal time to the waiting time. While the hypervisor withholds a processor, the thread on it counts as
+    // running and not as waiting.
     let stolen_us = if sample.nodes_us > 0 {
         sample.steal_us / cpus
     } else {

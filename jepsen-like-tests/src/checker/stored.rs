@@ -95,7 +95,7 @@ impl WriterChecker<'_> {
                 _ => self.group(&group.series, group),
             }
         }
-        // Series without any returned samples.
+        // Also check the series for which no samples were returned.
         seen.sort_unstable();
         let end = self.outcomes.batches().iter().map(|known| {
             let batch = known.batch;
@@ -156,7 +156,8 @@ impl WriterChecker<'_> {
         }
     }
 
-    /// Checks the usual case: one batch at a timestamp, which is either present or absent in all of the series.
+    /// Checks the usual case, in which only one batch has a given timestamp. The batch is either present in all of the
+    /// series, or absent in all of them.
     fn one(&mut self, series: &[(u32, u32)], known: &BatchOutcome, is_there: bool) {
         let batch = known.batch;
         let low = batch.first_series();
@@ -194,7 +195,8 @@ impl WriterChecker<'_> {
         }
     }
 
-    /// Checks a timestamp of a series that several batches wrote, or whose sample comes from none of them.
+    /// Checks one timestamp of a series in the unusual cases: several batches wrote to that timestamp, or the stored
+    /// sample matches no batch.
     fn contended(&mut self, series: u32, contenders: &[&BatchOutcome], group: &Group, others: &[u64]) {
         let of_series = contenders
             .iter()

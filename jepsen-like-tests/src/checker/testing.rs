@@ -6,7 +6,7 @@ use crate::history::{
 };
 use crate::values::Batch;
 
-/// A second in which another program has half of the machine.
+/// The CPU sample of a second in which another program uses half of the machine.
 pub(super) const BESIDE_COMPILER: CpuSample = CpuSample {
     since_us: 0,
     cpus: 2,
@@ -16,7 +16,7 @@ pub(super) const BESIDE_COMPILER: CpuSample = CpuSample {
     steal_us: 0,
 };
 
-/// A second in which the nodes have the machine, and wait for each other.
+/// The CPU sample of a second in which the nodes use the whole machine, and wait only for each other.
 pub(super) const SPINNING: CpuSample = CpuSample {
     nodes_us: 1_900_000,
     outside_us: 20_000,

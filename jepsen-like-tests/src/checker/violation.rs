@@ -113,7 +113,7 @@ pub enum Violation {
         /// What was asked.
         query: Query,
     },
-    /// A session went back in time.
+    /// A read of a session was served at a lower log index than an earlier read of that session.
     NotMonotonic {
         /// The session.
         session: u64,
@@ -138,7 +138,7 @@ pub enum Violation {
         /// What was asked.
         query: Query,
     },
-    /// A result that the model's samples can't produce.
+    /// A query returned a result that can't be derived from the model's samples.
     WrongResult {
         /// The node that responded.
         node: u64,
@@ -163,7 +163,7 @@ pub enum Violation {
         /// What was seen.
         detail: String,
     },
-    /// A request was refused for good though sending it again would store it.
+    /// A request was refused permanently, although a retry would have stored it.
     RefusedRetryable {
         /// The batch's writer.
         writer: u32,
@@ -172,7 +172,7 @@ pub enum Violation {
         /// What the response said.
         reason: String,
     },
-    /// A fault that the run was about did not happen.
+    /// A planned kind of fault was never injected.
     NeverFired(FaultKind),
     /// Nothing was written, or nothing was read: the run proves nothing.
     Idle(&'static str),

@@ -17,7 +17,7 @@ pub enum Observation {
         /// The background work of the cluster.
         tasks: Vec<Task>,
     },
-    /// What a fault does from now on. Until this is recorded, and with `None`, its effect is unknown.
+    /// The effect of a fault from now on. The effect is unknown until this is recorded, or if `impairments` is `None`.
     Impaired {
         /// The id of the fault.
         fault: u64,
@@ -76,7 +76,8 @@ pub enum Service {
     Spans,
     /// A write of lines, and a linearizable search.
     Lines,
-    /// A change of a limit, which needs the meta group and all shards. It is retried as the command line does.
+    /// A change of a limit, which needs the meta group and all shards. It is retried in the same way as by the command
+    /// line.
     Command,
 }
 
@@ -143,7 +144,7 @@ pub struct Latency {
 pub enum ResolverFault {
     /// The answer takes longer than a node waits for a new connection.
     Slow,
-    /// The look-up fails after that time.
+    /// The look-up fails, after a delay as long as that of `Slow`.
     Dead,
     /// The answer is the address of another node.
     Wrong,
@@ -157,7 +158,7 @@ pub enum Impairment {
     Lost(Link),
     /// Dials in this direction are refused, and open connections that were dialled in this direction are reset.
     Refused(Link),
-    /// Dials in this direction are refused, while open connections live.
+    /// Dials in this direction are refused, but open connections keep working.
     Closed(Link),
     /// Large packets in this direction are lost, and small ones arrive.
     BlackHole(Link),

@@ -12,8 +12,8 @@ pub struct CpuSample {
     pub cpus: u64,
     /// The time of the processes that the run has started: the nodes, and tools such as the Kafka brokers.
     pub nodes_us: u64,
-    /// The time that threads were runnable but had no processor. It is summed over the threads of each such process,
-    /// and this is the largest sum.
+    /// The longest time that any of these processes waited for a processor. A process's wait is the sum of the times in
+    /// which its threads were runnable but not running.
     pub waited_us: u64,
     /// The time of processes that are not part of the run. Kernel threads are left out, because they may work for the
     /// run.

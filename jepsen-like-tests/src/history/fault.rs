@@ -16,9 +16,9 @@ pub enum FaultKind {
     PowerCutOne,
     /// All nodes lose what they have not synced, at once.
     PowerCutAll,
-    /// The leader stays with a majority.
+    /// A partition that leaves the leader on the majority side.
     PartitionMajority,
-    /// The leader stays with a minority.
+    /// A partition that leaves the leader on the minority side.
     PartitionMinority,
     /// One direction of a link is cut.
     PartitionOneWay,
@@ -44,7 +44,7 @@ pub enum FaultKind {
     NarrowLink,
     /// A node is a long round trip away from the others.
     DistantNode,
-    /// A node's port can't be dialled, while open connections live.
+    /// A node's port can't be dialled, but open connections keep working.
     ClosedPort,
     /// Dials in one direction are refused, and their open connections are reset.
     RefusedDials,

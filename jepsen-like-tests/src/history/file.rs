@@ -110,7 +110,7 @@ fn read_some(mut lines: impl BufRead) -> Result<Recorded> {
             Ok(0) => return Ok(recorded),
             Ok(_) if line.last() == Some(&b'\n') => {}
             Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => return Err(error.into()),
-            // The last line is not whole.
+            // The last line is incomplete.
             Ok(_) | Err(_) => {
                 recorded.cut_short = true;
                 return Ok(recorded);

@@ -1,5 +1,5 @@
-//! What a cluster holds in the end, in a form that is small enough for a history. Samples that are stored as they were
-//! sent are represented by the number of their batch.
+//! What a cluster holds in the end, in a form that is compact enough for a history. A sample that is stored exactly as
+//! it was sent is represented by the number of its batch.
 
 use std::collections::BTreeMap;
 

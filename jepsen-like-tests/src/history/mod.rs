@@ -209,7 +209,7 @@ impl Action {
     }
 }
 
-/// What a node returned of [`crate::retention::TENANTS`].
+/// What a node returned for the tenants in [`crate::retention::TENANTS`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kept {
     /// The node.
@@ -235,7 +235,8 @@ impl Kept {
         (series.len() as u64, self.samples.len() as u64)
     }
 
-    /// Returns an upper bound of how often series have ended and come back. The series of [`KEPT`] are always active.
+    /// Returns an upper bound on the number of times that series have ended and come back. The series of [`KEPT`] don't
+    /// count, because they are always active.
     pub fn possible_returns(&self) -> u64 {
         let series = self.samples.iter().map(|sample| sample.series);
         let series: Vec<u32> = series.filter(|series| tenant_of(*series) != KEPT).collect();

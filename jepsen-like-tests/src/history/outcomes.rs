@@ -21,9 +21,9 @@ pub enum State {
 pub struct Commit {
     /// The shard.
     pub shard: u32,
-    /// From this log index on, all of the samples are there.
+    /// The log index from which all of the samples are stored.
     pub all_at: u64,
-    /// Before this log index, none of the samples is there. It is 0 if an attempt may have stored them without
+    /// The log index before which none of the samples is stored. It is 0 if an attempt may have stored them without
     /// reporting where.
     pub none_before: u64,
 }
@@ -170,7 +170,8 @@ impl WriterOutcomes {
         if let Some(known) = self.batches.first()
             && Kind::of(known.batch.writer) == Kind::Churn
         {
-            // The timestamps of these writers grow with the batch numbers, so both orders are the same.
+            // For these writers, timestamps grow with the batch numbers, so a position in `batches` is also the
+            // position in `by_time`.
             let life = u64::from(series / known.batch.series.max(1)) * LIFE;
             first = self.batches.partition_point(|known| known.batch.number < life);
             end = self
@@ -346,7 +347,7 @@ mod tests {
             })
         };
         recorder.record(Stage::Invoke, write(1, Vec::new(), None));
-        // Labels had to be sent in a second round.
+        // Shard 1 has two receipts, because labels had to be sent in a second round.
         let first = vec![receipt(1, 10), receipt(2, 7), receipt(1, 12)];
         recorder.record(Stage::Ok, write(1, first, counts(2, 0)));
         let again = vec![receipt(1, 20), receipt(2, 30)];

@@ -12,7 +12,7 @@ pub enum Level {
     Linearizable,
     /// The read is stale by at most [`BOUND_US`].
     Bounded,
-    /// Whatever a replica has.
+    /// The read sees whatever the replica has, with no guarantee of freshness.
     Local,
 }
 

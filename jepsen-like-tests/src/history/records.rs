@@ -36,7 +36,8 @@ impl Signal {
         Signal::ALL.into_iter().flat_map(Signal::groups).collect()
     }
 
-    /// Returns the indexes of the records of a trace that no read can distinguish from the record `index`.
+    /// Returns the indexes of a trace's records that are identical to the record `index`, so that no read can
+    /// distinguish them.
     pub fn equal_to(self, trace: TraceKey, index: u8) -> Range<u8> {
         match self {
             Signal::Spans => index..index + 1,
@@ -61,7 +62,7 @@ pub struct RecordOperation {
     /// The kind of the records.
     #[serde(default)]
     pub signal: Signal,
-    /// The node that was asked; 0 stands for all in turn.
+    /// The node that was asked, or 0 if all nodes were asked in turn.
     pub node: u64,
     /// When the request was sent, since the history's start.
     pub began_us: u64,
@@ -78,7 +79,7 @@ pub struct RecordOperation {
 pub enum RecordCall {
     /// A write. All its attempts have the same bytes.
     Write(RequestKey),
-    /// A deletion. Nothing of the trace is sent after it.
+    /// A deletion of a trace. No record of the trace is sent afterwards.
     Delete(TraceKey),
     /// Reads by trace id.
     Read(Moment, Vec<FoundTrace>),

@@ -1,5 +1,5 @@
-//! Streaming zstd compression. It uses `zstd-safe` directly, because the crate `zstd` would enable a feature of
-//! `zstd-sys`. RocksDB links that too, and would be compiled again.
+//! Streaming zstd compression. It uses `zstd-safe` directly, because the crate `zstd` would enable another feature of
+//! `zstd-sys`. RocksDB also depends on `zstd-sys`, and would have to be compiled again.
 
 use std::fmt;
 use std::io::{self, BufRead, Read, Write};
@@ -88,7 +88,7 @@ impl<W: Write> fmt::Debug for Encoder<W> {
     }
 }
 
-/// Decompresses what it reads. A stream that was cut short gives what it has, and then an
+/// Decompresses what it reads. If the stream was truncated, it yields the data that is there, and then an
 /// [`io::ErrorKind::UnexpectedEof`].
 pub(super) struct Decoder<R> {
     input: R,

@@ -60,7 +60,7 @@ impl Progress {
         if let Change::Remove(ids) = &change {
             ids.iter().try_for_each(|id| machines.expect_removal(*id))?;
         }
-        // A change is refused while a node that was just started still counts as down.
+        // Retry, because the cluster refuses a change as long as it still considers a just-started node to be down.
         let meta_index = wait::until_async(&change, LIMIT, async || {
             Ok(match &change {
                 Change::Join(_) => 0,
@@ -134,8 +134,8 @@ impl Progress {
         for member in &status.members {
             let id = member.id;
             let is_running = machines.is_running(member.id);
-            // The cluster doesn't rebalance while a node counts as down, so having no moves wouldn't prove that it is
-            // done.
+            // Wait until the cluster knows which nodes are up. It doesn't rebalance while a node counts as down, so the
+            // absence of moves wouldn't prove that it is done.
             ensure!(
                 member.up == is_running,
                 "node {id} runs: {is_running}; it is up: {}",

@@ -1,4 +1,4 @@
-//! What a change has moved, how even the nodes are afterwards, and what clients noticed.
+//! Measures how much data a change has moved, how evenly the data is spread afterwards, and what clients noticed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -109,7 +109,7 @@ pub(super) struct Moved {
     pub(super) ideal_replicas: f64,
     pub(super) bytes: f64,
     pub(super) ideal_bytes: f64,
-    /// The largest distance of a node from its share.
+    /// The largest deviation of a node's number of replicas from its share.
     pub(super) replicas_off_percent: f64,
     pub(super) bytes_off_percent: f64,
 }
@@ -176,7 +176,7 @@ impl fmt::Display for Moved {
     }
 }
 
-/// The lines that compare some changes with the targets for moves and for the balance.
+/// Formats lines that compare the figures of `changes` with the targets for moved data and for the balance.
 pub(super) fn against_targets(changes: &[Moved], moves_at_rest: usize) -> String {
     let sum = |figure: fn(&Moved) -> f64| changes.iter().map(figure).sum::<f64>();
     let worst = changes
@@ -232,7 +232,7 @@ impl Writes {
 pub(super) struct Queries {
     pub(super) sent: usize,
     pub(super) failed: usize,
-    /// The longest time from sending a query that failed until its node had answered a later one.
+    /// The longest time from the sending of a failed query until the same node answered a later query.
     pub(super) longest_outage_s: f64,
 }
 

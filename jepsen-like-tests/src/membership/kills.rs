@@ -134,7 +134,8 @@ async fn interrupt(
     let began = Instant::now();
     let mut kills = Vec::new();
     let mut wanted = tally.rarest(operation, Step::Invited, rng);
-    // The rules group stays in the step `Switching` for 10 s, and would otherwise get nearly all kills at that step.
+    // Usually exempt the rules group from kills. It stays in the step `Switching` for 10 s, and would otherwise get
+    // nearly all kills at that step.
     let spares_rules = rng.random_ratio(3, 4);
     let mut progress = Progress::begin(change, machines).await?;
     let mut steps = Steps::new(operation, subject);
@@ -180,8 +181,8 @@ async fn interrupt(
 }
 
 impl Tally {
-    /// Picks a random case among those with the fewest kills, at the step `from` or later. Two misses count as one
-    /// kill, so that a step that is too short to be seen doesn't use up all attempts.
+    /// Picks a random case among those with the fewest kills, at the step `from` or later. A miss counts as half a
+    /// kill, so that a step that is too short to be observed isn't picked forever.
     fn rarest(&self, operation: Operation, from: Step, rng: &mut StdRng) -> Option<Case> {
         let mut cases = Vec::new();
         for step in operation.steps().iter().filter(|step| **step >= from) {

@@ -21,7 +21,7 @@ use crate::{ports, upgrade, wait};
 pub(super) const REPLICATION_FACTOR: usize = 3;
 /// How long a node may take to start or to stop, and the cluster to accept a command.
 pub(super) const LIMIT: Duration = Duration::from_secs(120);
-/// What a node logs before it exits because it is no member.
+/// The message that a node logs before it exits because it is no longer a member.
 pub(super) const REMOVED: &str = "was removed from the cluster";
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -67,8 +67,8 @@ struct Machine {
     node: Option<Installation>,
 }
 
-/// The machines and their processes. A process dies with the thread that started it, so all calls have to come from one
-/// thread.
+/// The machines and their processes. A process is killed when the thread that started it ends, so all calls have to
+/// come from one thread.
 #[derive(Debug)]
 pub(super) struct Machines {
     all: Vec<Machine>,
@@ -320,7 +320,7 @@ impl Machines {
         })?
     }
 
-    /// Lets a node exit when it learns of its removal.
+    /// Notes that a node is expected to exit when it learns of its removal, so that the exit doesn't count as a crash.
     pub(super) fn expect_removal(&mut self, id: u64) -> Result<()> {
         self.node(self.position(id)?)?.is_leaving = true;
         Ok(())

@@ -45,7 +45,7 @@ pub async fn run(programs: &Programs, options: Options, directory: &Path) -> Res
     let mut moves_at_rest = run.rest(options.quiet).await?;
     let grown = run.measure(Change::Join(NODES - REPLICATION_FACTOR)).await?;
     moves_at_rest += run.rest(options.quiet).await?;
-    // No initial member stays, so that all data has been moved in the end.
+    // Remove the oldest nodes, including all initial members, so that all data has to move.
     let oldest = run.machines.ids.iter().copied().take(NODES - REPLICATION_FACTOR);
     let shrunk = run.measure(Change::Remove(oldest.collect())).await?;
     let verdict = run.check().await;

@@ -95,7 +95,7 @@ impl Run {
             machines.upgrade(&programs.binary).await.context("the upgrade")?;
             scrapes.await_up(&client, now_ms()).await?;
         }
-        // Lines are refused until the upgrade is finalized.
+        // Start the lines only now, because the cluster refuses them until the upgrade is finalized.
         let lines = if demand.deletes {
             Some(Records::start(Signal::Lines, &nodes, LINE_PAUSE, demand.seed, &recorder).await?)
         } else {
@@ -151,7 +151,7 @@ impl Run {
         Ok(moved)
     }
 
-    /// Leaves the cluster alone for a time, and returns how many replicas it moves nevertheless.
+    /// Leaves the cluster alone for the given time, and returns how many replicas it moved although nothing changed.
     pub(super) async fn rest(&mut self, time: Duration) -> Result<usize> {
         let mut traffic = Traffic::new(self.membership().await?);
         let until = Instant::now() + time;

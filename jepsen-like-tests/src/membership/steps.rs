@@ -86,7 +86,8 @@ impl Moment {
     pub(super) fn node(&self, victim: Victim, status: &MembershipStatus) -> Option<u64> {
         let leader = |group: u32| {
             let placement = status.groups.iter().find(|placement| placement.group == group)?;
-            // A node without a replica knows only the last leader that was reported to it, which may be outdated.
+            // Trust the reported leader only if the responding node has a replica of the group. Other nodes know only
+            // the last leader that was reported to them, which may be outdated.
             let knows = group == META_GROUP || placement.voters.contains(&status.node);
             placement.leader_node.filter(|_| knows)
         };
@@ -129,7 +130,7 @@ impl Steps {
                 replica_move::Step::Switching => Step::Switching,
                 _ => Step::Planned,
             };
-            // A move that is switching no longer names its target.
+            // Take the target from the previous status, because a move that is switching no longer names it.
             let known = before.remove(&moving.group).and_then(|moment| moment.target);
             self.moves.entry(moving.group).or_insert(Moment {
                 step,

@@ -22,15 +22,16 @@ pub(super) async fn check(machines: &Machines) -> Result<Vec<Violation>> {
         ..Survey::default()
     };
     for (node, directory) in &machines.removed {
-        // With its old data, the node may know of its removal by itself. With an empty directory, only the other nodes
-        // can refuse its certificate.
+        // Try with the old data and with an empty directory. With its old data, the node may know of its removal by
+        // itself. With an empty directory, the other nodes have to refuse its certificate.
         for data in ["data", "empty"] {
             survey
                 .comebacks
                 .push(come_back(machines, *node, directory, data)?);
         }
     }
-    // A replica is erased a moment after it has left, and followers learn of the last commit a moment later too.
+    // Retry for a while. A replica is erased a moment after it has left, and followers learn of the last commit with a
+    // delay too.
     let deadline = Instant::now() + LIMIT;
     loop {
         survey.reports.clear();
@@ -60,7 +61,8 @@ fn come_back(machines: &Machines, node: u64, directory: &Path, data: &str) -> Re
     command.arg(format!("--join={}", members.join(",")));
     let log = directory.join(format!("comeback-with-{data}.log"));
     let mut process = Process::spawn(&format!("node {node}"), command, &log)?;
-    // A node with an empty directory doesn't count as a removed member. It exits like any node that can't join.
+    // The exit status differs. A node with an empty directory doesn't count as a removed member, and exits like any
+    // node that can't join.
     let expected = if data == "empty" { 1 } else { 3 };
     let failure = match process.wait(LIMIT) {
         Ok(status) if status.code() == Some(expected) && process.log_tail().contains(REMOVED) => None,

@@ -1,4 +1,4 @@
-//! Scenarios with a half-working network. The availability checker examines their histories.
+//! Scenarios with partial network failures. The availability checker examines their histories.
 
 use anyhow::Result;
 use tokio::runtime::Handle;
@@ -10,7 +10,8 @@ use crate::history::{FaultKind, Impairment, Link};
 use crate::nemesis::{self, context::FaultContext};
 use crate::workload::services::Services;
 
-/// Plays a scenario in which no other node can dial the leader of a shard, so that none can relay to it either.
+/// Plays a scenario in which no other node can dial the leader of a shard, so that no node can serve as a relay to it
+/// either.
 pub(super) async fn undialled_leader(stage: &Stage) -> Result<()> {
     refuse(stage, |leader, link| link.to == leader).await
 }
@@ -20,8 +21,8 @@ pub(super) async fn node_that_cannot_dial(stage: &Stage) -> Result<()> {
     refuse(stage, |leader, link| link.from == leader).await
 }
 
-/// Plays a scenario in which no node can dial the next one. All nodes have equally good links, and whichever node
-/// leads, one other node needs a relay to reach it.
+/// Plays a scenario in which node 1 can't dial node 2, node 2 can't dial node 3, and node 3 can't dial node 1. All
+/// nodes have equally good links, and whichever node leads, one other node needs a relay to reach it.
 pub(super) async fn refusals_in_a_circle(stage: &Stage) -> Result<()> {
     refuse(stage, |_, link| link.to == link.from % 3 + 1).await
 }

@@ -1,7 +1,7 @@
-//! Tests of the tests: each planted bug is run through the scenario that makes it visible, and has to be caught
-//! by the checker that is meant for it. The same scenarios without a bug have to raise no alarm.
+//! Tests of the tests. Each planted bug is run through the scenario that makes it visible, and has to be caught by the
+//! checker that is meant for it. Without a bug, the same scenarios must pass all checks.
 //!
-//! Scenarios are of real nodes. The bugs of the log and the store are run in the simulation as well.
+//! The scenarios use real nodes. The bugs of the log and the store are run in the simulation as well.
 
 mod links;
 mod operated;

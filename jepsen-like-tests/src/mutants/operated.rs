@@ -16,7 +16,8 @@ pub type Operated = (&'static str, &'static str, &'static [&'static str]);
 pub const OPERATED: &[Operated] = &[
     // Nodes don't compare their incarnations, so nobody notices a data directory that was rolled back.
     ("rollback_unnoticed", "images-1-stopped", &["unreported"]),
-    // Like `rollback_unnoticed`, and a replica also follows a leader that contradicts what the replica has committed.
+    // Like `rollback_unnoticed`, but in addition a replica follows a leader that contradicts what the replica has
+    // committed.
     (
         "contradiction_ignored",
         "images-2-young-away",
@@ -29,7 +30,7 @@ pub const OPERATED: &[Operated] = &[
         "bootstrapped-again-away",
         &["wrong_series", "lost", "unreported", "crashed"],
     ),
-    // A node with an empty disk is ready before its replicas vote.
+    // A node with an empty disk reports that it is ready before its replicas are voters.
     ("ready_without_vote", "disks-in-turn", &["stuck", "lost"]),
     // A database without `IDENTITY` counts as empty.
     ("founds_over_data", "identity-deleted-3", &["lost", "stuck"]),
@@ -39,13 +40,14 @@ pub const OPERATED: &[Operated] = &[
         "segment-cut-3",
         &["split", "unreported"],
     ),
-    // Replicas drop their copy of an item before a backup names it.
+    // Replicas drop their local copy of an archived item before any backup refers to that item.
     (
         "dropped_before_manifest",
         "archive-manifest-refused",
         &["dropped_early"],
     ),
-    // The collector runs although some archived items are not named by any backup.
+    // The collector, which deletes unreferenced objects from the store, runs although some archived items are not
+    // referred to by any backup.
     (
         "collector_trusts_old_backup",
         "archive-backup-deleted",
@@ -55,25 +57,26 @@ pub const OPERATED: &[Operated] = &[
     ("key_changed_before_claim", "archive-neighbours", &["locked_out"]),
     // A cluster that was recovered without a store inherits the store of the original cluster.
     ("old_directory_inherits_store", "archive-neighbours", &["taken"]),
-    // A full node doesn't stamp entries with a time, so it can't propose a deletion.
+    // A node with a full disk doesn't stamp entries with a time, so it can't propose a deletion.
     ("full_disk_refuses_stamps", "disks-3-lines", &["remedy_refused"]),
-    // A full node stores nothing, even if its group has no majority without it.
+    // A node with a full disk stores no entries at all, even if its group has no majority without it.
     (
         "full_voter_refuses_deletions",
         "disk-and-death-samples",
         &["remedy_refused"],
     ),
-    // Readiness doesn't ask whether there is room.
+    // The readiness check ignores whether the node has room for writes.
     ("ready_without_room", "disks-2-spans", &["two_decisions"]),
-    // A leader doesn't treat the refusal of a full follower as a failure, and keeps the refused entries for it.
+    // If a follower with a full disk refuses entries, the leader doesn't treat that as a failure, and keeps those
+    // entries in its log.
     ("refusal_ends_stream_silently", "disks-1-samples", &["pinned_log"]),
-    // A leader counts as working while its heartbeats are answered.
+    // A leader counts as working as long as its heartbeats are answered, even if it can't commit.
     (
         "stalled_leader_counts_as_working",
         "floor-and-death",
         &["slow_refusal"],
     ),
-    // A full node that is a little behind never gets the deletion that would free it.
+    // A node with a full disk that is a little behind never gets the deletion that would free space on it.
     ("missed_removal_never_fetched", "little-behind-lines", &["stuck"]),
     // A flush begins although the disk has no space for it.
     ("flush_claims_no_space", "no-space-to-flush-samples", &["crashed"]),
@@ -81,13 +84,13 @@ pub const OPERATED: &[Operated] = &[
     ("logs_never_trimmed", "long-logs", &["pinned_log"]),
     // The disk limit of a signal deletes the oldest records of all tenants.
     ("disk_limit_cuts_all_tenants", "limit-lines", &["lost"]),
-    // A full group accepts old records just like current ones.
+    // A record group at its disk limit accepts old records just like current ones.
     (
         "history_displaces_newer_records",
         "limit-spans",
         &["history_accepted"],
     ),
-    // A backup is deleted only after the catalog has been written.
+    // A backup is deleted only after the catalog has been written, which fails if the store is full.
     ("full_store_frees_nothing", "store-full", &["remedy_refused"]),
 ];
 

@@ -1,5 +1,5 @@
-//! What each scenario does to its cluster. Nothing is checked here: a scenario fails only if the cluster can't be
-//! brought to its next step.
+//! The steps of each scenario. Nothing is checked here: a scenario fails only if the cluster can't be brought to its
+//! next step.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ const OWN_WRITER: u32 = 900;
 /// The node that a scenario's faults hit, unless they hit the leader.
 const VICTIM: u64 = 3;
 
-/// What a scenario saw that is in no history.
+/// The observations of a scenario that are not recorded in the history.
 #[derive(Debug, Default)]
 pub(super) struct Extra {
     /// The batches of requests that got a 400 because of another sample in the same request.
@@ -125,8 +125,8 @@ async fn sync_fails(stage: &Stage) -> Result<()> {
     for id in &ids {
         stage.testbed.disk_fault(*id, DiskFault::FsyncEio)?;
     }
-    // A correct node exits, while a mutant keeps acknowledging. Only a majority has to exit, because the last node has
-    // nothing to sync.
+    // Wait until a majority has exited, as correct nodes do, or until more writes are acknowledged, as with the planted
+    // bug. The last node needn't exit, because without a majority it has nothing to sync.
     let from = stage.recorder.len();
     wait::until("a majority to end, or to go on", READY, || {
         let running = ids.iter().filter(|id| stage.testbed.is_running(**id)).count();
@@ -180,7 +180,7 @@ async fn deaf_leader(stage: &Stage) -> Result<()> {
 }
 
 /// Writes one probe at a time, and reads from the nodes in turn meanwhile. There is no other load, because under load
-/// the followers that apply slowly would stay behind, and none would ever be ahead of its leader.
+/// the slowly applying followers would always lag, and the bug needs a follower that has applied more than its leader.
 async fn reads_in_turn(stage: &Stage) -> Result<()> {
     for number in 0..80 {
         let reads = async {
@@ -253,9 +253,9 @@ async fn look(stage: &Stage, node: u64) {
     );
 }
 
-/// Makes a follower's disk hang while it helps to elect another leader. Then the follower loses power, and afterwards
-/// reaches only the old leader. Returns whether it has lost its vote. Whether writes are lost too depends on who leads
-/// after the links have healed.
+/// Makes a follower's disk hang while it votes for a new leader. Then the follower loses power, and afterwards reaches
+/// only the old leader. Returns whether the follower has forgotten its vote. Acknowledged writes may be lost too,
+/// depending on which node leads after the links have healed.
 async fn forgotten_vote(stage: &Stage) -> Result<bool> {
     let leader = stage.leader_of(1).await?;
     let others = stage.others(leader);
@@ -289,11 +289,11 @@ async fn wiped_disk(stage: &Stage) -> Result<()> {
     stage.start(&[VICTIM]).await
 }
 
-/// Makes a node die just when a snapshot takes effect.
+/// Makes a node die at the moment when a snapshot takes effect.
 ///
 /// The leader that sent the snapshot would send another, which would repair any damage. So that leader is killed, and a
-/// new leader has to find out how far the node is. Nobody writes meanwhile, so that the new leader still has the log
-/// entries that follow the snapshot.
+/// new leader has to ask the node for its position. Nothing is written meanwhile, so that the new leader still has the
+/// log entries that follow the snapshot.
 async fn crash_in_install(stage: &Stage) -> Result<()> {
     flushed_to(stage, 600).await?;
     stage.quiet().await?;
@@ -327,7 +327,7 @@ async fn crash(stage: &Stage, id: u64, point: &str) -> Result<()> {
 async fn crash_in_flush(stage: &Stage) -> Result<()> {
     stage.testbed.kill(VICTIM)?;
     stage.testbed.disk_fault(VICTIM, DiskFault::Slow { ms: 30 })?;
-    // On a busy machine, a single crash sometimes comes at a moment at which nothing can be lost.
+    // Crash several times. On a busy machine, a single crash sometimes comes at a moment at which nothing can be lost.
     for _ in 0..3 {
         crash(stage, VICTIM, "flush_before_ingest:3").await?;
     }
@@ -335,8 +335,8 @@ async fn crash_in_flush(stage: &Stage) -> Result<()> {
     stage.start(&[VICTIM]).await
 }
 
-/// Makes one node miss writes. Of the two that have them, one then loses its disk and the other goes down. The two
-/// remaining nodes must not act as a majority.
+/// Makes one node miss some writes. Of the two nodes that have these writes, one then loses its disk and the other goes
+/// down. The wiped node and the lagging node must not form a majority.
 async fn wiped_disk_meets_straggler(stage: &Stage) -> Result<()> {
     let straggler = 3;
     let wiped = 2;
@@ -400,8 +400,8 @@ async fn far_clock(stage: &Stage) -> Result<()> {
     .await
 }
 
-/// Sends requests to a node that can't reach one of the leaders, so that a part of each fails temporarily. Another part
-/// of some requests is refused permanently. Returns the batches that were given up because of a 400.
+/// Sends requests to a node that can't reach one of the leaders, so that one part of each request fails temporarily. In
+/// some requests, another part is refused permanently. Returns the batches that were given up because of a 400.
 async fn parts_fail(stage: &Stage) -> Result<Vec<Batch>> {
     let first = stage.leader_of(1).await?;
     let second = leader_of_2_elsewhere(stage).await?;
@@ -431,7 +431,7 @@ async fn parts_fail(stage: &Stage) -> Result<Vec<Batch>> {
     Ok(given_up)
 }
 
-/// Sends requests that each have more new series than the tenant may have, so that shards ask for shares of its limit
+/// Sends requests that each have more new series than the tenant's limit allows, so that several shards ask for quota
 /// at the same time. Returns the limit.
 async fn many_series(stage: &Stage) -> Result<u64> {
     const MAX_SERIES: u64 = 400;
@@ -464,8 +464,8 @@ async fn many_series(stage: &Stage) -> Result<u64> {
     Ok(MAX_SERIES)
 }
 
-/// Repeats one query at a node, so that the node reuses earlier results. Meanwhile it writes samples that are older
-/// than the newest of their series. Returns how often a response lacked the sample that was written last.
+/// Repeats one query at a node, so that the node uses its query cache. Meanwhile it writes out-of-order samples.
+/// Returns how often a response lacked the sample that was written last.
 async fn late_samples(stage: &Stage) -> Result<u64> {
     const STEP_MS: i64 = 15_000;
     let client = client_of(&stage.node(VICTIM)?)?

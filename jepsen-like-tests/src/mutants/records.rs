@@ -23,7 +23,7 @@ pub(super) async fn parts_fail(stage: &Stage) -> Result<()> {
     }
     stage.refuse_in_a_circle(1, 2)?;
     let from = stage.recorder.len();
-    // No node can acknowledge a request that concerns all groups, so failed attempts count too.
+    // Count failed attempts too, because no node can acknowledge a request that has spans for all groups.
     wait::until_async("attempts to write spans", READY, async || {
         let ended = stage.recorder.count_since(from, |operation| {
             operation.stage != Outcome::Invoke
@@ -36,7 +36,7 @@ pub(super) async fn parts_fail(stage: &Stage) -> Result<()> {
     finish(stage, Spans, load).await
 }
 
-/// Clients read from a node that the others don't reach, while the others take writes.
+/// Plays a scenario in which clients read from a node that is cut off from the other nodes, while those accept writes.
 pub(super) async fn cut_off(stage: &Stage) -> Result<()> {
     let load = start(stage, Spans).await?;
     for other in stage.others(1) {

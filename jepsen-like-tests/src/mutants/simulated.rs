@@ -16,8 +16,8 @@ use super::{Findings, LIMIT, MutantTests, Trial};
 pub struct Simulated {
     /// The value of `QUORATE_MUTANT`.
     pub name: &'static str,
-    /// The rules that may catch the bug. The first rule that is broken has to be one of them, and which one depends on
-    /// the order of events.
+    /// The rules that may catch the bug. The first rule that a run breaks has to be in this list. Which rule that is
+    /// depends on the order of events.
     pub expected: &'static [&'static str],
 }
 
@@ -33,13 +33,14 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
     Simulated { name, expected }
 }
 
-/// Every planted bug of the log and the store, except those that need something that the simulation lacks: a crash
+/// Every planted bug of the log and the store that the simulation can detect. It can't detect bugs that need a crash
 /// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) or bit rot (`wal_checksum_skipped`). The bugs
-/// that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
+/// that also show on real nodes are explained at [`MUTANTS`](super::MUTANTS).
 const SIMULATED: [Simulated; 31] = [
     // RFT-17: replication to an absent member doesn't resume when its node is back.
     bug("absent_member_not_woken", &["commit_not_applied"]),
-    // After a power cut, a node may itself find that its log lacks what it has acknowledged, and refuse to continue.
+    // Several rules may catch this bug, because after a power cut a node may itself notice that its log lacks
+    // acknowledged entries, and refuse to continue.
     bug(
         "ack_before_fsync",
         &[
@@ -78,7 +79,8 @@ const SIMULATED: [Simulated; 31] = [
     bug("no_vote_guard", &["stale_linearizable", "went_back"]),
     bug("old_answer_confirms", &["stale_linearizable", "went_back"]),
     bug("purge_beyond_snapshot", &["purged_too_far"]),
-    // RFT-17: node heartbeats continue for a leader that has offered its leadership, and so appends nothing any more.
+    // RFT-17: node heartbeats continue for a leader that has offered to transfer its leadership, and that therefore no
+    // longer appends entries.
     bug("quiescent_after_offer", &["slow_failover", "not_live"]),
     // RFT-17: a follower ignores the commit index in a node heartbeat.
     bug(
@@ -115,23 +117,23 @@ const SIMULATED: [Simulated; 31] = [
     bug("vote_not_fsynced", &["vote_lost", "voted_twice", "two_leaders"]),
 ];
 
-/// The planted bugs that make a group unavailable on a half-working network. They are tried on the simulation's named
-/// network cases.
+/// The planted bugs that make a group unavailable during a partial network failure. They are tried on the simulation's
+/// named network cases.
 const NETWORK_BUGS: [Simulated; 11] = [
-    // AVL-1: distant voters campaign with the timeouts of near ones, and split the vote again and again.
+    // AVL-1: distant voters use the same election timeouts as nearby voters, and so split the vote again and again.
     bug("campaigns_collide", &["unavailable"]),
     // AVL-1: a leader without a quorum keeps sending heartbeats, so the follower that gets them votes for nobody.
     bug("heartbeats_without_quorum", &["unavailable"]),
     // AVL-1: the response to a heartbeat counts only within the heartbeat interval.
     bug("late_heartbeat_ignored", &["unavailable", "leader_unseated"]),
-    // AVL-2: a leader stays although only its heartbeats get through.
+    // AVL-2: a leader keeps its leadership although only its heartbeats get through, and no entries.
     bug("leader_stays_in_black_hole", &["unavailable"]),
-    // AVL-2: the preferred node gets the leadership back whatever its links are.
+    // AVL-2: the preferred node gets the leadership back, however bad its links are.
     bug(
         "leadership_swings_back",
         &["bad_leader", "leader_unseated", "unavailable"],
     ),
-    // AVL-2: a leader is rated by its distance from all nodes, and not from its voters.
+    // AVL-2: a leader is rated by its distance from all nodes, instead of its distance from the group's voters.
     bug("all_nodes_count_as_voters", &["leader_unseated", "bad_leader"]),
     // AVL-5: a link counts as down because new connections fail, although the open ones work.
     bug("new_connections_decide", &["unavailable", "leader_unseated"]),
@@ -139,7 +141,7 @@ const NETWORK_BUGS: [Simulated; 11] = [
     bug("no_relay", &["unavailable"]),
     // AVL-2: a leader stays although its links are much slower than those of the others.
     bug("slow_leader_stays", &["bad_leader"]),
-    // AVL-1: followers wait no longer for a distant leader than for a near one.
+    // AVL-1: followers use the same election timeout for a distant leader as for a nearby one.
     bug("timeouts_ignore_round_trip", &["leader_unseated"]),
     // AVL-2: a leader stays although no other node can connect to it.
     bug("unreachable_leader_stays", &["unavailable"]),
@@ -157,9 +159,9 @@ const RECORD_BUGS: [Simulated; 9] = [
     bug("span_deletion_lost_in_compaction", &["undeleted"]),
     // TRC-6: the receiver of a snapshot forgets the pending deletions.
     bug("span_deletion_lost_in_snapshot", &["undeleted"]),
-    // TRC-6: the manifest has the opposite of a negated deletion.
+    // TRC-6: the manifest loses the negation in a deletion's filter, so the opposite spans are deleted.
     bug("span_deletion_negation_lost", &["undeleted", "lost"]),
-    // TRC-2: after a restart or a snapshot, a replica doesn't recognize the parts that came before.
+    // TRC-2: after a restart or a snapshot, a replica doesn't recognize resends of earlier parts.
     bug("span_fingerprints_not_loaded", &["repeated"]),
     // TRC-1: the log is purged although the name of the new manifest was not synced.
     bug("span_log_purged_before_manifest", &["crashed"]),
@@ -173,17 +175,17 @@ const RULER_BUGS: [Simulated; 9] = [
     bug("acknowledged_before_commit", &["escalated_after_acknowledgement"]),
     // Under a new leader, the wait for an alert's escalation starts over.
     bug("escalation_wait_forgotten", &["not_escalated"]),
-    // A new leader doesn't know the overrides of schedules.
+    // A new leader doesn't know the overrides of on-call schedules.
     bug("override_forgotten", &["wrong_person", "untold"]),
     // A new leader doesn't know the routes of AlertmanagerConfigs.
     bug("fragment_forgotten", &["untold"]),
-    // A new leader doesn't know which alerts fire, so it never says that they are over.
+    // A new leader doesn't know which alerts are firing, so it never notifies that they are resolved.
     bug("ends_forgotten_at_restart", &["untold"]),
-    // A new leader sends what the old one is still sending.
+    // A new leader sends notifications that the old leader is still sending.
     bug("no_wait_for_old_leader", &["told_twice"]),
-    // A change that is larger than an entry is proposed as one, again and again.
+    // A change that is too large for one entry is proposed as a single entry, and retried forever.
     bug("oversized_change_retried", &["untold"]),
-    // A tick counts only when its `ALERTS` are stored.
+    // An evaluation of the rules takes effect only once its `ALERTS` series are stored.
     bug("tick_waits_for_alerts", &["untold"]),
     // A notification is sent before it is in the log.
     bug("told_before_commit", &["told_twice", "untold"]),
@@ -203,8 +205,8 @@ pub fn find_simulated(name: &str) -> Option<&'static Simulated> {
     all_simulated().find(|bug| bug.name == name)
 }
 
-/// How many seeds may pass before a mutant is caught. The limit isn't a time, because a seed runs the same way on a
-/// slow machine and on a fast one.
+/// The maximum number of seeds within which a mutant has to be caught. The limit isn't a time, because a seed runs the
+/// same way on a slow machine and on a fast one.
 const SEEDS: u64 = 200;
 
 /// Runs seeds from the first on until a rule is broken. `program` is `sim-mutant`.

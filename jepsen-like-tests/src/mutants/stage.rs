@@ -150,8 +150,9 @@ impl Stage {
             .collect()
     }
 
-    /// Refuses the dials from `from` to `to`, from `to` to the third node, and from that node to `from`. Every leader
-    /// keeps a majority. With only one broken link, the leaders would hand over to the node that all others reach.
+    /// Refuses the dials from `from` to `to`, from `to` to the third node, and from the third node to `from`. Every
+    /// leader keeps a majority. Breaking only one link wouldn't be enough, because the leaders would then hand over to
+    /// the node that all others reach.
     pub(super) fn refuse_in_a_circle(&self, from: u64, to: u64) -> Result<()> {
         let third = self.others(from).into_iter().find(|id| *id != to);
         let third = third.context("there is no third node")?;

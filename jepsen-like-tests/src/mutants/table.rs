@@ -19,7 +19,7 @@ pub struct Mutant {
 pub enum Scenario {
     /// Nothing but load.
     Calm,
-    /// Every writer tries to replace what it wrote.
+    /// Every writer tries to overwrite its samples with different values.
     Overwrites,
     /// All nodes lose power at once, while their disks take a while to sync.
     PowerCuts,
@@ -41,15 +41,15 @@ pub enum Scenario {
     CrashInFlush,
     /// A node that lost its disk starts together with one that missed writes, while the third is down.
     WipedDiskMeetsStraggler,
-    /// A node's log rots while it is down.
+    /// A node's log is corrupted while the node is down.
     RottenLog,
     /// A node's clock is an hour behind.
     FarClock,
-    /// No node can dial the next one, and none relays, so most requests fail in part.
+    /// Each node is unable to dial the next node, and relaying is off, so a part of most requests fails.
     PartsFail,
     /// A tenant is sent more new series than it may have, through all nodes at once.
     ManySeries,
-    /// Samples come late, and a query is asked again after each.
+    /// Samples arrive out of order, and a query is repeated after each of them.
     LateSamples,
     /// The load of the mix `months`, without its faults.
     Months,
@@ -111,7 +111,7 @@ const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) 
 pub const MUTANTS: [Mutant; 42] = [
     // ACK-1: the leader responds when the entry is in its own log.
     mutant("ack_before_quorum", Scenario::DeafLeader, "lost"),
-    // ACK-1, RFT-3: the log writer reports entries as synced that are only written.
+    // ACK-1, RFT-3: the log writer reports entries as synced although they are only written.
     mutant("ack_before_fsync", Scenario::PowerCuts, "lost"),
     // RFT-2: a vote is given before it is synced.
     mutant("vote_not_fsynced", Scenario::ForgottenVote, "vote_lost"),
@@ -123,31 +123,31 @@ pub const MUTANTS: [Mutant; 42] = [
     ),
     // RDS-1: a leader confirms its leadership for a read with responses that a majority gave before the read began.
     mutant("old_answer_confirms", Scenario::DeafLeader, "stale_linearizable"),
-    // RDS-6: the read index is what the leader has applied, though others may have applied more. A leader has
-    // nearly always applied as much as the others, so here every replica applies slowly.
+    // RDS-6: the read index is the leader's applied index, although followers may have applied more. That is rare in
+    // practice, so with this bug every replica applies slowly.
     mutant("read_index_of_applied", Scenario::ReadsInTurn, "went_back"),
     // REP-1: a snapshot leaves out the samples of the oldest flush.
     mutant("snapshot_drops_range", Scenario::WipedDisk, "diverged"),
     // STO-7: a received snapshot takes effect before all of it is there. The sender's next snapshot would repair that,
     // so the scenario makes the sender stop leading.
     mutant("snapshot_not_atomic", Scenario::CrashInInstall, "diverged"),
-    // RFT-5: the log is purged as far as it is applied, not as far as it is flushed. A replica that lacks
-    // entries because of this would refuse to start, so this check is off too.
+    // RFT-5: the log is purged up to the applied index instead of the flushed index. A replica that lacks entries
+    // because of this would refuse to start, so that safeguard is switched off too.
     mutant("purge_beyond_snapshot", Scenario::CrashInFlush, "lost"),
-    // ACK-1: after a restart the log is cut to what the replica knew to be committed.
+    // ACK-1: after a restart, the log is truncated to the entries that the replica knew to be committed.
     mutant("truncate_committed", Scenario::PowerCuts, "lost"),
-    // ACK-2: all NaN become one, and -0 becomes 0.
+    // ACK-2: all NaNs are stored with the same bits, and -0 becomes 0.
     mutant("canonical_nan", Scenario::Calm, "altered"),
     // ACK-2: a full chunk lacks its last sample.
     mutant("last_sample_of_chunk", Scenario::Calm, "lost"),
-    // RFT-3: a failed write or sync of the log counts as a good one.
+    // RFT-3: a failed write or sync of the log counts as successful.
     mutant("eio_ignored", Scenario::SyncFails, "lost"),
-    // ACK-5: a request is acknowledged when some of its parts are stored.
+    // ACK-5: a request is acknowledged although only some of its parts are stored.
     mutant("partial_acked_whole", Scenario::PartsFail, "lost"),
     // ACK-2: with two or more matchers, the newest series that matches is missing.
     mutant("index_misses_two_matchers", Scenario::Calm, "lost"),
-    // RFT-8: damaged records of the log count as entries without content. A skipped record would leave a
-    // hole, which every reader refuses.
+    // RFT-8: damaged records of the log are read as blank entries. Simply skipping them would leave a hole in the log,
+    // which every reader refuses.
     mutant("wal_checksum_skipped", Scenario::RottenLog, "lost"),
     // STO-1: apply uses the clock of its node instead of the entry's time.
     mutant("apply_local_clock", Scenario::FarClock, "diverged"),
@@ -159,14 +159,15 @@ pub const MUTANTS: [Mutant; 42] = [
     mutant("slab_lost", Scenario::KillAfterFlush, "lost"),
     // STO-4: the meta row of a flush is synced before its samples are.
     mutant("meta_before_slab", Scenario::CrashInFlush, "diverged"),
-    // ACK-5: a request is answered 400 although a part of it may be sent again.
+    // ACK-5: a request gets a 400 although one of its parts failed only temporarily and should be retried.
     mutant("drop_400_for_retryable", Scenario::PartsFail, "refused_retryable"),
-    // ACK-1: a write is acknowledged before apply decided about it.
+    // ACK-1: a write is acknowledged before it is applied, which is when its samples are accepted or rejected.
     mutant("reply_before_apply", Scenario::Overwrites, "altered"),
     // STO-15: the meta group forgets which share of a tenant's limit it has granted to a shard, and grants that share
     // to another shard too.
     mutant("quota_given_twice", Scenario::ManySeries, "over_limit"),
-    // RDS-5: a shard doesn't note that a late sample has changed its minute, so the query cache lacks it.
+    // RDS-5: a shard doesn't record that a late sample has changed the data of its minute, so the query cache returns
+    // results without that sample.
     mutant("late_sample_unmarked", Scenario::LateSamples, "outdated"),
     // STO-22: a flush drops ended series without writing their index block.
     mutant("ended_series_not_flushed", Scenario::Months, "vanished"),
@@ -174,7 +175,7 @@ pub const MUTANTS: [Mutant; 42] = [
     mutant("ended_samples_not_compared", Scenario::Months, "repeated"),
     // STO-12: a deletion leaves ended series alone.
     mutant("deletion_skips_ended_series", Scenario::Months, "undeleted"),
-    // STO-23: a shorter retention drops samples at once, so a raise can't undo it.
+    // STO-23: a shorter retention drops samples at once, so raising it again can't bring them back.
     mutant("shorter_retention_drops_at_once", Scenario::Months, "vanished"),
     // STO-15: an inactive series becomes active without quota.
     mutant("returning_series_not_counted", Scenario::Months, "over_limit"),
@@ -192,7 +193,8 @@ pub const MUTANTS: [Mutant; 42] = [
         Scenario::SpansCutOff,
         "span_stale",
     ),
-    // TRC-5: a new leader repeats unfinished counts with another timestamp, so they are added again.
+    // TRC-5: a new leader repeats an unfinished step of span metrics with a different timestamp, so its counts are
+    // added twice.
     mutant(
         "span_metrics_repeated_at_new_time",
         Scenario::CrashInSpanMetrics,
@@ -205,7 +207,7 @@ pub const MUTANTS: [Mutant; 42] = [
     mutant("line_resend_doubled", Scenario::FlushedLines, "line_repeated"),
     // LIN-3: the index of flushed lines lacks ids of 16 or more hexadecimal digits.
     mutant("line_index_lacks_ids", Scenario::FlushedLines, "line_lost"),
-    // LIN-4: a page that ends among the lines of one stream and time loses the rest of them.
+    // LIN-4: if a page ends among lines with the same stream and time, the next page skips the rest of those lines.
     mutant("line_cursor_skips_ties", Scenario::FlushedLines, "line_unfound"),
     // LIN-4: the position of a client that follows new lines skips an entry.
     mutant(
@@ -235,12 +237,13 @@ pub fn find(name: &str) -> Option<&'static Mutant> {
 }
 
 impl Scenario {
-    /// Configuration of its nodes.
+    /// Returns the settings of the scenario's nodes.
     pub(super) fn settings(self) -> Vec<(&'static str, &'static str)> {
         let shards = if self.shards() == 1 { "1" } else { "2" };
         let mut settings = vec![("shards", shards), ("write.request_timeout", "2s")];
         match self {
-            // An entry for each request, so that the log soon is longer than what a purge keeps of it.
+            // Use a short linger, so that each request gets its own entry, and the log soon outgrows the entries that a
+            // purge keeps.
             Scenario::WipedDisk | Scenario::CrashInInstall => {
                 settings.extend([("flush.interval", "1s"), ("write.linger", "1ms")]);
             }
@@ -324,7 +327,7 @@ mod tests {
             let simulated = find_simulated(name).is_some();
             let tested = TESTED.iter().find(|(mutant, ..)| *mutant == name);
             let tested = tested.is_some_and(|(_, file, test)| read(file).contains(test));
-            // This test plants its bugs itself.
+            // The test of certificates is in none of the tables, because it plants its bugs itself.
             let tested =
                 tested || read("jepsen-like-tests/tests/certificates.rs").contains(&format!("{name:?}"));
             let operated = OPERATED.iter().any(|(mutant, ..)| *mutant == name);

@@ -41,8 +41,8 @@ impl MutantTests {
         let mut programs = build_with_bugs("--lib", &for_unit_tests)?;
         programs.extend(build_with_bugs("--test=main", &for_integration_tests)?);
         if needs_node_tests {
-            // These tests are built without planted bugs, because Cargo builds `quorate` along with them, and that must
-            // have none. They get the bugs by starting `quorate-mutant`.
+            // These tests are built without planted bugs, because Cargo builds `quorate` along with them, and `quorate`
+            // must have no planted bugs. The tests get the bugs by starting `quorate-mutant`.
             programs.extend(test_programs::build(&["--package=quorate-node", "--test=main"])?);
         }
         Ok(MutantTests(programs))
@@ -86,7 +86,7 @@ fn package_argument(file: &str) -> Result<String> {
     Ok(format!("--package={}", name.trim_matches('"')))
 }
 
-/// Runs the test of a bug twice. It has to pass without the bug, and with the bug it acts as the checker. `node` is
+/// Runs the test of a bug twice. The test has to pass without the bug, and has to fail with it. `node` is the path of
 /// `quorate-mutant`.
 pub async fn run_test(&(name, file, test): &Tested, tests: &MutantTests, node: &Path) -> Result<Trial> {
     let mut command = tests.command(file)?;
@@ -101,7 +101,7 @@ pub async fn run_test(&(name, file, test): &Tested, tests: &MutantTests, node: &
         clean.status.success() && printed.contains(" 1 passed"),
         "{test} doesn't pass without the bug: {errors}{printed}"
     );
-    // A property test that catches the bug would write its seed into the checkout.
+    // Otherwise a property test that catches the bug would write its seed into the checkout.
     command.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
     let began = Instant::now();
     let planted = command.env("QUORATE_MUTANT", name).output().await?;

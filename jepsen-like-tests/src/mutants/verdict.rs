@@ -60,8 +60,8 @@ impl std::fmt::Display for Findings {
 }
 
 /// Heals everything, lets the load continue for a moment, stops it, and reads every node. An error means that there is
-/// no verdict. The nodes are read even if one of them crashed, which is a finding, or if the scenario could not be
-/// completed.
+/// no verdict. The nodes are read even if the scenario could not be completed, or if a node crashed. A crash is itself
+/// a finding.
 pub(super) async fn check(stage: &Stage, played: Result<Extra>) -> Result<(Findings, String)> {
     let mut findings = Findings::default();
     let mut trouble = Vec::new();
@@ -180,7 +180,7 @@ async fn compare(nodes: &[Node]) -> Result<u64> {
     Ok(sums.values().filter(differ).count() as u64)
 }
 
-/// Reads everything from one node, by one matcher and by two.
+/// Reads everything from one node, both with a selector of one matcher and with a selector of two.
 async fn look(
     node: Node,
     level: ReadLevel,

@@ -13,21 +13,22 @@ pub enum Claim {
     Process(u64),
     /// The permit to stop a process. Only one fault holds it at a time, so that a majority keeps running.
     Majority,
-    /// Destroying the data of one node. Only one fault may do so at a time, or a majority could lose what it agreed on.
+    /// The permit to destroy the data of a node. Only one fault holds it at a time, because otherwise a majority could
+    /// lose committed entries.
     Data,
     /// The wall clock of some node.
     Clocks,
-    /// Which packets pass between nodes and clients.
+    /// The cuts of links between nodes and clients.
     Cuts,
-    /// How packets travel.
+    /// The delay, loss, duplication and reordering of packets.
     Wire,
-    /// How much a node may send.
+    /// The bandwidth limits of nodes.
     Rate,
     /// Which connections are reset.
     Resets,
     /// Which ports are closed.
     Firewall,
-    /// The disk of a node misbehaves.
+    /// The disk of a node.
     Disk(u64),
     /// The leadership of shards, moved on purpose.
     Leadership,
@@ -95,7 +96,7 @@ impl Claims {
 }
 
 impl Table {
-    /// Grants a ticket if nobody who came before it holds or waits for one of its claims.
+    /// Grants the request with this ticket, unless an earlier request holds or waits for one of its claims.
     fn grant(&mut self, ticket: u64) -> bool {
         let Some(at) = self.entries.iter().position(|entry| entry.ticket == ticket) else {
             return false;

@@ -1,4 +1,5 @@
-//! The state that faults work with: the testbed, leaders, running nodes, and whether the cluster can do without a node.
+//! The state that faults share: the testbed, the leaders, the running nodes, and whether the cluster can tolerate the
+//! loss of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -50,7 +51,7 @@ pub struct FaultContext<'a> {
     pub(super) crashes: AtomicUsize,
     runtime: Handle,
     clients: BTreeMap<u64, Client>,
-    /// Nodes that are down, or may go down at any moment, because a fault wants it so.
+    /// The nodes that a fault has taken down on purpose, or may take down at any moment.
     down: Mutex<BTreeSet<u64>>,
     /// The nodes whose disks have damaged bytes that the node hasn't read yet.
     damaged: Mutex<BTreeSet<u64>>,
@@ -69,7 +70,8 @@ impl<'a> FaultContext<'a> {
     /// A context over a started testbed. `runtime` runs the calls to nodes; faults have threads of their own.
     pub fn new(testbed: &'a Testbed, recorder: Recorder, runtime: Handle) -> Result<FaultContext<'a>> {
         let mut clients = BTreeMap::new();
-        // A connection is made when it is first used, within the runtime that drives it.
+        // Enter the runtime, because the clients connect lazily and must be created within the runtime that will drive
+        // them.
         let _inside = runtime.enter();
         for node in testbed.nodes() {
             let client = node.client();
@@ -164,7 +166,7 @@ impl<'a> FaultContext<'a> {
         down.retain(|id| !ids.contains(id));
     }
 
-    /// Whether a node is down, or may be, because a fault wants it so.
+    /// Whether a fault has taken a node down on purpose, or may do so at any moment.
     pub fn is_down_on_purpose(&self, id: u64) -> bool {
         self.down
             .lock()
@@ -172,7 +174,7 @@ impl<'a> FaultContext<'a> {
             .contains(&id)
     }
 
-    /// Notes a process that ended without a reason.
+    /// Records that a node's process has ended although no fault caused that.
     pub fn blame_crash(&self, node: u64) {
         let detail = self.testbed.exit_of(node).unwrap_or_else(|| "unknown".to_owned());
         self.recorder.record(Stage::Info, Action::Crash { node, detail });
@@ -223,11 +225,12 @@ impl<'a> FaultContext<'a> {
         Ok(started)
     }
 
-    /// What a node says of its readiness. It is an error if the node doesn't respond, or still waits for something.
+    /// Asks a node whether it is ready. Fails if the node doesn't respond, or is still waiting for something.
     fn readiness(&self, id: u64) -> Result<Started> {
         let response = self.node(id)?.http_client(STATUS).get("/-/ready")?;
         let text = response.text();
-        // Some of the node's shards may be intact, so it keeps running, and says what its operator has to do.
+        // A node with damaged data keeps running, because some of its shards may be intact. Its readiness response says
+        // what the operator has to do.
         if response.status == 503 && text.contains("is damaged") {
             return Ok(Started::Refused(text));
         }
@@ -235,7 +238,7 @@ impl<'a> FaultContext<'a> {
         Ok(Started::Ready)
     }
 
-    /// Starts a node that has no reason to refuse.
+    /// Starts a node whose data is intact. Fails if the node refuses to start.
     pub fn start_sound(&self, id: u64) -> Result<()> {
         match self.start(id)? {
             Started::Ready => Ok(()),
@@ -261,7 +264,7 @@ impl<'a> FaultContext<'a> {
         self.await_complete(&self.ids())
     }
 
-    /// Starts several nodes at once. None of them has a reason to refuse.
+    /// Like `start_sound`, but starts several nodes at once.
     pub fn start_all_sound(&self, ids: &[u64]) -> Result<()> {
         std::thread::scope(|scope| {
             let starts: Vec<_> = ids
@@ -273,8 +276,8 @@ impl<'a> FaultContext<'a> {
         })
     }
 
-    /// Restarts a node that a fault may have ended, after waiting up to `aftermath` for that: a recent error may take
-    /// some time to stop the process. Once the node is up, it has to stay up.
+    /// Waits up to `aftermath` for a node to exit, because a recent error may take some time to stop the process. Then
+    /// restarts the node if it has exited. Once the node is up, it has to stay up.
     pub fn revive_after(&self, id: u64, aftermath: Duration) -> Result<()> {
         self.hold(aftermath, || !self.testbed.is_running(id));
         self.revive(id)
@@ -325,11 +328,11 @@ impl<'a> FaultContext<'a> {
     /// Waits until the nodes `ids` have caught up. In each group, their replicas must have applied everything that any
     /// of these nodes knew to be committed, and must name the same leader. All replicas must be voters.
     ///
-    /// Each group then keeps a majority with one more node down. If every node holds every group, losing all other
-    /// disks loses no data either.
+    /// Each group then keeps a majority if one more node goes down. If every node holds every group, no data is lost
+    /// even if all other disks are.
     pub fn await_complete(&self, ids: &[u64]) -> Result<()> {
-        // The status doesn't show the groups of spans and lines. A node is ready only once it votes in them too, and has
-        // caught up (IDS-6).
+        // The status doesn't show the groups of spans and lines, so check readiness too. A node is ready only once it
+        // is a voter in those groups and has caught up (IDS-6).
         for id in ids {
             wait::until(format_args!("node {id} to be ready"), COMPLETE, || {
                 match self.readiness(*id)? {
@@ -404,7 +407,8 @@ fn complete(statuses: &[StatusResponse], goal: &BTreeMap<u32, u64>) -> Result<()
                     replica.node
                 );
             }
-            // In a cluster that is larger than its groups, a node also lists those that it doesn't hold.
+            // Skip the groups that this node doesn't hold. In a cluster with more nodes than replicas, a node lists
+            // those groups too.
             if !own.replicas.is_empty() && own.replicas.iter().all(|replica| replica.node != status.node) {
                 continue;
             }

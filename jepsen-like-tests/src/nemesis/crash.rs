@@ -43,7 +43,7 @@ const WHILE_FILLED: [&str; 3] = [
 ];
 /// The crash points that are passed when a node has lost only its identity, and deletes what its old replicas stored.
 const WHILE_ERASED: [&str; 3] = ["erase_before_rows", "erase_after_meta", "erase_before_log"];
-/// The steps of a backup that archives, and of the collector after it.
+/// The crash points in a backup that archives data, and in the collector that deletes unreferenced objects afterwards.
 pub(super) const WHILE_ARCHIVING: [&str; 7] = [
     "archive_after_opening",
     "archive_half_uploaded",
@@ -69,7 +69,8 @@ pub(super) struct CrashPoint {
 
 impl CrashPoint {
     pub(super) fn new(context: &FaultContext<'_>, rng: &mut StdRng) -> Result<CrashPoint> {
-        // With an archive, the steps of archiving take turns, so that the first round of a plan covers them all.
+        // With an archive, go through the crash points of archiving in order, so that the first round of a plan covers
+        // them all.
         let turn = context.crashes.fetch_add(1, Ordering::Relaxed);
         let is_of_archive = context.store.is_some() && (turn / WHILE_ARCHIVING.len()) % 3 != 2;
         let filled = (!is_of_archive && rng.random_ratio(1, 4)).then(|| context.some_node(rng));
@@ -146,7 +147,7 @@ impl Fault for CrashPoint {
     }
 
     fn end(&mut self, context: &FaultContext<'_>) -> Result<()> {
-        // The file is gone already, unless no node reached the point.
+        // Ignore the error. The file only still exists if no node has reached the crash point.
         let _gone = std::fs::remove_file(&self.file);
         for id in &self.ids {
             context.revive(*id)?;

@@ -1,7 +1,8 @@
 //! Faults that destroy data: a torn log, flipped bits, a new disk.
 //!
-//! Of three nodes, only one may lose its data until it has caught up again. So the victim goes down first, the others
-//! must be complete at that point, and the claim on data is held until the victim is complete too.
+//! Only one of the three nodes may be without its data at a time. So the victim goes down first, and its data is
+//! destroyed only once the other nodes have caught up. The claim on data is held until the victim has caught up again
+//! too.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use super::context::{FaultContext, Started};
 use super::fault::Fault;
 use crate::testbed::{Rot, Tear, Wal};
 
-/// Bytes that a torn record lacks.
+/// The range for the number of bytes that are missing from a torn record.
 const TORN_BYTES: RangeInclusive<u64> = 64..=64 << 10;
 
 /// What happens to the data of a node while it is down.
@@ -196,7 +197,8 @@ fn rescan(context: &FaultContext<'_>, id: u64) -> &'static str {
     }
 }
 
-/// A node with an empty disk is killed while it receives snapshots. When it receives them again, the sender is killed.
+/// A fault in which a node with an empty disk is killed while it receives snapshots. During the second attempt, the
+/// sender is killed.
 pub(super) struct InterruptedSnapshot {
     victim: u64,
     others: Vec<u64>,
@@ -213,8 +215,8 @@ impl InterruptedSnapshot {
         }
     }
 
-    /// Starts the empty node, and waits until it has received some shard. The aim is a moment at which it has only a
-    /// part of what it needs, but all shards may have arrived by then.
+    /// Starts the empty node, and waits until it has received at least one shard. The aim is to catch it with only some
+    /// of its shards, but all shards may have arrived by then.
     fn half_filled(&mut self, context: &FaultContext<'_>) -> Result<()> {
         let source = *self.others.first().context("no other node")?;
         let goal = context.applied(source)?;

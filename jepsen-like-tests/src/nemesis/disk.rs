@@ -11,10 +11,10 @@ use super::context::FaultContext;
 use super::fault::{Fault, processes};
 use crate::testbed::DiskFault;
 
-/// A process whose sync failed has to exit within this time. Under load, it syncs many times a second.
+/// The time within which a process has to exit once its syncs fail. Under load, it syncs many times a second.
 const ABORT: Duration = Duration::from_secs(20);
 
-/// A write that found no space ends the process within this time.
+/// The time within which a process exits after a write has failed for lack of space.
 const AFTERMATH: Duration = Duration::from_secs(3);
 
 /// A disk without space.
@@ -160,7 +160,7 @@ impl Fault for SyncFails {
     }
 
     fn claims(&self) -> Vec<Claim> {
-        // A node that is cut off has nothing to sync.
+        // Also claim the cuts, because a node that is cut off has nothing to sync.
         let others = [Claim::Disk(self.victim), Claim::Cuts];
         [self.claims.clone(), others.to_vec()].concat()
     }

@@ -52,7 +52,8 @@ pub(super) trait Fault: Send {
 }
 
 /// Returns the claims of a fault that stops the processes of some nodes. Three times out of four they include
-/// `Claim::Majority`, which keeps a majority running. Without it, such faults may overlap.
+/// `Claim::Majority`, which keeps a majority running. The rest of the time, the fault may overlap with others that stop
+/// processes.
 pub(super) fn processes(victims: &[u64], rng: &mut StdRng) -> Vec<Claim> {
     let mut claims: Vec<Claim> = victims.iter().map(|id| Claim::Process(*id)).collect();
     if rng.random_ratio(3, 4) {

@@ -1,4 +1,4 @@
-//! Faults that leave the network half working. Each is a list of impairments, so the availability checker knows exactly
+//! Faults that cause partial network failures. Each is a list of impairments, so the availability checker knows exactly
 //! what was broken.
 
 use std::collections::BTreeSet;
@@ -18,9 +18,11 @@ use crate::workload::services::{BROKER_PORTS, DISCOVERY_PORT};
 
 /// The bandwidth of a narrow link.
 pub const NARROW_KBIT_PER_S: u32 = 1_000;
-/// The round trips to a distant node: within what the default settings support, beyond it, and beyond any timeout of Raft.
+/// The round trips to a distant node. The default settings support the first but not the second, and the third exceeds
+/// every timeout of Raft.
 pub const DISTANCES_MS: [u64; 3] = [100, 400, 2_000];
-/// How long a flapping link is up or down at a time: from less than an election timeout to more than nodes need to react.
+/// How long a flapping link is up or down at a time. The range goes from less than an election timeout to more than the
+/// time that nodes need to react.
 const FLAP_MS: std::ops::RangeInclusive<u64> = 200..=4_000;
 
 /// Some impairments that begin and end together.
@@ -61,7 +63,7 @@ impl Impair {
         Impair::new(distant, rng.random())
     }
 
-    /// No node can dial a leader, while open connections live.
+    /// Creates a fault in which no node can dial a leader, but open connections keep working.
     pub(super) fn closed_port(context: &FaultContext<'_>, rng: &mut StdRng) -> Impair {
         let inbound = inbound_links(context, rng).into_iter();
         Impair::new(inbound.map(Impairment::Closed).collect(), rng.random())

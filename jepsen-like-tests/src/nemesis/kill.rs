@@ -106,7 +106,8 @@ impl Fault for KillAll {
 /// SIGTERM to one node after another; each is back before the next one goes.
 pub(super) struct RollingRestart {
     ids: Vec<u64>,
-    /// Nodes whose requests could not all be answered in time, as when they can't reach the others.
+    /// The nodes that could not answer all their requests before they stopped, for example because they couldn't reach
+    /// the others.
     timed_out: Vec<u64>,
 }
 
@@ -209,7 +210,7 @@ impl Fault for Pause {
         if context.testbed.is_running(self.victim) {
             context.testbed.resume(self.victim)
         } else {
-            // The process monitor has already recorded the node's exit.
+            // There is nothing to resume. The node has exited, and the process monitor has already recorded that.
             Ok(())
         }
     }

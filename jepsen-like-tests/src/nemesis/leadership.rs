@@ -82,8 +82,8 @@ fn transfer(context: &FaultContext<'_>, rng: &mut StdRng) -> Result<()> {
     context.transfer_leader(from, led.shard, to)
 }
 
-/// Starts `count` requests with a pause after each, and returns their outcomes. No request waits for an earlier one,
-/// because one to a paused or cut off node takes seconds, and would use up the time of the storm.
+/// Starts `count` requests with a pause after each, and returns their outcomes. The requests run concurrently, because
+/// a request to a paused or partitioned node takes seconds, and waiting for it would use up the time of the storm.
 fn overlapping<T: Send>(count: u64, pause: impl Fn(), request: impl Fn(u64) -> T + Sync) -> Vec<T> {
     let request = &request;
     std::thread::scope(|scope| {

@@ -14,14 +14,15 @@ pub struct Mix {
     pub kinds: &'static [FaultKind],
     /// How many faults may overlap.
     pub lanes: usize,
-    /// How packets travel: only a switch can delay, lose, double and reorder them.
+    /// The kind of network between the nodes. Only a switch can delay, lose, duplicate and reorder packets.
     pub wire: Wire,
-    /// Whether flushes are frequent and logs small. What a node has missed is then gone from the others' logs, so it
-    /// needs a snapshot.
+    /// Whether flushes are frequent and logs small. The entries that a node has missed are then soon purged from the
+    /// other nodes' logs, so that it needs a snapshot.
     pub small_logs: bool,
     /// Longest pause between two faults of a lane.
     pub max_gap: Duration,
-    /// Whether the load is months of short-lived series, whose retention changes, instead of many current samples.
+    /// Whether the load consists of months of short-lived series with a changing retention, instead of many current
+    /// samples.
     pub months: bool,
     /// Whether the cluster has a store, to which backups move old samples, spans and lines all the time.
     pub archive: bool,
@@ -42,7 +43,7 @@ const OVERLAP: usize = 3;
 const GAP: Duration = Duration::from_millis(2_500);
 const SHORT_GAP: Duration = Duration::from_millis(600);
 
-/// Faults that overlap on a bridge, with logs as long as they usually are.
+/// Returns a mix whose faults may overlap, on a bridged network and with logs of the usual length.
 const fn mix(name: &'static str, kinds: &'static [FaultKind]) -> Mix {
     Mix {
         name,
@@ -220,7 +221,8 @@ pub const ROTATION: [Mix; 14] = [
     },
 ];
 
-/// A network that half works, one fault at a time. Each lasts long enough for availability to be checked.
+/// The mix of partial network failures, one fault at a time. Each fault lasts long enough for availability to be
+/// checked.
 pub const AVAILABILITY: Mix = Mix {
     lanes: ALONE,
     wire: Wire::Switch,

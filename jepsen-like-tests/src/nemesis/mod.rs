@@ -1,9 +1,10 @@
 //! Injects a seeded plan of overlapping faults, and records each before it is injected and after it is healed.
 //!
-//! A [`plan`] says what comes next. A [`Nemesis`] has several lanes, each of which takes the next fault of the plan,
-//! chooses its victims, waits until no other fault holds what it needs ([`claims`]), and runs it to its end. A
-//! [`mixes::Mix`] says which faults go together. A fault repairs what it broke when it ends. When the lanes have ended,
-//! each kind that has had no effect is drawn again.
+//! A [`plan`] says which fault comes next, and a [`mixes::Mix`] says which kinds of faults go together. A [`Nemesis`]
+//! has several lanes, which are threads that run one fault at a time. A lane takes the next fault of the plan, chooses
+//! its victims, waits until no other fault holds what it needs ([`claims`]), and runs the fault to its end. A fault
+//! repairs what it broke when it ends. When all lanes have ended, each kind of fault that has had no effect is tried
+//! again.
 
 pub mod claims;
 pub mod context;
@@ -49,7 +50,8 @@ pub use impair::{DISTANCES_MS, NARROW_KBIT_PER_S, random_cuts};
 
 /// How long a fault may wait for others to end.
 const WAIT_LIMIT: Duration = Duration::from_secs(240);
-/// How often victims are chosen again because they changed while the fault waited.
+/// The maximum number of times that victims are chosen. They are chosen again if they lost their role, such as leader,
+/// while the fault waited for its claims.
 const CHOICES: usize = 5;
 
 /// Injects the faults of a mix until it is stopped.
@@ -69,15 +71,15 @@ pub struct Nemesis<'a> {
 pub struct Injected {
     /// How often each kind was injected, had an effect, and was healed.
     pub fired: BTreeMap<FaultKind, u64>,
-    /// How often each kind was drawn again, because none of its faults had had an effect.
+    /// How often each kind was retried, because none of its earlier faults had an effect.
     pub redrawn: BTreeMap<FaultKind, u64>,
     /// Faults that could not be injected, or from which the cluster did not come back in time.
     pub troubles: Vec<String>,
 }
 
 impl<'a> Nemesis<'a> {
-    /// Creates a nemesis. After `duration` it begins only faults of kinds that have had no effect yet, and once `stop`
-    /// is set it begins none.
+    /// Creates a nemesis. After `duration`, it only begins faults whose kind has had no effect yet. Once `stop` is set,
+    /// it begins no more faults.
     pub fn new(
         context: &'a FaultContext<'a>,
         mix: Mix,
@@ -139,7 +141,7 @@ impl<'a> Nemesis<'a> {
             .filter(|planned| !self.is_over_before(planned))
     }
 
-    /// Waits for the gap before a fault, and runs it unless it is too late by then.
+    /// Waits for the pause that precedes a fault, and then runs the fault unless the time is up.
     fn play(&self, planned: &Planned) {
         self.context.hold(planned.gap, || self.is_over_before(planned));
         if self.is_over_before(planned) {
@@ -151,13 +153,13 @@ impl<'a> Nemesis<'a> {
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
                 .push(trouble);
-            // The cluster is no longer in the state that the plan assumes.
+            // Stop all further faults, because the cluster is no longer in the state that the plan assumes.
             self.stop.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Whether it is too late to begin a fault. The first round of a plan, which has every kind, and the redraws run
-    /// even after the deadline.
+    /// Whether it is too late to begin a fault. Two sorts of faults run even after the deadline: those in the first
+    /// round of a plan, which has every kind, and redraws.
     fn is_over_before(&self, planned: &Planned) -> bool {
         let first_round = planned.number <= self.mix.kinds.len() as u64;
         let is_required = first_round || planned.redraw.is_some();
@@ -195,8 +197,8 @@ impl<'a> Nemesis<'a> {
         trouble
     }
 
-    /// Returns the claims of a fault. A lasting fault excludes all others of its mix, because each change would restart
-    /// the recovery period.
+    /// Returns the claims of a fault. A lasting fault, during which availability is checked, excludes all other faults
+    /// of its mix, because each change of the links would restart the recovery period.
     fn claims(&self, planned: &Planned, fault: &dyn Fault) -> Vec<Claim> {
         let mut claims = fault.claims();
         if planned.is_lasting {
@@ -249,7 +251,7 @@ fn inject(context: &FaultContext<'_>, planned: &Planned, fault: &mut dyn Fault) 
         note_effect(fault.impairments(context));
         fault.during(context, hold)
     });
-    // The links change again while the fault is undone.
+    // Record the effect as unknown, because the links change again while the fault is undone.
     note_effect(None);
     let undone = fault.end(context);
     let trouble = done.and(undone);
@@ -283,7 +285,7 @@ pub fn impair_and_restart(
     seed: u64,
 ) -> Result<()> {
     let planned = Planned {
-        // No earlier fault has this number.
+        // The length of the history is a number that no earlier fault has.
         number: context.recorder.len() as u64,
         kind,
         gap: Duration::ZERO,
@@ -314,7 +316,8 @@ pub fn count_elections(
 ) -> Result<Elections> {
     let before = context.elections()?;
     std::thread::scope(|scope| {
-        // The links are healed only after the last look at the terms.
+        // Hold the fault a second longer, so that the links are healed only after the terms have been read for the last
+        // time.
         let hold = RECOVERY + counted + Duration::from_secs(1);
         let fault = scope.spawn(move || impair(context, FaultKind::Delay, links, hold, seed));
         std::thread::sleep(RECOVERY);
@@ -402,5 +405,5 @@ fn choose(kind: FaultKind, context: &FaultContext<'_>, rng: &mut StdRng) -> Resu
     })
 }
 
-/// `disk_reserve_bytes` of the nodes under test: small against their disks.
+/// The `disk_reserve_bytes` of the nodes under test. It is small compared with their disks.
 pub const RESERVE_BYTES: u64 = 64 << 20;

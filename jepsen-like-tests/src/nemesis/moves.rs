@@ -16,7 +16,8 @@ use crate::wait;
 const MOVED: Duration = Duration::from_secs(100);
 const POLL: Duration = Duration::from_millis(200);
 
-/// A node is drained and undrained. Every node has every group, so the replication factor is lowered meanwhile.
+/// A fault in which a node is drained and undrained. Every node has a replica of every group, so the replication factor
+/// is lowered meanwhile.
 pub(super) struct Drain {
     victim: u64,
     ids: Vec<u64>,
@@ -36,7 +37,7 @@ impl Fault for Drain {
         vec![self.victim]
     }
 
-    /// Claims all processes, because no group can do without a node while it has fewer replicas.
+    /// Claims all processes, because with the lower replication factor no group can tolerate the loss of a node.
     fn claims(&self) -> Vec<Claim> {
         let processes = self.ids.iter().map(|id| Claim::Process(*id));
         processes.chain([Claim::Data, Claim::Cuts]).collect()
@@ -75,7 +76,8 @@ async fn set_factor(client: &Client, factor: usize) -> Result<u64> {
     Ok(client.set_settings(settings).await?)
 }
 
-/// Makes a change, which returns its index in the meta group's log, and waits until the replicas are placed.
+/// Calls `change`, which returns the index of its entry in the meta group's log, and waits until the replicas have
+/// moved.
 fn move_until(
     context: &FaultContext<'_>,
     change: impl AsyncFn(&Client) -> Result<u64>,
@@ -83,7 +85,7 @@ fn move_until(
 ) -> Result<()> {
     let runtime = context.runtime();
     let client = runtime.block_on(async { client_of_all(&context.testbed.nodes()).connect() })?;
-    // A change is refused while a node that was just started still counts as down.
+    // Retry, because the cluster refuses a change as long as it still considers a just-started node to be down.
     let index = wait::until_every(POLL, "a change of the placement", MOVED, || {
         runtime.block_on(change(&client))
     })?;

@@ -11,10 +11,11 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::mixes::Mix;
 use crate::history::FaultKind;
 
-/// How long a lasting fault lasts, in milliseconds: the time for recovery, and then more than a request may take.
+/// The duration of a lasting fault, in milliseconds. It covers the recovery period, plus more time than a request may
+/// take.
 const LASTING_MS: RangeInclusive<u64> = 22_000..=28_000;
 
-/// How often a kind of fault is drawn again because none of its faults had an effect.
+/// The maximum number of retries for a kind of fault that has had no effect.
 pub const MAX_REDRAWS: u64 = 3;
 
 /// A fault to come.
@@ -38,7 +39,7 @@ pub struct Planned {
 }
 
 impl Planned {
-    /// Adds to the description of a fault whether it was drawn again.
+    /// Extends the description of a fault with a note if the fault is a redraw.
     pub(super) fn describe(&self, detail: String) -> String {
         match self.redraw {
             Some(redraw) => format!("redraw {redraw} of {MAX_REDRAWS}: {detail}"),
@@ -47,7 +48,8 @@ impl Planned {
     }
 }
 
-/// An endless plan. Kinds come in rounds, each round in an order of its own, so that none is left out.
+/// An endless plan. It consists of rounds that each have every kind of the mix in a random order, so that no kind is
+/// left out.
 #[derive(Debug)]
 pub struct Plan {
     seed: u64,
@@ -79,8 +81,8 @@ impl Plan {
         let kind = *kinds.find(|kind| !fired.contains_key(kind) && has_redraws_left(*kind))?;
         let redraw = self.redraws.entry(kind).or_default();
         *redraw += 1;
-        // A new generator is used, because the state of `self.rng` depends on how many faults fit into the run's time,
-        // and so wouldn't repeat with the seed.
+        // Use a new generator. The state of `self.rng` depends on how many faults fit into the run's time, so it is not
+        // reproducible from the seed.
         let of_kind = u64::from(crc32c::crc32c(kind.name().as_bytes())) << 32;
         let mut rng = StdRng::seed_from_u64(self.seed ^ of_kind ^ *redraw);
         self.number += 1;
@@ -130,8 +132,9 @@ fn draw(number: u64, kind: FaultKind, is_lasting: bool, max_gap: Duration, rng: 
     }
 }
 
-/// Returns how long a fault of a kind lasts, in milliseconds. The time is long compared with elections (250 to 375 ms)
-/// if the rest of the cluster has to cope without the victim. It is short if nothing can be acknowledged meanwhile.
+/// Returns how long a fault of this kind lasts, in milliseconds. If the rest of the cluster has to work without the
+/// victim, the time is long compared with an election (250 to 375 ms). If nothing can be acknowledged during the fault,
+/// the time is short.
 fn hold_ms(kind: FaultKind) -> RangeInclusive<u64> {
     match kind {
         FaultKind::KillAll | FaultKind::PowerCutAll => 0..=500,

@@ -1,5 +1,5 @@
-//! Power cuts, which lose what was not synced. A kill never shows such a loss, because the kernel keeps what a dead
-//! process wrote. If only one node loses power, the others hide its loss. So there is also a power cut of all voters at
+//! Power cuts, which lose unsynced data. A kill never causes such a loss, because the kernel keeps what a dead process
+//! wrote. If only one node loses power, the other nodes mask its loss, so there is also a power cut of all voters at
 //! once.
 
 use anyhow::Result;

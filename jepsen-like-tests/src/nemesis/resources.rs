@@ -1,4 +1,4 @@
-//! Too little of what a process needs from its machine: file descriptors, memory, processor time.
+//! Faults in which a process runs short of file descriptors, memory or processor time.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::claims::Claim;
 use super::context::FaultContext;
 use super::fault::{Fault, processes};
 
-/// A flush that failed for lack of a resource ends the process within this time.
+/// The time within which a process exits after a flush has failed for lack of a resource.
 const AFTERMATH: Duration = Duration::from_secs(3);
 
 /// No more files or connections can be opened.
@@ -99,7 +99,7 @@ impl Fault for NoMemory {
     }
 
     fn begin(&mut self, context: &FaultContext<'_>) -> Result<()> {
-        // A process that can't get the memory it needs ends.
+        // The node may exit if it can't get the memory that it needs.
         context.will_be_down(&[self.victim]);
         context.testbed.limit_memory(self.victim, self.headroom_bytes)
     }

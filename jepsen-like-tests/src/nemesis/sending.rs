@@ -1,4 +1,4 @@
-//! A node that can send little, and connections that are reset.
+//! Faults that limit a node's outbound bandwidth, or reset its connections.
 
 use std::time::{Duration, Instant};
 
@@ -12,14 +12,15 @@ use super::fault::Fault;
 use crate::history::{Impairment, Link};
 use crate::testbed::Peer;
 
-/// The bandwidths of a slow link. They range from less than the load, which leaves a node behind, to several times the
-/// load.
+/// The range of bandwidths of a slow link. It goes from less than the load needs, which makes a node fall behind, to
+/// several times as much.
 const KBIT_PER_S: std::ops::RangeInclusive<u32> = 1_000..=20_000;
 /// How long each period of resets lasts, in milliseconds. `ALIVE_MS` is the time between two such periods.
 const RESET_MS: std::ops::RangeInclusive<u64> = 10..=100;
 const ALIVE_MS: std::ops::RangeInclusive<u64> = 100..=1_500;
 
-/// A leader, and the peers that it talks to: one of the other nodes, all of them, or everybody.
+/// Picks a leader, and the peers to which its traffic is affected: one of the other nodes, all other nodes, or all
+/// peers including clients.
 fn link(context: &FaultContext<'_>, rng: &mut StdRng) -> (u64, Vec<Peer>) {
     let victim = context.some_leader(rng);
     let mut others: Vec<Peer> = context.others(&[victim]).into_iter().map(Peer::Node).collect();

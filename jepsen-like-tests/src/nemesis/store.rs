@@ -13,7 +13,7 @@ use super::fault::Fault;
 use crate::history::Impairment;
 use crate::store::{Condition, Store};
 
-/// How long a fault is extended at most if no request has been affected by it yet.
+/// The maximum time by which a fault is extended while no request has been affected by it yet.
 const MET: Duration = Duration::from_secs(30);
 
 fn store_of(context: &FaultContext<'_>) -> Result<Arc<Store>> {
@@ -115,8 +115,8 @@ impl Fault for Outage {
         format!("Silent, then {:?}", self.failure)
     }
 
-    /// Returns an empty list, because the outage breaks no link. That record in the history marks the time in which all
-    /// nodes run without their store.
+    /// Returns an empty list, because the outage breaks no link. The list is still recorded in the history, where it
+    /// marks the time in which all nodes run without their store.
     fn impairments(&self, _context: &FaultContext<'_>) -> Option<Vec<Impairment>> {
         Some(Vec::new())
     }

@@ -1,4 +1,4 @@
-//! Packets that come late, not at all, twice, or in another order.
+//! Faults that delay, lose, duplicate or reorder packets.
 
 use anyhow::Result;
 use rand::RngExt as _;
@@ -144,7 +144,8 @@ impl Fault for Disturb {
         match self.disturbance.only {
             Some((Peer::Node(from), Peer::Node(to))) => Some(Impairment::slow([Link { from, to }], latency)),
             None if latency.loss_percent == 0 => Some(Impairment::slow(Link::among(&context.ids()), latency)),
-            // The clients' own packets are lost, so a failed request says nothing about the cluster.
+            // In the other cases the clients' own packets are affected, so a failed request says nothing about the
+            // cluster.
             _ => None,
         }
     }

@@ -155,7 +155,7 @@ fn arguments() -> Result<Option<Arguments>> {
     Ok(Some(parsed))
 }
 
-/// Runs bugs in the simulation; returns how many runs were wrong.
+/// Runs the given bugs in the simulation, and returns the number of runs with a wrong outcome.
 async fn simulate(bugs: &[&Simulated], program: &Path, tests: &MutantTests) -> u64 {
     let mut wrong = 0;
     for bug in bugs {
@@ -173,7 +173,7 @@ async fn simulate(bugs: &[&Simulated], program: &Path, tests: &MutantTests) -> u
     wrong
 }
 
-/// Runs the bugs that need a scenario with an operator's mistakes. Returns how many runs were wrong.
+/// Runs the bugs that need a scenario with an operator's mistakes. Returns the number of runs with a wrong outcome.
 async fn run_operated(arguments: &Arguments, program: &Path) -> u64 {
     two_at_once(&arguments.operated, async |bug| {
         let (name, scenario, expected) = bug;
@@ -189,7 +189,7 @@ async fn run_operated(arguments: &Arguments, program: &Path) -> u64 {
     .await
 }
 
-/// Runs the tests that have to catch the given bugs. Returns how many runs were wrong.
+/// Runs the tests that have to catch the given bugs. Returns the number of runs with a wrong outcome.
 async fn run_tests(bugs: &[&Tested], tests: &MutantTests, program: &Path) -> u64 {
     two_at_once(bugs, async |bug| {
         let (name, _, test) = bug;
@@ -201,8 +201,9 @@ async fn run_tests(bugs: &[&Tested], tests: &MutantTests, program: &Path) -> u64
     .await
 }
 
-/// Runs two bugs at a time, and adds up what `run` returns for each. Use it only for bugs without a time limit. Their
-/// tests and scenarios also run in parallel when no bug is planted.
+/// Calls `run` for two bugs at a time, and returns the sum of the results. Use it only for bugs that needn't be caught
+/// within a time limit. Running them in parallel is safe, because their tests and scenarios also do so when no bug is
+/// planted.
 async fn two_at_once<Bug>(bugs: &[&Bug], run: impl AsyncFn(&Bug) -> u64) -> u64 {
     let next = Cell::new(0);
     let lane = async || {
@@ -217,8 +218,8 @@ async fn two_at_once<Bug>(bugs: &[&Bug], run: impl AsyncFn(&Bug) -> u64) -> u64 
     first + second
 }
 
-/// Returns why a trial missed its bug, if it did. No time limit applies, because a test or a scenario that waits for
-/// something fails only at its own deadline.
+/// Returns why a trial missed its bug, or `None` if it caught the bug. It doesn't matter how long the trial took,
+/// because a test or a scenario that waits for something fails only when its own deadline has passed.
 fn why_missed_at_all(trial: &Result<Trial>, expected: &[&str]) -> Option<String> {
     match trial {
         Ok(trial) => trial.missed(expected),
@@ -233,7 +234,7 @@ fn why_missed(trial: &Result<Trial>, expected: &[&str]) -> Option<String> {
     }
 }
 
-/// Returns how many runs were wrong.
+/// Runs clusters with planted bugs, and returns the number of runs with a wrong outcome.
 async fn run_mutants(arguments: &Arguments, program: &Path) -> u64 {
     let mut wrong = 0;
     for mutant in &arguments.only {
@@ -254,7 +255,7 @@ async fn run_mutants(arguments: &Arguments, program: &Path) -> u64 {
     wrong
 }
 
-/// Returns how many runs were wrong.
+/// Runs clusters without a planted bug, and returns the number of runs with a wrong outcome.
 async fn run_clean(arguments: &Arguments, program: &Path) -> u64 {
     let mut wrong = 0;
     let wanted = |scenario| arguments.only.iter().any(|mutant| mutant.scenario == scenario);

@@ -1,4 +1,5 @@
-//! Runs production's connectivity table, link checks and choice of leaders for a node of the simulated network.
+//! Runs the production code for the connectivity table, link checks and the choice of leaders on a node of the
+//! simulated network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// The size of a padded probe and of its response.
 const PADDED_BYTES: usize = 4_000;
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
-/// A peer that has responded within this time may lead.
+/// A peer is eligible as a leader only if it has responded within this time.
 const REACHABLE_WITHIN: Duration = Duration::from_secs(3);
 
 /// The agents of all nodes.
@@ -188,8 +189,8 @@ impl Agent {
         }));
     }
 
-    /// Hands the group's leadership over as the reconciler does. With `Remedies::Elections`, that happens only before
-    /// the first fault.
+    /// Transfers the group's leadership as the reconciler does. With `Remedies::Elections`, it makes no transfers once
+    /// the first fault has begun.
     async fn place_leader(self: Arc<Self>, group: Group<R>, remedies: Remedies) {
         let mut choice = LeaderChoice::default();
         let voters = Voters {

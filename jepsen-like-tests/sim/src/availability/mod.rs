@@ -1,8 +1,8 @@
-//! Checks that service continues while the network half works (AVL-1 to AVL-3).
+//! Checks that the group stays available during partial network failures (AVL-1 to AVL-3).
 //!
-//! A run has one [`Case`]. Its trouble begins in a settled group and persists. Starting ten seconds later, each node
-//! that has to serve must repeatedly commit a write and get a read index. The usual clients run at the same time, so
-//! the observer still checks that nothing is lost and that no read is stale.
+//! A run has one [`Case`]. The case's network fault begins once the group has settled, and persists. Starting ten
+//! seconds later, each node that has to serve must repeatedly commit a write and get a read index. The usual clients
+//! run at the same time, so the observer still checks that nothing is lost and that no read is stale.
 
 mod agent;
 
@@ -26,7 +26,7 @@ use crate::world::node::{self, WriteResponse};
 const WORKS_WITHIN: Duration = Duration::from_secs(10);
 /// The part of `WORKS_WITHIN` that an election may take. The new leader needs a few more round trips to commit.
 const ELECTS_WITHIN: Duration = Duration::from_secs(8);
-/// A request that takes longer has failed.
+/// The time after which a request counts as failed.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a request waits for one node.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -57,7 +57,8 @@ pub(crate) async fn play(world: &Arc<World>, case: &Case) {
         _ => Duration::from_secs(20),
     };
     let until = R::now() + lasts;
-    // The clients stop after at most 15 s. A group that is always busy needs no heartbeats, so those would go untested.
+    // Stop the clients after at most 15 s. A group that is always busy needs no heartbeats, so heartbeats would go
+    // untested.
     let busy_until = until.min(R::now() + Duration::from_secs(15));
     let work = |client| R::spawn(Worker::new(world.clone(), client).work(busy_until));
     let clients: Vec<_> = world.plan.clients.clone().into_iter().map(work).collect();
@@ -168,7 +169,7 @@ async fn inflict(world: &Arc<World>, agents: &Agents, case: &Case, until: Durati
     set_failing(0);
 }
 
-/// Proposes an entry at a node, and gets a read index if that is committed.
+/// Proposes an entry at a node. If the entry is committed, also gets a read index there.
 fn write_at(world: &Arc<World>, node: Address, order: Order) -> impl Future<Output = WriteResponse> + use<> {
     let task = world.running(node).map(|running| {
         let world = world.clone();
@@ -266,8 +267,8 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
         let leader = world.leader();
         let mut requests = Vec::new();
         for (node, agent) in agents {
-            // A request at a node that needn't serve could run until its timeout. It gets a short limit, so that the
-            // checks don't become less frequent.
+            // Give a short timeout to the requests at nodes that aren't required to serve. They could otherwise hang
+            // until the full timeout, and delay the next round of checks.
             let is_expected = case.remedies < Remedies::Relays || connected.contains(node);
             let limit = if is_expected { 2 * REQUEST_TIMEOUT } else { PAUSE };
             let world = world.clone();
@@ -308,8 +309,8 @@ async fn check(world: &Arc<World>, agents: &Agents, case: &Case, until: Duration
         let later_terms = match case.trouble {
             _ if fate == Some(Fate::Stays) => 0,
             Trouble::Flapping(_) => u64::MAX,
-            // The leader that ended the outage may still hand over to a better voter. That voter in turn hands over to
-            // the preferred node, if the preferred node's links are equally good.
+            // Allow up to two further terms. The leader that ended the outage may still hand over to a better voter.
+            // That voter in turn hands over to the preferred node, if the preferred node's links are equally good.
             Trouble::Lost(_) | Trouble::Refused(_) => 1 + u64::from(has_returned),
             _ => 0,
         };

@@ -1,5 +1,5 @@
-//! `sim` with the planted bugs of raft-log and storage built in; `QUORATE_MUTANT` names the one to run with.
-//! `make mutants` runs it with each.
+//! The program `sim`, built with the planted bugs of raft-log and storage. `QUORATE_MUTANT` names the bug to enable.
+//! `make mutants` runs the program once for each bug.
 
 fn main() -> std::process::ExitCode {
     quorate_fault::check();

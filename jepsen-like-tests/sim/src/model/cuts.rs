@@ -1,5 +1,5 @@
-//! STO-6 and STO-23: the retention cut of each tenant, which is its oldest valid time, and how a change of retention
-//! moves the cut.
+//! Models STO-6 and STO-23. The retention cut of a tenant is the oldest time within its retention. A change of the
+//! retention moves the cut.
 
 use quorate_storage::RETENTION_GRACE_MS;
 
@@ -7,13 +7,13 @@ use super::Model;
 use crate::content::Erasure;
 use crate::series::Selector;
 
-/// The retention of all tenants, or of one.
+/// The retention and the cut of one tenant, or the default for all tenants.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cut {
     retention_ms: Option<u64>,
     /// Samples before this time are gone permanently.
     gone_ms: i64,
-    /// Until this time, samples beyond the retention are only hidden.
+    /// The end of the grace period. Until then, samples beyond the retention are only hidden and not deleted.
     held_until_ms: i64,
 }
 
@@ -55,7 +55,7 @@ impl Cut {
 }
 
 impl Model {
-    /// Samples of a tenant before this time are gone permanently.
+    /// Returns the time before which a tenant's samples are gone permanently.
     pub(super) fn gone_ms(&self, tenant: usize) -> i64 {
         self.cut.gone_ms.max(self.tenants[tenant].own.gone_ms)
     }

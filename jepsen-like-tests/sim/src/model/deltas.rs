@@ -1,4 +1,4 @@
-//! STO-21: a delta is added to its sum if it is new to the hidden series.
+//! Models STO-21: a delta is added to its sum only if the hidden series doesn't have that delta yet.
 
 use super::{Expected, Model, span_of};
 use crate::content::Part;
@@ -22,8 +22,8 @@ impl Model {
         }
     }
 
-    /// Adds `amount` to a sum, in a new sample after its newest one. If the newest one is deleted or too old, the sum
-    /// restarts from zero.
+    /// Adds `amount` to a sum, by storing a new sample after the sum's newest sample. If that newest sample is deleted
+    /// or too old, the sum restarts from zero.
     fn add(&mut self, index: u64, sum: Series, t: i64, amount: f64) {
         // A series without samples continues where the last series with the same labels ended.
         let ended = self.series[&sum].ended_ms.iter().map(|(_, newest_ms)| *newest_ms);

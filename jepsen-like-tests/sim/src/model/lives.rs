@@ -1,6 +1,7 @@
-//! STO-15, STO-17 and STO-22: when a series gets an id, counts for the limits, ends and is retired.
+//! Models STO-15, STO-17 and STO-22: when a series gets an id, counts towards the limits, ends and is retired.
 //!
-//! No run registers enough series for their number alone to make some end.
+//! A shard also ends series when it has very many of them. That is not modelled, because no run registers enough
+//! series.
 
 use std::collections::BTreeSet;
 
@@ -93,7 +94,7 @@ impl Model {
         }
     }
 
-    /// Forgets the series that were active in no span that is still kept.
+    /// Retires the series whose last activity span is past the retention.
     pub(super) fn retire_expired(&mut self, index: u64) {
         let first: Vec<i64> = (0..self.tenants.len())
             .map(|tenant| span_of(self.gone_ms(tenant)))
@@ -108,8 +109,8 @@ impl Model {
         }
     }
 
-    /// Ends the inactive series when a new span begins, or when the shard is full of inactive series. Those without
-    /// samples are retired.
+    /// Ends the inactive series when a new span begins, or when the shard is full of inactive series. An inactive
+    /// series without samples is retired instead.
     pub(super) fn end_inactive(&mut self, index: u64) {
         let inactive = self.lives().filter(|(_, live)| !self.counts(live.last_span));
         let inactive: Vec<Series> = inactive.map(|(series, _)| series).collect();
@@ -144,8 +145,8 @@ impl Model {
     }
 }
 
-/// Returns the newest timestamp that a part has for a series with labels. Returns `i64::MAX` if there is none, so that
-/// the series counts as current.
+/// Returns the newest timestamp in a part for the series at position `ordinal` among those with labels. Returns
+/// `i64::MAX` if there is none, so that the series counts as current.
 fn newest_time(part: &Part, ordinal: usize) -> i64 {
     let own = Named::Labels(ordinal);
     let samples = part.samples.iter().filter(|(named, ..)| *named == own);

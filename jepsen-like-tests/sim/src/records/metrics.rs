@@ -1,5 +1,6 @@
-//! Takes the steps of span metrics as a leader does: it commits a step, counts its spans, and commits that it is done.
-//! Checkpoints belong to the store, so runs with lines take such steps too.
+//! Computes span metrics in steps, as a leader does: it commits the start of a step, counts the step's spans, and
+//! commits that the step is done. Checkpoints are a feature of the store and not of the signal, so runs with lines take
+//! such steps too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,8 @@ use crate::world::records::{arrivals, verify};
 
 const LIMIT: Duration = Duration::from_secs(1);
 const STEP_SPANS: usize = 60;
-/// Steps that begin after this entry have an extension, as if the format level were raised there.
+/// The log index after which steps have an `Extension` in their checkpoint, as if the format level were raised at that
+/// index.
 const EXTENDED_AFTER: u64 = 20;
 /// Like `EXTENDED_AFTER`, but for format level 8.
 const LEVEL_8_AFTER: u64 = 40;

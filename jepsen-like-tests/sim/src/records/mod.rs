@@ -1,5 +1,6 @@
-//! A group of records in place of the shard: production's store of spans or of lines under its state machine, in the same world and
-//! under the same faults. Its files lose what was not synced, and a process can end before any sync.
+//! Simulates a record group instead of a shard. It runs the production store of spans or lines and its state machine,
+//! in the same world and under the same faults. In a crash the store's files lose unsynced data, and a process can
+//! crash just before any sync.
 
 pub mod files;
 mod lines;
@@ -17,7 +18,7 @@ use files::Work;
 /// Counts of what happened to the replicas of records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RecordCounts {
-    /// Parts that came again and were not stored.
+    /// Parts that were recognized as resends and not stored again.
     pub repeats: u64,
     /// Records that deletions have hidden.
     pub deleted: u64,

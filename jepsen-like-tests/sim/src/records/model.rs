@@ -1,4 +1,4 @@
-//! What a group of records must hold after each index, and the checks against that.
+//! A model of what a record group must hold after each log index, and the checks against that model.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,9 +9,10 @@ use super::orders::{Part, RecordOrder};
 use super::record::{Choice, Shown, SimulatedSignal};
 use crate::violation::Violation;
 
-/// A part that is repeated within this time, by the log's clock, is stored only once.
+/// The window for deduplicating parts, by the log's clock. A part that is repeated within this time is stored only
+/// once.
 const REMEMBERED_MS: u64 = 3_600_000;
-/// The stores remember at most this many parts.
+/// The maximum number of parts that a store remembers for deduplication.
 pub const REMEMBERED_PARTS: usize = 200;
 
 /// One stored copy of a record.
@@ -19,7 +20,8 @@ struct Row {
     tenant: &'static str,
     number: u64,
     index: u64,
-    /// The index of the entry that has hidden the record, and the checker that reports it if it reappears.
+    /// If the record is hidden, the index of the entry that hid it, and the name of the checker that reports the record
+    /// if it reappears.
     hidden: Option<(u64, &'static str)>,
 }
 
@@ -129,7 +131,7 @@ impl RecordModel {
         arrived.filter(move |row| row.hidden.is_none_or(|(at, _)| at > index))
     }
 
-    /// Checks how many records a replica has stored of an entry.
+    /// Checks the number of records that a replica has stored when it applied the entry at `index`.
     pub fn check_stored(&self, index: u64, stored: u64) -> Result<(), Violation> {
         let before = |index| self.rows.partition_point(|row| row.index < index) as u64;
         let expected = before(index + 1) - before(index);
@@ -245,8 +247,8 @@ impl RecordModel {
         )
     }
 
-    /// Records that the pending step of a checkpoint was counted. Fails unless it follows the last step or equals an
-    /// earlier one.
+    /// Records that the pending step of a checkpoint was counted. Fails unless the step begins where the last step
+    /// ended, or is an exact repeat of an earlier step.
     pub fn counted(&mut self, step: Checkpoint) -> Result<(), Violation> {
         let last = self.steps.values().next_back().and_then(|last| last.pending);
         let next = last.map_or(0, |(through, _)| through);

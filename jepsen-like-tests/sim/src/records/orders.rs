@@ -10,7 +10,7 @@ use quorate_records::{Checkpoint, Command, Store, encode_entry, encode_part};
 use super::record::{Choice, SimulatedSignal, TENANTS};
 use crate::random::Random;
 
-/// A sender may repeat one of this many of its latest parts.
+/// The number of recent parts that a sender remembers, and from which it picks parts to resend.
 const RESENT_PARTS: usize = 40;
 
 /// Records of one tenant that are sent together.
@@ -22,7 +22,7 @@ pub struct Part {
     numbers: Range<u64>,
     /// How many copies of each record the part has.
     copies: usize,
-    /// The fingerprint of the part's request. A part with the same records and another salt is not a repeat.
+    /// The fingerprint of the part's request. A part with the same records but a different `salt` is not a resend.
     salt: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The records of a run, whatever their signal. Every record follows from its number.
+//! The records of a run, for either signal. The content of a record is derived from its number.
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -21,7 +21,7 @@ pub trait SimulatedSignal: Debug + Sync {
     /// The signal of the store.
     fn signal(&self) -> &'static Signal;
 
-    /// Whether reads return each of several equal records. Otherwise they return the first.
+    /// Whether reads return all copies of equal records. Otherwise they return only the first copy.
     fn keeps_equal_records(&self) -> bool;
 
     /// The records with these numbers.
@@ -33,7 +33,7 @@ pub trait SimulatedSignal: Debug + Sync {
     /// Returns the records that were stored by the entries after `entries.0`, up to and including `entries.1`.
     fn arrivals(&self, store: &Store, entries: (u64, u64)) -> Result<Vec<Shown>>;
 
-    /// What a search returns for a record.
+    /// Returns the value by which a search result identifies the record with this number.
     fn found_as(&self, number: u64) -> u64;
 
     /// Searches a store.
@@ -49,7 +49,7 @@ pub struct Shown {
     pub number: u64,
     /// The index of the entry that stored the record.
     pub index: u64,
-    /// What was returned, if it isn't the record with this number.
+    /// The content that was returned, if it differs from the expected record with this number.
     pub altered: Option<String>,
 }
 

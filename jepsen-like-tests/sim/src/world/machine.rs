@@ -87,7 +87,8 @@ impl Observer for Watched {
     }
 
     fn installed(&self, position: LogPosition) -> io::Result<()> {
-        // An installed snapshot is the only write of the storage that has to be durable by itself.
+        // Tell the simulated disk about the installation. It is the only write of the storage layer that has to be
+        // durable without the help of the log.
         self.disk.note_ingested();
         if !self.disk.has_journal() {
             self.disk.note_synced()?;

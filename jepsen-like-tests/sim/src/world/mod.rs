@@ -47,7 +47,7 @@ pub struct Counts {
     pub lost_bytes: u64,
     /// Processes that ended themselves after a failed sync.
     pub aborts: u64,
-    /// Links cut by partitions.
+    /// The number of network partitions that were injected.
     pub partitions: u64,
     /// Flushes that became visible.
     pub flushes: u64,
@@ -99,7 +99,7 @@ pub struct NodeState {
     process: Process,
     /// The open database, which a crash copies.
     db: Option<Arc<Db>>,
-    /// A sync failure was injected, so the process may abort.
+    /// Whether a sync failure was injected, in which case the process is allowed to abort.
     may_abort: bool,
     /// A planned crash: the point to reach, the number of polls after it, and the cause of death.
     crash_near: Option<(Point, u64, Death)>,
@@ -121,7 +121,7 @@ pub struct World {
     pub hub: Arc<Hub>,
     /// The workload's series.
     pub catalogue: Arc<Catalogue>,
-    /// Held during a move, because a group has one at a time.
+    /// A lock that is held during a move, because a group can have only one move at a time.
     pub one_move: tokio::sync::Mutex<()>,
     life: Arc<Life>,
     states: Mutex<BTreeMap<Address, NodeState>>,
@@ -131,7 +131,7 @@ pub struct World {
     counts: Mutex<Counts>,
     syncs: Mutex<Syncs>,
     next_replica: Mutex<ReplicaId>,
-    /// Set when processes that end are not started again.
+    /// Set when the world is closing, so that processes that end are not restarted.
     closing: AtomicBool,
     /// Set while clients must not write.
     writes_held: AtomicBool,
@@ -228,7 +228,7 @@ impl World {
         self.halted.notify_one();
     }
 
-    /// Returns when a rule was broken.
+    /// Waits until a rule is broken.
     pub async fn halted(&self) {
         self.halted.notified().await;
     }
@@ -335,7 +335,7 @@ impl World {
         self.closing.store(true, SeqCst);
     }
 
-    /// Starts a node that is down; returns when it is up, or dead again.
+    /// Starts a node that is down, and waits until it is up or has died again.
     pub async fn start(self: &Arc<Self>, node: Address) {
         let world = self.clone();
         let started = self.with_node(node, |state| {

@@ -1,4 +1,5 @@
-//! A node's process: production's log and store put together as the node does it, and its responses.
+//! A simulated node's process, and how it handles requests. It assembles the production log and store as a real node
+//! does.
 
 use std::ops::ControlFlow;
 use std::sync::{Arc, Weak};
@@ -107,7 +108,7 @@ impl Watcher for Writes {
     }
 }
 
-/// Opens everything of a node, in the order in which the node does.
+/// Opens all components of a node, in the same order as a real node.
 pub async fn open(
     world: Arc<World>,
     node: Address,
@@ -207,7 +208,7 @@ fn open_log(world: &World, node: Address, device: Arc<FaultyDevice>) -> anyhow::
     };
     let options = LogOptions {
         writer: WriterMode::Task,
-        // The simulated entries are small, and should still be split over batches.
+        // Use a small batch size, so that even the small simulated entries are split over several batches.
         low_batch_bytes: 1 << 10,
         ..LogOptions::default()
     };

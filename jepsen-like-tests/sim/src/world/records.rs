@@ -34,7 +34,7 @@ pub fn open(signal: &dyn SimulatedSignal, dir: &Path) -> Result<Arc<Store>, Stor
         ..Options::default()
     };
     let store = Store::open(signal.signal(), dir, options)?;
-    // Some restarts turn strings off, so that row groups of both formats meet.
+    // Turn the writing of strings off at some restarts, so that a store has row groups of both formats.
     store.set_writes_strings(applied(&store) % 3 != 1);
     Ok(store)
 }
@@ -114,13 +114,15 @@ pub fn flush(world: &World, node: Address, store: &Store) -> Result<Option<u64>,
 
 /// Takes a step of compaction from time to time, until the process ends.
 pub async fn compactions(world: Weak<World>, node: Address, store: Arc<Store>, mut random: Random) {
-    // Some nodes compact rarely. Their deletions stay pending, and a snapshot that they send again has the same files.
+    // Some nodes compact rarely. So their deletions stay pending, and a snapshot that they resend still has the same
+    // files.
     let max_pause_ms = *random.pick(&[500, 4_000]);
     loop {
         R::sleep(Duration::from_millis(random.between(10, max_pause_ms))).await;
         let Some(world) = world.upgrade() else { return };
         let lots = RefCell::new(&mut random);
-        // Whenever a compaction checks whether to stop, another thread may flush or stop it.
+        // Simulate another thread: whenever the compaction checks whether to stop, it may be stopped, or a flush may
+        // run first.
         let stop = || match lots.borrow_mut().below(200) {
             0 => true,
             1..4 => store.flush().is_err_and(|error| {

@@ -1,4 +1,4 @@
-//! The disk loses what a crash loses, and nothing else.
+//! Tests that the simulated disk loses exactly the data that a real crash could lose.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +43,7 @@ impl Bench {
         (mounted, device)
     }
 
-    /// How many entries are there after a crash.
+    /// Crashes the disk, and returns the number of entries that survive.
     fn entries_after(&self, mounted: Mounted, device: Arc<FaultyDevice>, survival: Survival) -> usize {
         self.disk.crash(&mounted.db, survival).unwrap();
         // What the dying process still writes is lost.
@@ -124,7 +124,8 @@ fn who_ignores_a_failed_sync_loses_what_it_acknowledged() {
     device.write(&[entry(2)], true).unwrap();
     bench.disk.crash(&mounted.db, Survival::Synced).unwrap();
     drop((mounted, device));
-    // The hole is in front of bytes that were synced. Recovery either truncates the log there, or fails.
+    // The lost bytes precede bytes that were synced, so the log has a hole. Recovery must either truncate the log at
+    // the hole, or fail.
     if let Ok(mounted) = bench.disk.mount() {
         let device = FaultyDevice::new(&mounted, bench.disk.clone(), Arc::new(Nobody)).unwrap();
         assert_eq!(device.read(LOG, 0..10, usize::MAX).unwrap().len(), 1);

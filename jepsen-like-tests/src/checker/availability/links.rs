@@ -6,7 +6,7 @@ use crate::history::{Impairment, Latency, Link, ResolverFault};
 
 /// The max round trip that the default settings support.
 const MAX_ROUND_TRIP_MS: u64 = 200;
-/// A link that loses more doesn't count as working.
+/// The highest packet loss at which a link still counts as working.
 const MAX_LOSS_PERCENT: u32 = 1;
 
 /// The state of the links.
@@ -92,7 +92,8 @@ impl Links<'_> {
         self.0.iter().all(is_cut) && Link::among(nodes).into_iter().all(has_route)
     }
 
-    /// Whether every open connection works well, so that a node that serves requests can't be missing any updates.
+    /// Whether the impairments leave every open connection working well. In that case, a node that serves requests
+    /// can't be missing any updates.
     pub(super) fn spare_open_connections(self) -> bool {
         self.0.iter().all(|impairment| match impairment {
             Impairment::Closed(_) | Impairment::Resolver(..) => true,
@@ -103,12 +104,13 @@ impl Links<'_> {
         })
     }
 
-    /// Whether clients can tell how a node is doing.
+    /// Whether clients can observe a node, which requires that it runs and that they can reach it.
     pub(super) fn is_observable(self, node: u64) -> bool {
         !self.0.contains(&Impairment::NoClients(node)) && !self.0.contains(&Impairment::Down(node))
     }
 
-    /// Whether a link of a node changes all the time, so that the node learns of an outage only after it began.
+    /// Whether any link of a node is flapping, lossy or narrow. Such a link changes its state all the time, so the node
+    /// learns of each outage only after it has begun.
     pub(super) fn is_unsteady(self, node: u64) -> bool {
         self.0.iter().any(|impairment| match impairment {
             Impairment::Flapping(link) => link.touches(node),

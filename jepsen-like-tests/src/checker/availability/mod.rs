@@ -1,10 +1,14 @@
-//! If a majority of a group's voters can talk to each other both ways, the group works within 10 s and keeps working.
-//! A node that says "ready" takes writes and answers linearizable queries. Work that one node can't do goes to a node
-//! that can. A node that serves over working connections is ready (AVL-1 to AVL-5).
+//! Checks AVL-1 to AVL-5:
+//!
+//! * If a majority of a group's voters can talk to each other both ways, the group works within 10 s and keeps working.
+//! * A node that reports itself as ready accepts writes and answers linearizable queries.
+//! * Work that one node can't do goes to a node that can.
+//! * A node that serves requests over working connections reports itself as ready.
 //!
 //! The history is divided into *periods* in which no fault begins or ends. Only periods with a known state of the links
-//! are checked, from [`RECOVERY`] after their start. A request that hangs counts as failed even if it succeeds once the
-//! fault is healed. A breach while other work starved the nodes makes the run void instead.
+//! are checked, beginning [`RECOVERY`] after their start. A request that hangs counts as failed even if it succeeds
+//! once the fault is healed. If a bound is missed while other work starves the nodes of CPU, the run is void instead of
+//! failed.
 
 mod links;
 #[cfg(test)]
@@ -30,7 +34,8 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const ROUND_TRIPS: u64 = 4;
 /// How many times faster than real time a task has to work off the backlog from the recovery period.
 const CATCH_UP_SPEED: u64 = 2;
-/// Nodes are polled at different moments. Responses that are this close count as simultaneous.
+/// The maximum time between two responses that count as simultaneous. It is needed because nodes are polled at
+/// different moments.
 const POLL_SKEW_US: u64 = 1_000_000;
 
 const RECOVERY_US: u64 = RECOVERY.as_micros() as u64;
@@ -48,7 +53,7 @@ pub struct Availability {
     pub violations: Vec<Violation>,
 }
 
-/// Checks a history. One without probes of availability has no violation.
+/// Checks the availability in a history. A history without availability probes has no violations.
 pub fn check_availability(history: &[Operation]) -> Availability {
     let mut result = Availability::default();
     let Some(observed) = Observed::of(history) else {
@@ -137,8 +142,8 @@ struct Observed<'a> {
     voters: &'a [Vec<u64>],
     polls: BTreeMap<u64, Vec<Poll<'a>>>,
     requests: BTreeMap<(u64, Service), Vec<Request<'a>>>,
-    /// The results of each task, as pairs of the time at which the result was seen and the time at which it was due.
-    /// They are sorted by the time at which they were seen.
+    /// The results of each task, sorted by the time at which they were seen. Each pair has the time at which a result
+    /// was seen, and the time at which it was due.
     progress: BTreeMap<Task, Vec<(u64, u64)>>,
 }
 
@@ -217,7 +222,8 @@ struct Check<'a> {
 }
 
 impl Check<'_> {
-    /// The nodes that are in a connected majority of some group, if every group has one.
+    /// Returns the nodes that are in a connected majority of some group, or `None` unless every group has such a
+    /// majority.
     fn majority(&self) -> Option<BTreeSet<u64>> {
         let mut all = BTreeSet::new();
         for voters in self.observed.voters {
@@ -239,7 +245,8 @@ impl Check<'_> {
             }
             violations.extend(self.serves_if_ready(node, Service::Write));
             violations.extend(self.serves_if_ready(node, Service::Query));
-            // Readiness is about shards, so it promises nothing about record groups without a majority.
+            // Readiness only covers the shards. So these services are required only if every group has a connected
+            // majority.
             for service in [Service::Spans, Service::Lines, Service::Command] {
                 violations.extend(majority.and_then(|_| self.serves_if_ready(node, service)));
             }
@@ -282,7 +289,8 @@ impl Check<'_> {
         };
         let has_failed = |request: &&Request<'_>| {
             let Range { start, end } = request.span_us;
-            // What happens after the period may be due to the next change.
+            // Count only the time up to the end of the period, because a later delay may be due to the next change of
+            // the links.
             let is_late = end.min(self.checked_us.end) > start + max_us;
             is_late || (request.error.is_some() && end < self.checked_us.end)
         };
@@ -305,8 +313,8 @@ impl Check<'_> {
             seconds(end - start),
             request.error.unwrap_or("success")
         );
-        // The window that is checked for starvation lasts `max_us`. For a request that fails at once, it lies before
-        // the request, because that is where the cause is.
+        // Check the `max_us` before the breach for CPU starvation. For a request that fails at once, that window lies
+        // before the request, which is where the cause would be.
         let breach_us = end.min(start + max_us);
         self.overrun(start, breach_us.saturating_sub(max_us)..breach_us, &what)
         });
@@ -394,7 +402,7 @@ impl Check<'_> {
 
     fn overrun(&self, time_us: u64, window_us: Range<u64>, what: &str) -> Overrun {
         let time = jiff::Timestamp::from_millisecond(self.observed.start_ms + (time_us / 1_000) as i64);
-        // A command that hangs may have been sent before the change.
+        // The time may be before the change of the links, because a command that hangs may have been sent earlier.
         let changed_us = self.period.span_us.start;
         let relation = if time_us < changed_us { "before" } else { "after" };
         let detail = format!(
@@ -414,8 +422,8 @@ fn stalls(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> impl
     std::iter::successors(stalled_since(progress, checked_us, max_us), next)
 }
 
-/// Returns the time up to which a task had done its work, if it then fell behind by more than `max_us`. `progress` is
-/// as in [`Observed`].
+/// If a task fell behind by more than `max_us`, returns the time up to which it had done its work. Returns `None`
+/// otherwise. `progress` is as in [`Observed`].
 fn stalled_since(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> Option<u64> {
     // No progress is required while the cluster may still recover. Afterwards, a recording rule first evaluates the
     // ticks that it has missed, in order, so working off that backlog counts as progress.

@@ -33,8 +33,8 @@ struct Run {
     slow: (Range<u64>, u64),
     /// The task's work that is due in this range of seconds is done only at the end of the range.
     stalled: (Task, Range<u64>),
-    /// A compiler runs in this range of seconds, and the nodes spin in the others. With `None`, the history has no CPU
-    /// samples.
+    /// The range of seconds in which a compiler competes for the CPU. At all other times the nodes themselves keep the
+    /// CPU busy. With `None`, the history has no CPU samples.
     compiling: Option<Range<u64>>,
 }
 
@@ -241,8 +241,9 @@ fn every_task_has_to_go_on_and_catching_up_is_no_excuse() {
     }
 }
 
-/// On a busy machine, a rule can take until 7 s after the recovery to evaluate the ticks that it missed in an MTU black
-/// hole. That is no stall, although none of those ticks was due after the recovery.
+/// On a busy machine, a rule can need until 7 s after the recovery period to evaluate the ticks that it missed during
+/// an MTU black hole. That must not count as a stall, although all those ticks were due before the recovery period
+/// ended.
 #[test]
 fn the_backlog_of_the_recovery_has_to_shrink() {
     let stalled_s = |seen_ms: &[u64]| {

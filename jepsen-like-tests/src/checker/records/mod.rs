@@ -1,4 +1,5 @@
-//! Spans and lines: what was acknowledged is returned, found and counted once, and what was deleted stays gone.
+//! Checks spans and lines. An acknowledged record must be returned, found and counted exactly once, and a deleted
+//! record must stay gone.
 //!
 //! Checks TRC-1, TRC-2, TRC-5, TRC-6 and LIN-1 to LIN-4.
 
@@ -13,8 +14,8 @@ use crate::history::{
 };
 use crate::spans::{COUNTED, PARTS, RequestKey, SPANS, TRACES, TraceKey, part_of, spans_of, tenant_of};
 
-/// A node may have sent a write to a second leader if it took this long. The first copy can then take effect at any
-/// later time.
+/// The duration after which a node may have retried a write at a second leader. If a write took this long, its first
+/// copy can still take effect at any later time.
 const SLOW_US: u64 = 700_000;
 
 /// All attempts of a write or of a deletion.
@@ -93,7 +94,7 @@ fn blame(rule: Rule, request: &RecordOperation, detail: String) -> Violation {
 pub fn check_records(history: &[Operation], signal: Signal) -> (Vec<Violation>, u64) {
     let changes = Changes::of(history, signal);
     let mut violations = Vec::new();
-    // The first settled read, and the newest of each node.
+    // Track the first read after the cluster has settled, and the newest such read of each node.
     let mut first = None;
     let mut newest = BTreeMap::new();
     for (operation, request) in of_signal(history, signal) {

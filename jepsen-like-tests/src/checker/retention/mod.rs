@@ -14,8 +14,8 @@ use crate::retention::{
 };
 use orders::{Orders, Time};
 
-/// How far the clocks of a cluster may be off. Samples that are inside the retention by this margin must not have
-/// expired.
+/// The maximum error of the cluster's clocks. A sample that is inside the retention by at least this margin must not
+/// have expired.
 const CLOCKS_MS: i64 = 5 * 60_000;
 
 /// Checks everything that nodes returned for the tenants of the retention workload. Also returns how many samples had
@@ -61,7 +61,7 @@ struct Reading<'a> {
 }
 
 impl Reading<'_> {
-    /// Samples that nobody had sent, or that were deleted after each time that they were sent.
+    /// Reports returned samples that nobody had sent, or that were deleted after each time that they were sent.
     fn surplus(&self) -> impl Iterator<Item = Violation> {
         let Kept { node, began_us, .. } = *self.kept;
         self.kept.samples.iter().filter_map(move |&sample| {
@@ -106,8 +106,9 @@ impl Reading<'_> {
         self.orders.written.iter().filter_map(is_missing)
     }
 
-    /// Whether the read has another value at the sample's timestamp that may have been archived before this write. An
-    /// import is not compared with the archive, so the write is acknowledged although the earlier sample wins.
+    /// Whether this sample may have lost against an archived sample with the same timestamp, which the read returned
+    /// instead. An import is not compared with the archive, so the write is acknowledged although the earlier sample
+    /// wins.
     fn yields_to_archived(&self, sample: Sample, written: Time, found: &BTreeSet<&Sample>) -> bool {
         let [lowest, highest] = [0, u64::MAX].map(|bits| Sample { bits, ..sample });
         let rivals = found.range::<Sample, _>(lowest..=highest);
@@ -146,8 +147,8 @@ impl Reading<'_> {
             ..
         } = *self.kept;
         let is_last = self.kept.extent == Extent::All;
-        // Shards are read one after another. A series that was deleted meanwhile doesn't count, because its quota may
-        // have gone to a series that was read later.
+        // Don't count a series that may have been deleted during the read. Shards are read one after another, so its
+        // quota may have gone to another series that was read later.
         let counts = |sample: &&Sample| {
             sample.is_active(at_ms)
                 && (is_last || !self.orders.may_be_deleted(**sample, began_us, self.ended_us))

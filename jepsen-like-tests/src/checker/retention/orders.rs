@@ -1,4 +1,5 @@
-//! The requests of the tenants whose samples are deleted, and when each can have taken effect.
+//! The requests of the tenants whose samples are deleted, and the time range in which each request can have taken
+//! effect.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -83,7 +84,7 @@ impl<'a> Orders<'a> {
             .any(|deleted| deleted.is_acked_by(by_us) && written.is_settled_by(deleted.began_us))
     }
 
-    /// Whether a deletion may have taken the sample away between two moments.
+    /// Whether a deletion may have removed the sample between `from_us` and `to_us`.
     pub(super) fn may_be_deleted(&self, sample: Sample, from_us: u64, to_us: u64) -> bool {
         self.taking(sample)
             .any(|deleted| deleted.began_us <= to_us && !deleted.is_settled_by(from_us))

@@ -230,7 +230,7 @@ fn another_value_neither_replaces_a_sample_nor_stands_beside_it() {
     assert!(check(&mut script, samples(&[&first])).is_empty());
     assert_eq!(check(&mut script, samples(&[&second])), ["vanished"; 3]);
     assert_eq!(check(&mut script, samples(&[&first, &second])), ["repeated"; 3]);
-    // If the second write is acknowledged too, no response is correct.
+    // If the second write is acknowledged too, both values would have to be stored, so every response is a violation.
     request(&mut script, order, Stage::Ok);
     assert_eq!(check(&mut script, samples(&[&first])), ["vanished"; 3]);
 }

@@ -12,7 +12,8 @@ use crate::workload::now_ms;
 
 /// The number of series in a batch, which is enough for each shard to get some.
 const SERIES: u64 = 8;
-/// Each series has a sample of each age. All are beyond a local retention of a day.
+/// The ages of the samples, in days. Each series has one sample of each age. All ages are beyond a local retention of
+/// one day.
 const AGES_DAYS: [i64; 2] = [3, 6];
 const LINES: u64 = 5;
 const JSON: [(&str, &str); 1] = [("content-type", "application/json")];

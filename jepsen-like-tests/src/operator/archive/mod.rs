@@ -1,5 +1,5 @@
-//! Sequences of an operator's steps on a cluster with an archive. A step may be refused. After each, a node with an empty
-//! cache has to return all that was written and not deleted, and nothing else.
+//! Sequences of an operator's steps on a cluster with an archive. The cluster may refuse a step. After each step, a
+//! node with an empty cache has to return all data that was written and not deleted, and nothing else.
 
 mod data;
 mod player;

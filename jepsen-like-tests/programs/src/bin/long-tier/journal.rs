@@ -82,7 +82,8 @@ impl Journal {
     pub(crate) fn next_log(&self, step: &Step) -> PathBuf {
         let name = step.name.replace('/', "-");
         let log = |number: u32| self.directory.join(format!("{name}.{number}.log"));
-        // An attempt that a crash ended has a log, but isn't in the journal.
+        // Look at the files instead of the journal, because an attempt that was ended by a crash has a log but no
+        // journal entry.
         let mut number = 1;
         while log(number).exists() {
             number += 1;

@@ -1,4 +1,5 @@
-//! The key under which results are kept. It changes with what is tested, so that no result counts for other code.
+//! The key under which results are stored. It changes whenever the code under test changes, so that a result never
+//! counts for different code.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -41,7 +42,8 @@ impl Inputs {
     /// settings.
     pub(crate) fn key(&self) -> Result<String> {
         let commit = String::from_utf8(self.git(&["rev-parse", "--short=12", "HEAD"])?)?;
-        // Another version of Rust may hash differently, but its programs deserve new results anyway.
+        // The hash may differ between versions of Rust. That is harmless, because a new compiler should invalidate the
+        // results anyway.
         let mut hasher = DefaultHasher::new();
         self.git(&["diff", "--binary", "--no-ext-diff", "HEAD", "--"])?
             .hash(&mut hasher);
@@ -50,7 +52,7 @@ impl Inputs {
         let paths = untracked
             .split(|byte| *byte == 0)
             .map(|name| self.checkout.join(OsStr::from_bytes(name)));
-        // Git also lists nested repositories and links to directories, which count only by their names.
+        // Git also lists nested repositories and links to directories. Only their names are hashed, not their content.
         for path in paths.filter(|path| path.is_file()).chain(self.binary.clone()) {
             hash_of_file(&path)?.hash(&mut hasher);
         }

@@ -23,14 +23,14 @@ pub(crate) const LANES: NonZeroUsize = NonZeroUsize::new(3).expect("three is not
 pub(crate) struct Runner<'a> {
     journal: Journal,
     stop: &'a AtomicBool,
-    /// Whether the key of the journal still describes what is tested.
+    /// Returns whether the code under test still matches the journal's key.
     is_unchanged: &'a dyn Fn() -> Result<bool>,
     builds: Vec<Built>,
     lanes: NonZeroUsize,
 }
 
-/// A build that this invocation has run. Earlier builds don't count, because another checkout may have replaced their
-/// programs.
+/// A build that this invocation has run. Builds of earlier invocations don't count, because another checkout may have
+/// overwritten their output since.
 struct Built {
     build: Build,
     row: Row,
@@ -80,7 +80,8 @@ impl<'a> Runner<'a> {
     /// Runs each step that hasn't passed yet, once. A failure doesn't keep the later steps from running.
     ///
     /// The steps are queued in the order of their kinds. Within a kind the long steps come first, so that no long step
-    /// begins last. Whenever a lane is free, it takes the first queued step that may run beside the running ones.
+    /// begins last. A lane is a thread that runs one step. Whenever a lane is free, it takes the first queued step that
+    /// may run concurrently with the running steps.
     pub(crate) fn run(&mut self, steps: &[Step]) -> Result<()> {
         let mut waiting = self.runnable(steps);
         waiting.sort_by_key(|step| (step.kind, Reverse(step.limit)));
@@ -102,7 +103,7 @@ impl<'a> Runner<'a> {
                 let (step, attempt) = ended.recv()?;
                 running.retain(|other| other.name != step.name);
                 if let Err(error) = attempt.and_then(|attempt| self.record(step, attempt)) {
-                    // The scope waits for the other lanes, so their steps have to end.
+                    // Stop the other running steps, because the thread scope waits for them before it returns.
                     stop.store(true, Ordering::Relaxed);
                     return Err(error);
                 }
@@ -185,7 +186,7 @@ impl<'a> Runner<'a> {
 /// Runs a step to its end.
 fn attempt(step: &Step, log: PathBuf, stop: &AtomicBool) -> Result<Attempt> {
     let began = Instant::now();
-    // A lane whose thread ended without a result would keep the runner waiting for ever.
+    // Catch panics. If this thread ended without sending a result, the runner would wait forever.
     let executed = std::panic::catch_unwind(|| session::execute(step, &log, stop));
     let outcome = executed.unwrap_or_else(|_| bail!("the runner panicked in {}", step.name))?;
     Ok(Attempt {

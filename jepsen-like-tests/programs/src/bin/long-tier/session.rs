@@ -1,7 +1,7 @@
-//! Runs a step in a session of its own, by which all its processes are found.
+//! Runs a step in its own Unix session, so that all its processes can be found by their session id.
 //!
-//! A process group wouldn't do, because nextest gives each test another one. The reaper of a testbed leaves the
-//! session, so it survives to clean up.
+//! A process group isn't enough, because nextest puts each test in a separate group. A testbed's reaper process leaves
+//! the session, so that it survives and can clean up.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -28,7 +28,7 @@ pub(crate) fn execute(step: &Step, log: &Path, stop: &AtomicBool) -> Result<Outc
     let mut output = File::options().append(true).open(log)?;
     let mut command = Command::new("setsid");
     command.args(&step.command);
-    // Python would write its caches into the checkout, which changes the key of the results.
+    // Keep Python from writing its caches into the checkout, because that would change the key of the results.
     command.env("PYTHONDONTWRITEBYTECODE", "1");
     command.env(turn::LOCK_VARIABLE, log.with_extension("lock"));
     let mut leader = Process::spawn_with_output(&step.name, command, output.try_clone()?, log)?;
@@ -66,7 +66,7 @@ fn await_outcome(leader: &mut Process, limit: Duration, stop: &AtomicBool) -> Re
 fn end(session: u32) -> Result<()> {
     let signal_all = |signal| -> Result<()> {
         for pid in members(session)? {
-            // An error means that the process has just ended. One that stays is reported below.
+            // Ignore errors, which mean that the process has just ended. A process that survives is reported below.
             let _ended = process::send(pid, signal);
         }
         Ok(())

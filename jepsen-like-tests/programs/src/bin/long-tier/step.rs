@@ -21,8 +21,8 @@ pub(crate) enum Build {
 
 /// How a step uses the machine. This decides which other steps may run at the same time.
 ///
-/// Steps begin in the order of these variants. Steps of the first two kinds can't run beside others of their kind, so
-/// they would leave a lane idle if they came last.
+/// Steps begin in the order of these variants. The first two kinds can't run concurrently with steps of the same kind.
+/// If they came last, they would run one at a time while the other lanes were idle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     /// The step installs packages, which two steps can't do at once. It may create mount namespaces too.
@@ -56,7 +56,8 @@ impl Kind {
     }
 }
 
-/// A command that passes or fails as a whole. Stopping the tier loses only the steps that are running.
+/// A command that passes or fails as a whole. If the tier is interrupted, only the steps that were running lose their
+/// progress.
 #[derive(Debug, Clone)]
 pub(crate) struct Step {
     /// The step's name, whose parts are separated by slashes, as in `mix/power`.

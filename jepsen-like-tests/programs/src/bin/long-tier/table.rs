@@ -1,4 +1,4 @@
-//! The table with which the long tier ends.
+//! The table of results that is printed at the end of the long tier.
 
 use std::fmt;
 use std::time::Duration;
@@ -21,11 +21,11 @@ pub(crate) enum Status {
 pub(crate) struct Row {
     name: String,
     pub(crate) status: Status,
-    /// The time of the attempt that decided the status.
+    /// The duration of the attempt that decided the status.
     took: Option<Duration>,
     /// The reason and the log of each failed attempt.
     failures: Vec<String>,
-    /// Why the step is skipped or left.
+    /// Why the step was skipped, or has not run to its end.
     remark: Option<String>,
 }
 
@@ -85,7 +85,8 @@ impl Row {
     }
 }
 
-/// The results of the builds of this invocation, and of the selected steps over all invocations.
+/// The results of this invocation's builds, and the results of the selected steps, including those from earlier
+/// invocations.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     pub(crate) builds: Vec<Row>,
@@ -99,7 +100,7 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    /// Whether nothing has failed and nothing is left.
+    /// Whether nothing has failed and nothing is left to run.
     pub(crate) fn is_good(&self) -> bool {
         self.error.is_none() && self.failed() == 0 && count(&self.steps, Status::Left) == 0
     }

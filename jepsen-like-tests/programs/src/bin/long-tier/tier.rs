@@ -27,8 +27,8 @@ const BUILD_LIMIT: Duration = Duration::from_hours(4);
 
 /// The package whose tests run one at a time.
 const FAULT_TESTS: &str = "jepsen-like-tests";
-/// The number of tests per step in the other packages. Their tests run side by side, so a step needs several times as
-/// many tests as nextest has slots.
+/// The number of tests per step in the other packages. Their tests run in parallel, so a step needs several times as
+/// many tests as nextest has threads, to keep those busy.
 const TESTS_PER_STEP: usize = 16;
 /// Prefixes of the names of tests that are ignored for a reason other than their length.
 const NOT_LONG: [&str; 3] = ["child_", "conda_", "manual_"];
@@ -37,8 +37,8 @@ const SIMULATION_TEST: &str = "seeds::no_seed_breaks_a_rule";
 /// A test that gets its own step, because it takes as long as a whole step of other tests.
 const RECOVERIES_TEST: &str = "recovery::no_sequence_on_real_processes_loses_data";
 
-/// A test that runs instead of the program `jepsen` for one mix. It injects every kind of fault of the mix, and asserts
-/// more than `jepsen` does.
+/// A test that replaces the program `jepsen` for one mix of faults. It injects every kind of fault in the mix, and
+/// asserts more than `jepsen` does.
 struct MixTest {
     mix: &'static str,
     test: &'static str,
@@ -97,11 +97,11 @@ const TARGETS: [Target; 4] = [
     },
 ];
 
-/// The planted bugs that are caught in the same way.
+/// A group of planted bugs that the same suite catches.
 struct Bugs {
     suite: &'static str,
     names: Vec<&'static str>,
-    /// The number of bugs in a step, which should take a few minutes.
+    /// The number of bugs per step. It is chosen so that a step takes a few minutes.
     per_step: usize,
     kind: Kind,
 }
@@ -172,7 +172,8 @@ impl Tier {
     }
 
     fn upgrade(&self) -> Result<Step> {
-        // Between the restarts, no request may fail or time out, which a busy machine can't promise.
+        // The step runs alone, because no request may fail or time out between the restarts, and that could happen on a
+        // busy machine.
         let step = |first: &str, second: &str| {
             Step::new("upgrade", make(["upgrade", first, second], ""), LIMIT).of_kind(Kind::Exclusive)
         };
@@ -201,8 +202,8 @@ impl Tier {
             .into_iter()
             .chain([ARCHIVE, CRASH_POINTS, POWER_CUTS, CHAOS])
         {
-            // A mix doesn't reduce its load on a busy machine, so two mixes can overload two cores until neither
-            // cluster heals.
+            // Each mix runs alone. A mix doesn't reduce its load on a busy machine, so two mixes could overload two
+            // cores so much that neither cluster recovers.
             steps.push(step(mix.name, Kind::Exclusive, mix.has_crash_points()));
         }
         steps.push(step(operator::NAME, Kind::Testbed, false));
@@ -220,8 +221,8 @@ impl Tier {
         if !has_crash_points {
             return step.needing(&[Build::Programs]);
         }
-        // `jepsen` expects the binary with crash points in the directory of the binary under test. The directory of
-        // `QUORATE_BIN` has none, so the built binary is tested instead.
+        // `jepsen` looks for the binary with crash points next to the binary under test. There is none next to
+        // `QUORATE_BIN`, so test the binary from this build instead.
         step.command
             .extend(command(["--binary", &self.program("quorate")]));
         step.needing(&[Build::Programs, Build::Mutants])
@@ -265,8 +266,8 @@ impl Tier {
         let mut steps = Vec::new();
         let mut seen = BTreeSet::new();
         for mut bugs in suites {
-            // `--only` runs a bug for every list in `suites` that has it. So a bug that is in several lists is named
-            // only in the steps of the first one.
+            // Keep each bug only in the first list that has it. `--only` already runs a bug once for every list in
+            // `suites` that has it.
             bugs.names.retain(|name| seen.insert(*name));
             for (number, names) in (1..).zip(bugs.names.chunks(bugs.per_step)) {
                 steps.push(
@@ -300,7 +301,8 @@ fn steps_of_package(tests: &[&Test]) -> Vec<Step> {
         "jepsen-like-tests/sim" => Kind::Computing,
         _ => Kind::Plain,
     };
-    // With slashes, `tests/node` would also select the packages below the directory `node`.
+    // Replace the slashes in the step's name. Otherwise the selection `tests/node` would also match the packages below
+    // the directory `node`.
     let package = package.replace('/', "-");
     (1..)
         .zip(tests.chunks(TESTS_PER_STEP))
@@ -312,7 +314,8 @@ fn step_of_fault_tests(tests: &[&Test]) -> Step {
     let module = module(tests[0]);
     let kind = match module {
         "availability" | "testbed_wire" => Kind::Exclusive,
-        // These tests require a scrape to be stored within its cycle, even while its shard changes leaders.
+        // These tests run alone, because they require a scrape to be stored within its cycle, even while its shard
+        // changes leaders.
         "membership" | "takeover" => Kind::Exclusive,
         _ => Kind::Testbed,
     };

@@ -28,7 +28,7 @@ impl Player<'_> {
         self.write()?;
         self.catch_up()?;
         let other = self.site.kill_first();
-        // The second backup has the items that the first has archived.
+        // Make two backups, because only the second refers to the items that the first has archived.
         for _ in 0..2 {
             wait::until_every(POLL, "a backup without the first node", LIMIT, || {
                 self.site.run_at(&other, "backup create")
@@ -49,13 +49,13 @@ impl Player<'_> {
     fn recover_from_loss_of(&mut self, lost: &[u64]) -> Result<()> {
         let lost = Vec::from_iter(lost.iter().map(u64::to_string));
         let line = format!("cluster recover --lost={} --yes", lost.join(","));
-        // The recovery is refused until the survivor has noticed that the others are gone.
+        // Retry, because the recovery is refused until the survivor has noticed that the other nodes are gone.
         wait::until_every(POLL, "a recovery", LIMIT, || self.site.run(&line))?;
         self.site.await_ready()
     }
 
-    /// Damages an object. While it is damaged, each read has to be complete or to fail, and a copy of the store has to
-    /// include every backup (ARC-11).
+    /// Damages an object. While it is damaged, each read has to either return complete data or fail, and a copy of the
+    /// store has to include every backup (ARC-11).
     pub(super) fn damage(&mut self, number: usize) -> Result<bool> {
         if !self.back_up(Request::default()) {
             return Ok(false);

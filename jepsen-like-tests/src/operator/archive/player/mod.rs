@@ -25,8 +25,8 @@ const BATCHES_PER_WRITE: u64 = 3;
 /// How long a ready node may fail to read, as during an election.
 const READABLE: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(250);
-/// The days until the objects of a thinned backup are gone. The backup is removed after a day, and its objects in the
-/// collector's second pass after that.
+/// The number of days until the objects of a pruned backup are gone. The backup is removed after a day, and its objects
+/// in the second pass of the collector after that.
 const COLLECTING_DAYS: u32 = 3;
 
 /// What a cluster or a backup holds.
@@ -56,7 +56,8 @@ pub(super) struct Player<'a> {
     /// The lines of the key file.
     keys: Vec<u32>,
     last_batch: u64,
-    /// Whether a backup to `store.url` was finished. Until then, no data may leave the nodes.
+    /// Whether a backup to `store.url` has finished. Until then, the nodes must not drop any local data in favour of
+    /// the archive.
     has_backup: bool,
 }
 
