@@ -81,8 +81,8 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
         };
         let after = settled_sums(nodes, limit).await?;
         if before != after {
-            // A late write arrived after its client had given up, so the checksums and the samples are from different
-            // states.
+            // The content has changed during the read, because a write arrived after its client had given up. The
+            // checksums and the samples are from different states, so try again.
             ensure!(Instant::now() < deadline, "content still changes after {limit:?}");
             continue;
         }
@@ -223,8 +223,8 @@ fn record_sums(sums: &Sums, recorder: &Recorder) {
     }
 }
 
-/// Waits until all nodes have applied the same entries of every shard and record group, and compares what storage holds there.
-/// Returns the samples of all shards, each counted once.
+/// Waits until all nodes have applied the same entries of every shard and record group, and compares the replicas'
+/// checksums. Returns the number of samples in all shards, not counting copies.
 pub async fn compare_replicas(nodes: &[Node], limit: Duration) -> Result<u64> {
     let mut samples = 0;
     for (group, sums) in settled_sums(nodes, limit).await? {
@@ -265,7 +265,8 @@ async fn settled_sums(nodes: &[Node], limit: Duration) -> Result<Sums> {
         ensure!(!by_group.is_empty(), "no node reports a data shard");
         for (group, sums) in &by_group {
             let own: BTreeSet<u64> = sums.iter().map(|(node, _)| *node).collect();
-            // The status doesn't list record groups. A node that lacks its replica of one gives no checksums at all.
+            // The status doesn't list record groups, so for those, accept the nodes that have reported a checksum. That
+            // is safe, because a node that lacks its replica of a record group reports no checksums at all.
             let expected = holders.remove(group).unwrap_or_else(|| own.clone());
             ensure!(
                 own == expected,

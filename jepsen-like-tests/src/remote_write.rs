@@ -49,7 +49,7 @@ pub struct Label {
 /// `prometheus.Sample`.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub struct Sample {
-    /// Field 1. Always sent: prost would leave out -0.0, as if it were 0.
+    /// Field 1. It is an `Option` so that it is always sent. Otherwise prost would leave out -0.0, as if it were 0.
     #[prost(double, optional, tag = "1")]
     pub value: Option<f64>,
     /// Field 2, in milliseconds since the Unix epoch.

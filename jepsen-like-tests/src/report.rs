@@ -1,5 +1,5 @@
-//! The output of tests. The test harness captures what passing tests print through the macros. Measurements and skipped
-//! tests bypass it, so that they are always seen.
+//! The output of tests. The test harness hides what passing tests print with `println!`. Measurements and notices of
+//! skipped tests bypass the harness, so that they are always visible.
 
 use std::fmt::Display;
 use std::io::Write as _;

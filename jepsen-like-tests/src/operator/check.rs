@@ -30,7 +30,7 @@ pub(super) fn check_and_repair(
     let mut readings = Vec::new();
     let mut waiting = look(stage, &mut readings)?;
     note_reports(stage, &waiting, result)?;
-    // Start the nodes that have ended again, as a service manager would. That must not be enough for them to rejoin.
+    // Restart the nodes that have exited, as a service manager would. A restart alone must not let them rejoin.
     let ended = stage.ended();
     if !ended.is_empty() {
         stage.start(&ended)?;
@@ -46,7 +46,8 @@ pub(super) fn check_and_repair(
         && !result.reports.is_empty()
         && !ended.contains(&node)
     {
-        // If the node with the only copy keeps running, nothing of that copy may be lost.
+        // The node with the only copy has kept running, so nothing that it had may be lost. Narrow the allowed loss
+        // accordingly.
         span.from_us = kept_us;
     }
     check(stage, &readings, allowance, result);
@@ -62,11 +63,11 @@ pub(super) fn check_and_repair(
         ended.contains(id) || has_yielded(&waiting) || (!serving.is_empty() && !serving.contains(id))
     };
     let mut out: Vec<u64> = mistake.may_stop.iter().copied().filter(is_out).collect();
-    // Two nodes with old data may find each other a moment before the node with the newest data starts. That node then
-    // can't work with them even if its data is accepted. So it is sorted last, and gets the empty disk.
+    // Sort the node with the only copy last, so that it gets the empty disk. Two nodes with old data may find each
+    // other a moment before that node starts. It then can't work with them, even if its data is accepted.
     out.sort_by_key(|id| stage.logged(*id).is_ok_and(|log| log.contains(ONLY_COPY)));
     if out.len() > 1 && !mistake.is_rollback {
-        // A majority has lost files. The nodes have said so, and only a backup helps.
+        // Skip the repair. A majority has lost files and has reported that, and only a backup would help.
         return Ok(());
     }
     if out.is_empty() && serving.len() < NODES.len() {
@@ -88,7 +89,8 @@ fn look(stage: &mut Stage, readings: &mut Vec<Reading>) -> Result<Vec<(u64, Stri
     let waiting = settle(stage);
     let ids = serving(stage, &waiting);
     ids.iter().try_for_each(|id| stage.write_again_through(*id))?;
-    // Twice, so that each node is read after every other one. A node may still end, and then doesn't respond.
+    // Read all nodes twice, so that for any two nodes, each is read after the other. Ignore errors, because a node may
+    // still exit.
     readings.extend(ids.iter().chain(&ids).filter_map(|id| stage.read(*id, None).ok()));
     Ok(if waiting.is_empty() {
         settle(stage)
@@ -101,14 +103,15 @@ fn has_yielded(waiting: &[(u64, String)]) -> bool {
     waiting.iter().any(|(_, why)| why.contains(SECOND_CLUSTER))
 }
 
-/// The nodes that run and don't wait, if they are a majority.
+/// Returns the nodes that are running and not in `waiting`, or no nodes if those are not a majority.
 fn serving(stage: &Stage, waiting: &[(u64, String)]) -> Vec<u64> {
     let serves = |id: &u64| stage.testbed.is_running(*id) && waiting.iter().all(|(own, _)| own != id);
     let ids: Vec<u64> = NODES.into_iter().filter(serves).collect();
     if ids.len() < 2 { Vec::new() } else { ids }
 }
 
-/// Waits until each node has ended, or is ready and responds. Returns those that do neither in time, with the reason.
+/// Waits until each node has exited, or is ready and responds. Returns the nodes that do neither in time, each with the
+/// reason.
 fn settle(stage: &Stage) -> Vec<(u64, String)> {
     let mut waiting = Vec::new();
     let _late = wait::until("the nodes to settle", WAIT_LIMIT, || {
@@ -131,7 +134,7 @@ fn settle(stage: &Stage) -> Vec<(u64, String)> {
     waiting
 }
 
-/// Notes how nodes report a mistake: by an error in the log, by their end, or by not getting ready.
+/// Records how each node reports a mistake: by logging an error, by exiting, or by not becoming ready.
 fn note_reports(stage: &Stage, waiting: &[(u64, String)], result: &mut ScenarioResult) -> Result<()> {
     for id in NODES {
         let log = stage.logged(id)?;
@@ -177,8 +180,8 @@ fn check(stage: &Stage, readings: &[Reading], allowance: Allowance, result: &mut
     }
 }
 
-/// Repairs the cluster as the nodes advise. The last node in `out` gets an empty disk. The others in `out` are needed
-/// for a majority, so their old data is accepted.
+/// Repairs the cluster as the nodes advise. The last node in `out` gets an empty disk. The other nodes in `out` are
+/// needed for a majority, so their old data is accepted with `accept-rollback`.
 fn repair(stage: &mut Stage, out: &[u64]) -> Result<()> {
     if let Some((last, needed)) = out.split_last() {
         out.iter().try_for_each(|id| stage.testbed.kill(*id))?;
@@ -193,8 +196,8 @@ fn repair(stage: &mut Stage, out: &[u64]) -> Result<()> {
     stage.write_for_a_while()
 }
 
-/// Removes the `YIELDED` files of the remaining nodes, so that the second cluster serves. This is repeated, because a
-/// node writes its file again as long as it has recently had contact with the nodes that are `out`.
+/// Removes the `YIELDED` files of the nodes that are not in `out`, so that the second cluster serves. The removal is
+/// repeated, because a node recreates its file as long as it has had recent contact with a node in `out`.
 fn keep_second_cluster(stage: &Stage, out: &[u64]) -> Result<()> {
     wait::until("the nodes to stop yielding", WAIT_LIMIT, || {
         for id in NODES

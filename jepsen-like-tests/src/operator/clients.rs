@@ -19,8 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// checked against each sample.
 const PAUSE: Duration = Duration::from_millis(400);
 
-/// Reads a few series from every node again and again, so that even a node that stops soon is caught if it first
-/// gave a wrong response.
+/// Readers that repeatedly read a few series from every node. They catch a node that gives a wrong response even if the
+/// node stops soon afterwards.
 pub(super) struct Readers {
     stop: watch::Sender<bool>,
     tasks: JoinSet<Vec<Reading>>,
@@ -92,7 +92,7 @@ pub(super) async fn read(node: &Node, only: Option<Kind>, recorder: &Recorder) -
     Ok(reading)
 }
 
-/// Sends a batch once, and records it. True if it was acknowledged.
+/// Sends a batch without retries, and records the outcome. Returns whether the batch was acknowledged.
 pub(super) async fn write(client: &quorate_client::Client, batch: Batch, recorder: &Recorder) -> bool {
     let sent = Action::Write {
         batch,

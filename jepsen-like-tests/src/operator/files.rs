@@ -1,4 +1,4 @@
-//! What backups and clean-ups do to a data directory.
+//! Changes that file-level backups and clean-up jobs make to a data directory.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -25,15 +25,15 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Cleans up in the data directory of a node that is down, and says what was done.
+/// Deletes or shortens files in the data directory of a node that is down. Returns a description of what was done.
 pub(super) fn clean_up(data: &Path, what: CleanUp, rng: &mut StdRng) -> Result<String> {
     let files = match what {
         CleanUp::Identity => vec![data.join("IDENTITY")],
         CleanUp::SegmentCut => return cut_segment(data, rng),
         CleanUp::LogsDeleted | CleanUp::LogsEmptied => {
             let mut logs = segments(data)?;
-            // RocksDB's write-ahead log is removed only sometimes. RocksDB notices its loss at once, and that would
-            // hide whether the journal notices a missing segment.
+            // Include RocksDB's write-ahead log only sometimes. RocksDB notices the loss of that log at once, which
+            // would hide whether the journal notices a missing segment.
             if rng.random_ratio(1, 3) {
                 logs.extend(listed(&data.join("db"), |path| {
                     path.extension().is_some_and(|end| end == "log")

@@ -1,4 +1,4 @@
-//! How each mistake is made, and what it may cost.
+//! How each mistake is made, and which data it is allowed to lose.
 
 use std::time::{Duration, Instant};
 
@@ -12,13 +12,13 @@ use crate::checker::{Allowance, Span};
 use crate::testbed::Peer;
 use crate::wait;
 
-/// The time after which the other nodes have recorded that a node is ahead of its disk image. They need 2 s, and more
-/// on a busy machine.
+/// The time after which the other nodes have recorded that a node has progressed beyond its disk image. They need 2 s,
+/// and more on a busy machine.
 const KNOWN_AFTER: Duration = Duration::from_secs(6);
-/// The length of a long log. It exceeds the lag that openraft allows a replica that is to become a voter.
+/// The number of entries in a long log. It exceeds the lag at which openraft still lets a learner become a voter.
 const LONG_LOG: u64 = 5_500;
-/// The bandwidth from each node to a node with an empty disk. Over this link, a long log of small entries takes
-/// seconds, as a log of gigabytes does over a real one.
+/// The bandwidth from each node to a node with an empty disk. It is so low that replicating a long log of small entries
+/// takes seconds, like a log of gigabytes over a real link.
 const REFILL_KBIT_PER_S: u32 = 2_000;
 
 /// A mistake that was made. All nodes have been started since.
@@ -27,10 +27,10 @@ pub(super) struct Mistake {
     pub(super) allowance: Allowance,
     /// The nodes that may stop, those with the newest data first.
     pub(super) may_stop: Vec<u64>,
-    /// The node that has the only copy of some samples, and a time. The node has everything that was acknowledged
-    /// before that time.
+    /// The node that has the only copy of some samples, and a time. That node has all writes that were acknowledged
+    /// before this time.
     pub(super) only_copy: Option<(u64, u64)>,
-    /// Whether the disks are sound and only old, so that the operator can accept them.
+    /// Whether the disks are intact and merely old, so that the operator can accept the rollback.
     pub(super) is_rollback: bool,
 }
 
@@ -50,8 +50,8 @@ pub(super) fn make(stage: &mut Stage, scenario: Scenario) -> Result<Mistake> {
     }
 }
 
-/// Takes images of the nodes `ids` at one moment. The node `away` goes down before they resume, so it knows no newer
-/// state of them.
+/// Takes images of the nodes `ids` at the same moment. The node `away` is taken down before they resume, so it never
+/// learns that they have progressed beyond their images.
 fn take_images(stage: &mut Stage, ids: &[u64], taken: Taken, away: Option<u64>) -> Result<()> {
     match taken {
         Taken::Stopped => stage.take_down(ids)?,
@@ -89,7 +89,8 @@ fn write_unless_refused(stage: &mut Stage, running: &[u64]) {
     let objects = |stage: &Stage| {
         !stage.ended().is_empty() || running.iter().any(|id| stage.first_error(*id).is_some())
     };
-    // Nodes that notice the mistake may also just wait for the third.
+    // Don't fail if the writes stall. Nodes that notice the mistake may just wait for the third node instead of
+    // refusing.
     if let Err(error) = stage.write_unless(objects) {
         stage.note(format_args!("{running:?} take no writes: {error:#}"));
     }
@@ -186,8 +187,8 @@ fn restore_two(stage: &mut Stage, restored: [u64; 2], newest: u64, newest_state:
     Ok(kept_us)
 }
 
-/// Restores two images that are too young for the third node to recognize them as old. That node can only notice that a
-/// new leader contradicts what it has committed, which requires entries of different terms.
+/// Restores two images that are too recent for the third node to recognize them as old. That node can notice the
+/// mistake only if a new leader contradicts entries that it has committed, which requires entries of different terms.
 fn young_images(stage: &mut Stage) -> Result<Mistake> {
     let [first, second, newest] = stage.shuffled();
     let terms = |stage: &Stage| {
@@ -228,7 +229,8 @@ fn all_images(stage: &mut Stage, images: Images) -> Result<Mistake> {
     } else {
         take_two_images(stage, [older, newer, newest], images)?;
         let kept_us = stage.caught_up(&[newest])?;
-        // A replica may apply an entry before it has written it.
+        // Keep writing for a while, so that the entries are on the node's disk. A replica may apply an entry before it
+        // has written the entry to its log.
         stage.write_for_a_while()?;
         take_images(stage, &[newest], images.taken, None)?;
         (rollback(from_us, (newest, kept_us), &[newer, older]), kept_us)
@@ -236,7 +238,7 @@ fn all_images(stage: &mut Stage, images: Images) -> Result<Mistake> {
     stage.write_for_a_while()?;
     stage.take_down(&NODES)?;
     NODES.into_iter().try_for_each(|id| stage.restore(id))?;
-    // No disk knows what came after the newest image.
+    // No disk has a trace of the writes after the newest image, so no node can notice their loss.
     mistake.allowance.unknowable = Some(Span {
         from_us: last_us,
         until_us: stage.recorder.now_us(),
@@ -255,11 +257,12 @@ fn disks_in_turn(stage: &mut Stage) -> Result<Mistake> {
     stage.lengthen_logs(LONG_LOG)?;
     stage.observe()?;
     for (turn, id) in stage.shuffled().into_iter().enumerate() {
-        // An orchestrator doesn't wait for the graceful shutdown of a machine that it replaces.
+        // Kill the node, because an orchestrator doesn't wait for the graceful shutdown of a machine that it replaces.
         stage.testbed.kill(id)?;
         for other in NODES {
             stage.testbed.uncap_rate(other)?;
-            // One slow refill is enough. The log grows meanwhile, so each further one would take twice as long.
+            // Limit the bandwidth only for the first node. The log grows during a slow refill, so each further one
+            // would take twice as long.
             if turn == 0 {
                 stage
                     .testbed
@@ -268,7 +271,7 @@ fn disks_in_turn(stage: &mut Stage) -> Result<Mistake> {
         }
         stage.replace_disk(id)?;
         if let Err(error) = stage.await_ready(id) {
-            // The final check finds out whether the cluster still works.
+            // Only log the error. The final check finds out whether the cluster still works.
             stage.note(format_args!("{error:#}"));
             break;
         }
@@ -324,8 +327,8 @@ fn clean_up_one(stage: &mut Stage, what: CleanUp, newest_state: Newest) -> Resul
 
 fn clean_up_all(stage: &mut Stage, what: CleanUp) -> Result<Mistake> {
     if what == CleanUp::Identity {
-        // A second bootstrap assigns the first replica ids again. That does harm only if the ids have changed since, so
-        // two disks are replaced first.
+        // Replace two disks first, so that their replica ids change. A second bootstrap assigns the original replica
+        // ids again, which does harm only if the ids have changed since.
         for id in stage.shuffled().into_iter().take(2) {
             stage.take_down(&[id])?;
             stage.replace_disk(id)?;
@@ -370,7 +373,7 @@ fn cut_all_to_one_moment(stage: &mut Stage) -> Result<Mistake> {
 }
 
 /// Bootstraps the cluster again, and gives one node its old disk back. The history restarts with the second cluster, so
-/// a sample of the first counts as one that nobody has sent.
+/// a sample of the first cluster counts as a sample that nobody has sent.
 fn bootstrap_again(stage: &mut Stage, newest_state: Newest) -> Result<Mistake> {
     let [old, other, newest] = stage.shuffled();
     stage.write_for_a_while()?;

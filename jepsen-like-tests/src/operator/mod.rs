@@ -35,7 +35,8 @@ const LANES: usize = 2;
 /// How a scenario is played.
 #[derive(Debug, Clone)]
 pub struct ScenarioOptions {
-    /// The seed that chooses the nodes, the leaders, how nodes are stopped and how much is written between the steps.
+    /// The seed of the random choices: the nodes, the leaders, how nodes are stopped, and how much is written between
+    /// the steps.
     pub seed: u64,
     /// The `quorate` under test.
     pub binary: PathBuf,
@@ -70,7 +71,7 @@ pub struct ScenarioResult {
     pub reports: BTreeMap<u64, String>,
     /// With an archive, how often each kind of step was taken, and how often it was refused.
     pub steps: BTreeMap<String, [u64; 2]>,
-    /// Broken rules: how often, and the first case.
+    /// For each broken rule, the number of violations and a description of the first.
     pub violations: BTreeMap<&'static str, (u64, String)>,
     /// The error that kept the scenario from its verdict.
     pub trouble: Option<String>,

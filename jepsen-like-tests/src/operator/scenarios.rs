@@ -15,7 +15,7 @@ pub enum Scenario {
     Images(Images),
     /// Two nodes get images back that are only seconds old, while the third is away.
     YoungImages,
-    /// Each node gets an empty disk as soon as the one before says that it is ready.
+    /// The nodes get empty disks one after another, each as soon as the previous node reports that it is ready.
     DisksInTurn,
     /// A clean-up deletes or shortens files.
     CleanUp(CleanUp, Reach),
@@ -39,7 +39,8 @@ pub enum Script {
     ManifestRefused,
     /// An older backup is restored and then deleted, and the restored cluster's backups fail for days.
     RestoredBackupDeleted,
-    /// A rehearsal and a copy of a data directory use the store too, and the nodes differ in their keys and stores.
+    /// A rehearsed restore and a copy of a data directory also use the cluster's store, and the nodes differ in their
+    /// keys and stores.
     Neighbours,
 }
 
@@ -63,7 +64,7 @@ pub struct Images {
     pub taken: Taken,
     /// Whether the images were taken at the same time.
     pub moments: Moments,
-    /// Where the node with the newest data is when the others start.
+    /// Whether the node with the newest data is running when the others start.
     pub newest: Newest,
 }
 
@@ -72,7 +73,8 @@ pub struct Images {
 pub enum Taken {
     /// The node is stopped, and started again afterwards.
     Stopped,
-    /// The node is paused, as for the snapshot of a virtual machine. It doesn't restart between the image and its use.
+    /// The node is paused, as for the snapshot of a virtual machine. It doesn't restart between the taking of the image
+    /// and its restore.
     Paused,
 }
 
@@ -85,7 +87,7 @@ pub enum Moments {
     Different,
 }
 
-/// Where the node with the newest data is when old disks start.
+/// Whether the node with the newest data is running when the nodes with old disks start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Newest {
     /// The node is running.
@@ -124,8 +126,8 @@ impl Scenario {
             for taken in [Taken::Stopped, Taken::Paused] {
                 for moments in [Moments::One, Moments::Different] {
                     for newest in [Newest::Up, Newest::Away] {
-                        // A single image can't have different moments, and among three images of the same moment none
-                        // is the newest.
+                        // Skip impossible combinations. A single image can't be taken at different moments, and if
+                        // three images are taken at the same moment, no node has the newest data.
                         if !matches!(
                             (nodes, moments, newest),
                             (1, Moments::Different, _) | (3, Moments::One, Newest::Away)

@@ -1,4 +1,4 @@
-//! A fresh cluster under the usual workload, and what an operator can do to it and see of it.
+//! A fresh cluster under the usual workload, with the actions and observations that are available to an operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -28,15 +28,15 @@ use crate::workload::{self, Workload, WorkloadOptions, now_ms};
 
 /// The nodes of every scenario.
 pub(super) const NODES: [u64; 3] = [1, 2, 3];
-/// How long anything may take that a sound cluster does in seconds.
+/// The timeout for operations that a healthy cluster completes in seconds.
 pub(super) const WAIT_LIMIT: Duration = Duration::from_secs(90);
-/// Samples a second. What matters is the number of entries, not their size.
+/// The load in samples per second. It can be low, because only the number of entries matters and not their size.
 const RATE: u64 = 1_200;
 /// The first writer number of a scenario's own writers. The workload's writers have lower numbers.
 const FIRST_OWN_WRITER: u32 = 10;
 /// The number of series of each of a scenario's own writers, which is enough to reach every shard.
 const OWN_SERIES: u32 = 20;
-/// Concurrent writers that make a log long.
+/// The number of concurrent writers that are used to make a log long.
 const FILLERS: u32 = 3;
 
 /// The cluster and the state of one scenario.
@@ -53,9 +53,9 @@ pub(super) struct Stage {
     readers: Option<Readers>,
     /// The newest batch of each writer that [`Stage::write_for_a_while`] began.
     own_batches: Vec<Batch>,
-    /// Nodes that the operator has taken down. Any other that doesn't run has ended by itself.
+    /// The nodes that the operator has taken down. Any other node that isn't running has exited by itself.
     down: BTreeSet<u64>,
-    /// The bytes that each log had before the mistake.
+    /// The length in bytes of each node's log file before the mistake.
     logged_before: BTreeMap<u64, usize>,
 }
 
@@ -242,8 +242,8 @@ impl Stage {
         Ok(())
     }
 
-    /// Creates new series, so that two diverged histories give the same id to different series. Then waits until every
-    /// shard has acknowledged some more writes. Gives up at once if a node ends.
+    /// Creates new series, so that if two replicas have diverged, they give the same id to different series. Then waits
+    /// until every shard has acknowledged some more writes. Gives up at once if a node exits.
     pub(super) fn write_for_a_while(&mut self) -> Result<()> {
         self.write_unless(|stage| !stage.ended().is_empty())
     }
@@ -290,8 +290,8 @@ impl Stage {
         Ok(())
     }
 
-    /// Writes to all series of [`Stage::write_for_a_while`] through a node. The node may know these series by ids that
-    /// the leader has given to other series. The outcomes are recorded in the history.
+    /// Writes to all series of [`Stage::write_for_a_while`] through a node. This exposes a node that knows these series
+    /// by ids that the leader has given to other series. The outcomes are recorded in the history.
     pub(super) fn write_again_through(&mut self, id: u64) -> Result<()> {
         let node = self.node(id)?;
         self.runtime.block_on(async {
@@ -367,8 +367,8 @@ impl Stage {
         })
     }
 
-    /// Waits until the nodes `ids` have caught up, and returns a time. They have applied everything that was
-    /// acknowledged before that time.
+    /// Waits until the nodes `ids` have caught up. Returns a time such that they have applied all writes that were
+    /// acknowledged before it.
     pub(super) fn caught_up(&self, ids: &[u64]) -> Result<u64> {
         let now_us = self.recorder.now_us();
         let observer = self.observer()?;
@@ -398,8 +398,8 @@ impl Stage {
         Ok(())
     }
 
-    /// Marks the moment at which the mistake takes effect. From here on, all nodes are read repeatedly, and what they
-    /// log counts as a report.
+    /// Marks the moment at which the mistake takes effect. From here on, all nodes are read repeatedly, and the errors
+    /// that they log count as reports of the mistake.
     pub(super) fn observe(&mut self) -> Result<()> {
         for id in NODES {
             self.logged_before

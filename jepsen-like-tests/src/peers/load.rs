@@ -30,7 +30,8 @@ pub struct LoadOptions {
     pub series: u32,
 }
 
-/// The writers, which outlive a single load. Their series continue after a strike, as those of real agents do.
+/// The writers, which outlive a single load. Their series continue after a strike, such as a power cut or a kill, as
+/// the series of real agents do.
 #[derive(Debug)]
 pub struct Writers {
     options: LoadOptions,
@@ -72,7 +73,7 @@ impl Writers {
     pub fn new(options: LoadOptions) -> Writers {
         let batches_per_second = options.samples_per_second as f64 / f64::from(options.series);
         let interval = Duration::from_secs_f64(f64::from(options.writers) / batches_per_second);
-        // The values of probes are small whole numbers, which no server rounds.
+        // Use the writer numbers of probes, because their values are small whole numbers, which no server rounds.
         let writer = |number| Writer {
             interval,
             next: Batch {
@@ -120,7 +121,8 @@ impl Writers {
 }
 
 impl Load {
-    /// Waits until something is acknowledged: a server that is ready may still elect a leader.
+    /// Waits until a request is acknowledged. This is needed because a server that is ready may still be electing a
+    /// leader.
     pub fn await_first_ack(&self, limit: Duration) -> Result<()> {
         wait::until("the first acknowledgement", limit, || {
             ensure!(self.any_acked.load(Ordering::Relaxed), "there is none");
@@ -128,7 +130,8 @@ impl Load {
         })
     }
 
-    /// Stops sending, gives the writers back and returns everything sent since the start.
+    /// Stops sending, moves the state of the writers back into `writers`, and returns everything that was sent since
+    /// the start.
     pub fn stop(mut self, writers: &mut Writers) -> Result<Vec<Sent>> {
         self.stop.store(true, Ordering::Relaxed);
         let mut all = Vec::new();
@@ -168,7 +171,7 @@ fn write(
     let mut due = Instant::now();
     while !stop.load(Ordering::Relaxed) {
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
-        // A writer that is behind doesn't catch up.
+        // A writer that has fallen behind its schedule doesn't send faster to catch up.
         due = (due + writer.interval).max(Instant::now());
         let mut batch = writer.next;
         batch.timestamp_ms = now_ms().max(batch.timestamp_ms + 1);

@@ -18,7 +18,7 @@ type Key = (SeriesId, i64);
 /// What a strike did.
 #[derive(Debug, Default, PartialEq)]
 pub struct Verdict {
-    /// Acknowledged samples that are missing for the first time, on one node at least.
+    /// The number of acknowledged samples that are missing on at least one node, and were not missing before.
     pub lost: u64,
     /// When the oldest of the lost samples was acknowledged.
     pub oldest_lost: Option<Instant>,
@@ -126,7 +126,7 @@ mod tests {
         let lost = checker.check(vec![stored([0, 1, 2, 5])]);
         assert_eq!((lost.lost, lost.wrong), (10, 0));
         assert_eq!(lost.oldest_lost, Some(began + Duration::from_secs(3)));
-        // The next strike loses what the first one left, and only that is counted for it.
+        // The second strike is charged only with the samples that survived the first.
         let more = checker.check(vec![stored([1, 2])]);
         assert_eq!(more.lost, 4);
         assert_eq!(more.oldest_lost, Some(began));

@@ -34,12 +34,12 @@ use crate::testbed::Medium;
 /// How long a server that is ready may take to acknowledge something.
 const FIRST_ACK: Duration = Duration::from_secs(60);
 
-/// How a server is struck.
+/// The way in which a server is brought down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Strike {
-    /// What was not synced is gone, on all nodes at once.
+    /// A power cut of all nodes at once, which loses unsynced data.
     PowerCut,
-    /// SIGKILL of all nodes at once. The kernel lives, and keeps what was written.
+    /// SIGKILL of all nodes at once. The kernel keeps running, so data that was written survives.
     Kill,
     /// SIGTERM to all nodes at once. This is the control: a sample that is missing after it points to a bug in the
     /// harness.

@@ -37,7 +37,7 @@ pub fn read_all(
     Ok(all)
 }
 
-/// Prometheus's query API: a range selector at the window's end returns samples as they are.
+/// Reads raw samples through Prometheus's query API, with a range selector that is evaluated at the window's end.
 fn range_selector(http: &Http, selector: &str, from_ms: i64, to_ms: i64) -> Result<Vec<Entry>> {
     let query = format!("{selector}[{}ms]", to_ms - from_ms);
     let time = format!("{}.{:03}", to_ms / 1_000, to_ms % 1_000);

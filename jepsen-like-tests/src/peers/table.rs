@@ -1,4 +1,4 @@
-//! The comparison as a table, in Markdown, which is readable as it is.
+//! Formats the comparison as a Markdown table that is also readable as plain text.
 
 use super::Struck;
 use super::server::Subject;

@@ -1,4 +1,5 @@
-//! The run over time, one panel below the other on one axis: faults, acknowledged samples, latency, leaders.
+//! Draws the timeline of a run. The panels for faults, acknowledged samples, latency and leaders are stacked, and share
+//! one time axis.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ const GAP: f64 = 34.0;
 const FAULT_LANE: f64 = 16.0;
 const LEADER_LANE: f64 = 14.0;
 const PANEL: f64 = 116.0;
-/// The least width of a fault, so that the pointer can reach it.
+/// The minimum width of a fault's bar, so that the mouse pointer can hover over it.
 const MIN_BAR: f64 = 2.5;
 /// The scale of latencies, in powers of ten of a millisecond.
 const LATENCY_DECADES: std::ops::Range<i32> = -1..5;
@@ -221,7 +222,7 @@ impl Chart<'_> {
                     alone = true;
                 }
                 None => {
-                    // With round caps a line of no length is a dot.
+                    // Add a segment of length zero, which the round line caps turn into a dot.
                     path.push_str(if alone { "h0" } else { "" });
                     drawing = false;
                     alone = false;
@@ -391,7 +392,8 @@ fn describe(fault: &FaultWindow) -> String {
     text
 }
 
-/// A step of 1, 2 or 5 times a power of ten, and the first multiple of it that is no less than `max`.
+/// Returns the step of a scale, which is 1, 2 or 5 times a power of ten, and the smallest multiple of that step that is
+/// at least `max`.
 fn nice_scale(max: f64) -> (f64, f64) {
     let rough = (max / 4.0).max(1.0);
     let power = 10_f64.powf(rough.log10().floor());

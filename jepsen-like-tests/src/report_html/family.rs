@@ -1,8 +1,8 @@
-//! Kinds of faults in families, which share a colour.
+//! Groups the kinds of faults into families. The faults of a family share a colour.
 
 use crate::history::FaultKind;
 
-/// What a fault is done to.
+/// The part of the system that a fault affects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Family {
     Power,

@@ -1,4 +1,4 @@
-//! How long shards were without a leader that acknowledges.
+//! Draws a histogram of failover times, during which shards had no leader that acknowledged writes.
 
 use super::markup::{Grouped, Markup, Millis, Px};
 use crate::report::quantile;
@@ -9,7 +9,7 @@ const RIGHT: f64 = 510.0;
 const TOP: f64 = 26.0;
 const BOTTOM: f64 = 176.0;
 const HEIGHT: f64 = 204.0;
-/// The most bars, including the one for all longer times.
+/// The maximum number of bars, including the last one, which counts all longer times.
 const BARS: usize = 31;
 
 /// Bars of equal width from zero on.
@@ -157,7 +157,7 @@ fn quantile_mark(svg: &mut Markup, x: f64, name: &str, ms: f64) {
     } else {
         ("start", x + 5.0)
     };
-    // One above the other: p50 and p99 may be close.
+    // Put the labels at different heights, because p50 and p99 may be close together.
     let y = if name == "p50" { TOP + 12.0 } else { TOP };
     svg.leaf(
         "text",

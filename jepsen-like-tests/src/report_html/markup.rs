@@ -50,7 +50,7 @@ impl Markup {
         self.out.push_str(&other.out);
     }
 
-    /// A line break in the source, for people who read it.
+    /// Adds a line break to the HTML source, to make the source easier to read.
     pub(crate) fn line(&mut self) {
         self.out.push('\n');
     }
@@ -143,7 +143,7 @@ impl Display for Clock {
     }
 }
 
-/// Milliseconds, in a unit that keeps them short.
+/// Formats a number of milliseconds in a unit that keeps the text short.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Millis(pub(crate) f64);
 

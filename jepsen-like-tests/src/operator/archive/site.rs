@@ -81,7 +81,8 @@ impl Site {
         }
     }
 
-    /// The files of the objects in the cluster's store, in a fixed order. There are none if it is in a bucket.
+    /// Returns the paths of the objects in the cluster's store, in a fixed order. The list is empty if the store is in
+    /// a bucket.
     pub(super) fn object_files(&self) -> Result<Vec<PathBuf>> {
         let mut files = Vec::new();
         if self.store_kind == StoreKind::Directory {
@@ -95,12 +96,12 @@ impl Site {
         Ok(files)
     }
 
-    /// Creates an empty directory for a store, unless it has one.
+    /// Creates an empty directory for a store, unless the directory exists.
     pub(super) fn provide(&self, store: usize) -> Result<()> {
         Ok(fs::create_dir_all(self.directory(store))?)
     }
 
-    /// Does something while the cluster's store refuses every request, or isn't mounted.
+    /// Runs `act` while the cluster's store refuses every request, or isn't mounted.
     pub(super) fn without_store<T>(&mut self, act: impl FnOnce(&mut Site) -> Result<T>) -> Result<T> {
         let mounted = self.directory(self.own);
         let aside = mounted.with_extension("aside");
@@ -118,7 +119,8 @@ impl Site {
         self.servers.len()
     }
 
-    /// Replaces the cluster by one on empty disks. Its nodes have `once` among their flags until they are restarted.
+    /// Replaces the cluster with a new one on empty disks. The flags in `once` apply only until the nodes are
+    /// restarted.
     pub(super) fn bootstrap(&mut self, nodes: u64, once: &[String]) -> Result<()> {
         self.running.clear();
         let directory = self.store.directory().join(format!("cluster-{}", self.starts));
@@ -257,7 +259,7 @@ impl Site {
     /// Like `run`, but for a command that works directly on a store.
     pub(super) fn run_on(&self, store: usize, line: &str) -> Result<String> {
         let mut arguments = self.store_flags(store);
-        // Commands take `store.url` as an argument.
+        // Replace the flag for `store.url` with the bare URL, because these commands take it as a positional argument.
         arguments[0] = self.url(store);
         self.run_with(line, &arguments)
     }

@@ -1,4 +1,4 @@
-//! What an operator does to a cluster with an archive, by seed.
+//! The steps that an operator takes on a cluster with an archive, and the sequences of steps that seeds generate.
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -30,8 +30,8 @@ pub(super) struct Request {
     pub(super) obstacle: Option<Obstacle>,
 }
 
-/// One step of an operator. A step names a store by a number, which wraps around over the existing stores and one
-/// additional empty location.
+/// One step of an operator. A step names a store by a number. The number is taken modulo the number of choices, which
+/// are the existing stores and one additional empty location.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Step {
     /// Imports samples into old days, and writes spans and lines.
@@ -43,9 +43,9 @@ pub(super) enum Step {
     /// Sets or unsets the local retentions of samples, spans and lines.
     SetLocal([bool; 3]),
     BackUp(Request),
-    /// Makes backups until each signal needs the store.
+    /// Makes backups until each signal has data that exists only in the store.
     Archive,
-    /// Reads while the store is away.
+    /// Reads while the store is unavailable.
     ReadWithoutStore,
     /// `quorate backup create --to`.
     BackUpTo(usize),
@@ -54,15 +54,17 @@ pub(super) enum Step {
         store: usize,
         deletes: bool,
     },
-    /// A bit flips in the object with this number. The store is read, copied and checked, and then the object comes back.
+    /// A bit flips in the object with this number. The store is read, copied and checked, and then the object is
+    /// repaired.
     Damage(usize),
-    /// Deletes all backups that can be deleted, also the last ones of former histories.
+    /// Deletes all backups that can be deleted, including the last backups of former histories.
     DeleteBackups,
     /// Lets the schedule make backups, which are thinned.
     Thin,
-    /// Lets days pass with a backup in each, until the collector has deleted all that it may.
+    /// Lets days pass with one backup each day, until the collector has deleted every object that it is allowed to.
     PassDays(Request),
-    /// Changes `store.url`. If the next backup is refused, the operator copies the store or goes back.
+    /// Changes `store.url`. If the next backup is refused, the operator either copies the old store to the new one, or
+    /// goes back to the old store.
     ChangeStore {
         to: usize,
         copies_first: bool,
@@ -70,8 +72,8 @@ pub(super) enum Step {
         goes_back: bool,
     },
     RotateKey,
-    /// All disks are lost, and a backup is restored from the cluster's store or from another. `age` is the number of
-    /// newer backups to skip, at most.
+    /// All disks are lost, and a backup is restored from the cluster's store or from another. `age` is the maximum
+    /// number of newer backups to skip.
     Restore {
         from: Option<usize>,
         age: usize,
@@ -140,8 +142,8 @@ impl Sequence {
                 Step::Write,
                 SET_ALL,
                 Step::Archive,
-                // The backup that archives a day still has that day as local data. So this next backup is the one that
-                // is restored.
+                // Make one more backup, which is the one that is restored later. The backup that archives a day is
+                // unsuitable, because it still has that day as local data.
                 Step::BackUp(TAKE_OVER),
                 Step::Delete { backs_up: false },
                 Step::BackUp(TAKE_OVER),

@@ -11,26 +11,28 @@ use super::tenants::{Flood, LARGE_REQUEST_ITEMS, Quiet, is_stored};
 use crate::wait;
 
 const RUNBOOK: &str = include_str!("../../../../docs/operate/runbooks/QuorateDiskReserveReached.md");
-/// The requests of about 1 MB that the flood stores before the disks are full. Deleting them frees the disks.
+/// The number of requests, of about 1 MB each, that the flooding tenant stores before the disks are filled. Deleting
+/// them frees the disks.
 const FLOOD_REQUESTS: usize = 40;
-/// The disks are this far below their reserve.
+/// How far the free space of a full disk is below its reserve.
 const DEFICIT_BYTES: u64 = 4 * MIB;
-/// Free space that is less than the flood's data in any group, so that no flush fits.
+/// An amount of free space that is smaller than the flood's data in any group, so that no flush fits.
 const TOO_LITTLE_TO_FLUSH_BYTES: u64 = 6 * MIB;
 /// A headroom that is several times the disk limit of a signal.
 const SMALL_HEADROOM_BYTES: u64 = 96 * MIB;
-/// More requests than a full node still accepts.
+/// A number of requests that is larger than a node with a full disk still accepts, so that the node falls behind.
 const REQUESTS_TO_FALL_BEHIND: usize = 16;
-/// More entries than a leader keeps for a follower.
+/// A number of entries that is larger than a leader keeps for a lagging follower.
 const ENTRIES_TO_PURGE: usize = 700;
-/// Free space that is half of the disk floor.
+/// An amount of free space that is half of the disk floor.
 const BELOW_FLOOR_BYTES: u64 = RESERVE_BYTES / 8;
-/// A node that is low on disk space trims its logs every second. If it has freed nothing for this long, it has nothing
-/// left to trim.
+/// The time without newly freed space after which a node is assumed to have nothing left to trim. A node that is low on
+/// disk space trims its logs every second.
 const TRIMMED_AFTER: Duration = Duration::from_secs(4);
 const POLL: Duration = Duration::from_millis(500);
 
-/// Stores requests of the flood through a node. Some have to be retried while leaders move or heads are flushed.
+/// Stores requests of the flood through a node. Failed requests are retried, because some fail while leaders move or
+/// heads are flushed.
 fn store(site: &Site, flood: &mut Flood, through: u64, requests: usize, items: usize) -> Result<()> {
     let http = site.http(through)?;
     for _ in 0..requests {
@@ -43,8 +45,8 @@ fn store(site: &Site, flood: &mut Flood, through: u64, requests: usize, items: u
     Ok(())
 }
 
-/// Fills the disks of the nodes `full` up to `left_bytes`, as another program would. A flush frees some space, so
-/// callers repeat this.
+/// Fills the disks of the nodes `full` until only `left_bytes` are free, as another program would. A flush frees some
+/// space, so callers repeat this.
 fn fill(site: &Site, full: &[u64], left_bytes: u64) -> Result<()> {
     for id in full {
         site.testbed.fill_disk(*id, left_bytes)?;
@@ -52,7 +54,8 @@ fn fill(site: &Site, full: &[u64], left_bytes: u64) -> Result<()> {
     Ok(())
 }
 
-/// Fills a node's disk up to `left_bytes`, repeatedly, until the node can't free any more by trimming its logs.
+/// Repeatedly fills a node's disk until only `left_bytes` are free. It stops when the node can't free any more space by
+/// trimming its logs.
 fn fill_for_good(site: &Site, id: u64, left_bytes: u64) -> Result<()> {
     let mut filled_at = Instant::now();
     wait::until_every(POLL, "a disk that stays full", LIMIT, || {
@@ -68,7 +71,7 @@ fn fill_for_good(site: &Site, id: u64, left_bytes: u64) -> Result<()> {
     })
 }
 
-/// Keeps the nodes `full` a little below their reserve, and returns them.
+/// Refills the disks of the nodes `full`, so that their free space is a little below the reserve. Returns these nodes.
 fn keep_full(site: &Site, full: &[u64]) -> Result<Vec<u64>> {
     fill(site, full, RESERVE_BYTES - DEFICIT_BYTES)?;
     Ok(full.to_vec())
@@ -99,7 +102,7 @@ fn flood_disks(site: &Site, flood: &mut Flood, full: &[u64]) -> Result<()> {
     Ok(())
 }
 
-/// Continues the flood until the full node 3 refuses its entries.
+/// Continues the flood until node 3, whose disk is full, refuses the flood's entries.
 fn leave_behind(site: &Site, flood: &mut Flood) -> Result<()> {
     for _ in 0..REQUESTS_TO_FALL_BEHIND {
         keep_full(site, &[3])?;
@@ -116,7 +119,7 @@ fn leave_behind_for_good(site: &Site, flood: &mut Flood) -> Result<()> {
     fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)
 }
 
-/// Checks that the other nodes purge entries that the full node 3 lacks, as they would if it were dead.
+/// Checks that the other nodes purge the entries that node 3 lacks because its disk is full, just as if it were dead.
 fn check_purges(site: &Site, flood: &mut Flood) -> Result<()> {
     let group = match flood.signal {
         Signal::Samples => 1,
@@ -143,7 +146,8 @@ fn check_purges(site: &Site, flood: &mut Flood) -> Result<()> {
     })
 }
 
-/// Checks that the full node 3 becomes ready after a restart, although it refuses the entries that it lacks.
+/// Checks that node 3 becomes ready after a restart, although its disk is full and it refuses the entries that it
+/// lacks.
 fn check_restart(site: &Site) -> Result<()> {
     site.testbed.kill(3)?;
     site.testbed.start_node(3)?;
@@ -219,7 +223,8 @@ pub(super) fn one_is_at_its_floor_and_one_dies(judge: &mut Judge<'_>, flood: &mu
     site.testbed.kill(1)?;
     site.testbed.kill(2)?;
     fill_for_good(site, 3, BELOW_FLOOR_BYTES)?;
-    // Node 2 is restarted because a leader that has committed in its term would still answer queries.
+    // Node 2 was killed and is started again here, so that it isn't the leader. A leader that has committed an entry in
+    // its term would still answer queries.
     site.testbed.start_node(2)?;
     let refused = wait::until_every(
         POLL,
@@ -281,7 +286,7 @@ pub(super) fn logs_grow(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> 
     let site = judge.site;
     fill(site, &NODES, RESERVE_BYTES + SMALL_HEADROOM_BYTES)?;
     let requests = usize::try_from(2 * SMALL_HEADROOM_BYTES / MIB)?;
-    // Without trimming, the logs keep all of these entries for good.
+    // Without trimming, the logs would keep all of these entries, and fill the disks.
     let stored = store(site, flood, 1, requests, LARGE_REQUEST_ITEMS);
     if !judge.expect("pinned_log", stored) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! What fills up in the scenarios of the mix `full`, and by which signal.
+//! The scenarios of the mix `full`: which resource fills up, and which signal fills it.
 
 use std::fmt;
 
@@ -28,9 +28,9 @@ impl Signal {
 /// One scenario of the mix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Full {
-    /// A flood takes the disks of this many nodes below their reserve.
+    /// A flood makes the free space of this many nodes drop below their reserve.
     Disks(u64, Signal),
-    /// A node with a full disk lacks too few entries to get a snapshot.
+    /// A node with a full disk is only a few entries behind, so it won't get a snapshot.
     LittleBehind(Signal),
     /// A node with a full disk falls behind, and then another node dies.
     DiskAndDeath(Signal),
@@ -42,9 +42,10 @@ pub enum Full {
     Expiry(Signal),
     /// New series take this many nodes over their memory budget.
     Memory(u64),
-    /// A flood exceeds the disk limit of its signal, and then old history is copied in.
+    /// A flood exceeds the disk limit of its signal, and then old records are imported.
     RecordLimit(Signal),
-    /// A flood of lines is far larger than the disks, but within the limit of its signal. Only the logs could fill them.
+    /// A flood sends far more lines than the disks can hold, but the signal's disk limit bounds the stored lines. So
+    /// only the Raft logs could fill the disks.
     LongLogs,
     /// The store of backups takes no more writes.
     Store,

@@ -1,7 +1,8 @@
-//! The mix `full`: one tenant fills disks, memory, the disk limit of a signal or the store, beside a quiet tenant.
+//! The mix `full`. One tenant floods the cluster until a resource is full: the disks, the memory, the disk limit of a
+//! signal, or the store. A second, quiet tenant sends little.
 //!
-//! Each scenario checks what must hold meanwhile, runs the commands of the runbook, and checks that service returns without a
-//! restart, and that the quiet tenant has lost nothing.
+//! Each scenario checks the rules that must hold while the resource is full, and runs the commands of the runbook. It
+//! then checks that service returns without a restart, and that the quiet tenant has lost nothing.
 
 mod disks;
 mod kinds;
@@ -118,10 +119,10 @@ fn play_on(judge: &mut Judge<'_>, full: Full, store: &Store, seed: u64) -> Resul
 fn memory_runs_out(judge: &mut Judge<'_>, flood: &mut Flood, count: u64) -> Result<()> {
     let site = judge.site;
     let small: Vec<u64> = NODES.into_iter().filter(|id| *id + count > 3).collect();
-    // Writes stop once a majority is short of memory, so the third node may never get there.
+    // Expect at most two nodes. Writes stop once a majority is short of memory, so the third node may never run short.
     let expected = small.len().min(2);
     let http = site.http(1)?;
-    // A flush frees memory, so the flood continues whenever it can.
+    // A flush frees memory, so keep flooding whenever the nodes accept writes again.
     let mut keep_full = || {
         wait::until("nodes that are short of memory", LIMIT, || {
             let full = MEMORY.full_nodes(site)?;
@@ -162,7 +163,8 @@ fn limit_is_exceeded(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
         Ok(())
     })?;
 
-    // The flood may have left room for some history, but not for as much as the limit.
+    // Send old records until they are refused. The flood may have left room for some, but not for as much as the whole
+    // limit.
     let mut statuses = Vec::new();
     while statuses.last() != Some(&413) && statuses.len() < 3 * (RECORD_LIMIT_BYTES / MIB) as usize {
         statuses.push(

@@ -22,7 +22,7 @@ pub(super) struct Resource {
     pub(super) gauge: &'static str,
     /// The kind of the problem in the cluster's health.
     pub(super) problem: &'static str,
-    /// The key that refusals name.
+    /// The configuration key that a refusal names in its error.
     pub(super) key: &'static str,
 }
 
@@ -181,8 +181,8 @@ impl Judge<'_> {
     }
 }
 
-/// Checks that each running node is ready if and only if `takes_writes` is true. With `exclude=quorum`, which a load
-/// balancer may use, each node must always be ready.
+/// Checks that each running node is ready if and only if `takes_writes` is true. If the readiness check has the
+/// parameter `exclude=quorum`, which a load balancer may use, each node must always be ready.
 pub(super) fn check_readiness(site: &Site, takes_writes: bool) -> Result<()> {
     for id in site.running() {
         let http = site.http(id)?;
@@ -212,7 +212,7 @@ fn check_health(site: &Site, resource: &Resource, full: &[u64]) -> Result<()> {
     let of_resource = problems
         .iter()
         .filter(|problem| problem["kind"] == resource.problem);
-    // A node that refuses only spans and lines causes a warning of the same kind, which doesn't count here.
+    // Ignore the warning about a node that refuses only spans and lines, which has the same kind.
     let of_resource =
         of_resource.filter(|problem| !problem["summary"].to_string().contains("spans and log lines"));
     let named: Vec<u64> = of_resource

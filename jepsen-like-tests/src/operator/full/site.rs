@@ -19,7 +19,7 @@ pub(super) const MIB: u64 = 1 << 20;
 pub(super) const RESERVE_BYTES: u64 = 160 * MIB;
 /// How long a start, a command or a recovery may take.
 pub(super) const LIMIT: Duration = Duration::from_secs(150);
-/// No request may take longer, whatever is full.
+/// The timeout of requests. No request may take longer, even if a resource is full.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The address of the node in the examples of the manual.
 const EXAMPLE_ADDRESS: &str = "127.0.0.1:7400";

@@ -13,12 +13,12 @@ use crate::http::{Http, Response};
 use crate::remote_write::{self, TimeSeries};
 use crate::workload::now_ms;
 
-/// The runbooks use these names in their examples.
+/// The names of the flooding tenant and its service. They are the names that the runbooks use in their examples.
 const FLOODING_TENANT: &str = "team-a";
 const FLOODING_SERVICE: &str = "batch";
 const QUIET: &str = "quiet";
 const TENANT_HEADER: &str = "x-scope-orgid";
-/// The length of each random text of a flood. No codec shrinks it by much.
+/// The length of each text in a flood. The texts are random, so that compression doesn't shrink them much.
 const TEXT_BYTES: usize = 1_000;
 /// The items in a request of about 1 MB.
 pub(super) const LARGE_REQUEST_ITEMS: usize = 1_000;
@@ -212,7 +212,7 @@ fn results(response: &Response) -> Result<Vec<Value>> {
     Ok(serde_json::from_value(body["data"]["result"].take())?)
 }
 
-/// The number in a text, or 0, which no item has.
+/// Returns the item number in a text, or 0 if there is none. No item has the number 0.
 fn number_in(text: &Value) -> u64 {
     text.as_str()
         .and_then(|text| text.parse().ok())

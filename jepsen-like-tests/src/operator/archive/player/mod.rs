@@ -102,7 +102,7 @@ impl<'a> Player<'a> {
         Ok(self.result.violations.is_empty())
     }
 
-    /// Returns false if the step was refused.
+    /// Carries out a step. Returns `false` if the cluster refused it.
     fn take(&mut self, step: Step) -> Result<bool> {
         Ok(match step {
             Step::Write => self.write().map(|()| true)?,
@@ -178,7 +178,7 @@ impl Player<'_> {
         }
     }
 
-    /// Checks that each read either returned all data or failed. Returns the kinds that can't be read.
+    /// Checks that each read either returned all data or failed. Returns the kinds of data whose read failed.
     fn read_whole_or_nothing(&mut self, reads: Vec<(Kind, Result<Found>)>, when: &str) -> Vec<Kind> {
         let mut failed = Vec::new();
         for (kind, read) in reads {
@@ -193,7 +193,8 @@ impl Player<'_> {
         failed
     }
 
-    /// Starts the nodes and reads from one while the store is away. Returns the kinds that can't be read.
+    /// Starts the nodes and reads from one of them while the store is unavailable. Returns the kinds of data whose read
+    /// failed.
     fn read_without_store(&mut self) -> Result<Vec<Kind>> {
         let reads = self.site.without_store(|site| {
             // Restart all nodes, because any replica may respond from its cache. A leader fills its cache when it
@@ -232,8 +233,8 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// Deletes the oldest batch of each kind. Returns false if a deletion is refused because the backup that precedes
-    /// it was refused.
+    /// Deletes the oldest batch of each kind. Returns `false` if the deletion was refused as a consequence of a refused
+    /// backup before it.
     fn delete(&mut self, backs_up: bool) -> Result<bool> {
         let http = self.site.http();
         for kind in Kind::ALL {
@@ -255,8 +256,9 @@ impl Player<'_> {
         Ok(true)
     }
 
-    /// Sets or unsets the local retentions. Nodes accept them only with a backup schedule. The store is unavailable
-    /// meanwhile, so that the schedule makes no backup and every backup is a step of the sequence.
+    /// Sets or unsets the local retentions. Nodes accept a local retention only together with a backup schedule. The
+    /// store is made unavailable meanwhile, so that the schedule can't make a backup, and all backups come from steps
+    /// of the sequence.
     fn set_local(&mut self, are_set: [bool; 3]) -> Result<bool> {
         let changes = Kind::ALL.map(|kind| {
             let (limit, shortest) = kind.local_retention();
@@ -273,13 +275,15 @@ impl Player<'_> {
 
 /// Backups and stores.
 impl Player<'_> {
-    /// Returns the backups of a store that can be restored, the oldest first. A location without a store has none.
+    /// Returns the backups of a store that can be restored, the oldest first. The list is empty if there is no store at
+    /// that location.
     fn list(&self, store: usize) -> Vec<Listed> {
         let text = self.site.run_on(store, "backup list --json").unwrap_or_default();
         serde_json::from_str(&text).unwrap_or_default()
     }
 
-    /// Records the current content for each backup of a store that isn't known yet.
+    /// For each backup in a store that the model doesn't know yet, records the cluster's current content as that
+    /// backup's content.
     fn note_backups(&mut self, store: usize) {
         for Listed { backup, .. } in self.list(store) {
             self.backups.entry(backup).or_insert_with(|| self.content.clone());
@@ -294,7 +298,8 @@ impl Player<'_> {
         self.site.provide(store).map(|()| store)
     }
 
-    /// Runs a command that may make a backup in `store`. A restored cluster makes none until it is resumed.
+    /// Runs a command that may make a backup in `store`. It resumes the cluster first, because a restored cluster makes
+    /// no backups until then.
     fn create(&mut self, store: usize, line: &str) -> bool {
         let resumed = self.site.run("cluster resume");
         let made = resumed.and_then(|_| self.site.run(line));
@@ -351,8 +356,8 @@ impl Player<'_> {
     /// Makes backups until each signal has archived data, because a sequence in which nothing was archived would prove
     /// nothing.
     fn archive(&mut self) -> Result<()> {
-        // The nodes keep running in this loop. A restart sets the removal time back, so with restarts no record would
-        // get old enough.
+        // Don't restart the nodes in this loop. A restart sets the removal time back, so no record would ever get old
+        // enough to be archived.
         wait::until_every(POLL, "archived data of each signal", LIMIT, || {
             ensure!(self.back_up(Request::default()), "the backup was refused");
             let status: Value = serde_json::from_str(&self.site.run("archive status --json")?)?;
@@ -401,8 +406,8 @@ impl Player<'_> {
         Ok(true)
     }
 
-    /// Lets days pass, with a backup in each. The collector runs after each backup, even a failed one, and the next
-    /// backup begins when it is done.
+    /// Lets several days pass, with one backup each day. The collector runs after each backup, even a failed one, and
+    /// the next backup begins when the collector is done.
     fn pass_days(&mut self, request: Request) -> Result<bool> {
         let url = self.site.url(self.site.own);
         let mut is_made = false;
@@ -413,8 +418,8 @@ impl Player<'_> {
         Ok(is_made)
     }
 
-    /// Changes `store.url`. The new store belongs to the cluster once a backup has accepted it. Otherwise the former
-    /// store must still have everything.
+    /// Changes `store.url`. The new store belongs to the cluster once a backup to it has succeeded. If none does, the
+    /// cluster goes back to the former store, which must still have everything.
     fn change_store(
         &mut self,
         to: usize,
@@ -435,7 +440,8 @@ impl Player<'_> {
         self.site.own = new;
         self.site.restart_all(&[])?;
         self.read_whole_or_nothing(read_all(&self.site), "with another store.url");
-        // If these new writes were archived in a store that lacks the older items, neither store would have everything.
+        // Write new data as a trap: if the cluster archived it in a new store that lacks the older items, neither store
+        // would have everything.
         self.write()?;
         if self.back_up(request) || (!goes_back && self.copy(former, new) && self.back_up(request)) {
             return Ok(true);
@@ -448,7 +454,7 @@ impl Player<'_> {
         self.site.restart_all(&[]).map(|()| false)
     }
 
-    /// Adds a new key. The old key is removed only if each store has been written to with the new one.
+    /// Adds a new encryption key. The old key is removed only if a write with the new key has succeeded in every store.
     fn rotate_key(&mut self) -> Result<bool> {
         self.keys.insert(0, self.keys[0] + 1);
         self.site.store.set_keys(&self.keys)?;
@@ -458,7 +464,7 @@ impl Player<'_> {
             if self.list(other).is_empty() {
                 continue;
             }
-            // A copy doesn't change the key of a store that has an owner.
+            // Make a backup to a store that has an owner, because a copy doesn't change the key of such a store.
             is_rotated &= if self.has_owner(other)? {
                 self.back_up_to(other)
             } else {

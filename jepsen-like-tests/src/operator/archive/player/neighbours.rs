@@ -1,4 +1,5 @@
-//! The steps in which others use the cluster's store too, or its nodes don't agree on it.
+//! The steps in which another cluster also uses the cluster's store, or in which the cluster's nodes disagree about the
+//! store or its keys.
 
 use anyhow::Result;
 
@@ -12,14 +13,14 @@ use crate::wait;
 const STRANGE_KEY: u32 = u32::MAX;
 
 impl Player<'_> {
-    /// Writes a key file with a new key above the cluster's keys, and returns the setting that names it.
+    /// Writes a key file that has a new key ahead of the cluster's keys, and returns the setting that names the file.
     fn newer_keys(&self) -> Result<(&'static str, String)> {
         let keys = [&[STRANGE_KEY], &self.keys[..]].concat();
         Ok(("store.key_file", self.site.store.write_keys("newer-keys", &keys)?))
     }
 
-    /// Restores a second cluster from the store with a newer key. The first cluster makes a backup before that, so that
-    /// it owns the store.
+    /// Rehearses a restore: it restores a second cluster, which has a newer key, from the store. The first cluster
+    /// makes a backup before that, so that it owns the store.
     pub(super) fn rehearse(&mut self) -> Result<bool> {
         if !self.back_up(Request::default()) {
             return Ok(false);
@@ -39,8 +40,8 @@ impl Player<'_> {
         Ok(true)
     }
 
-    /// Makes backups while one node lacks the new key. Two nodes lack it in turn, so that the coordinator has it at
-    /// least once, unless leadership moves.
+    /// Makes backups while one node lacks the new key. This is done with two different nodes in turn, so that the node
+    /// that coordinates the backup has the key at least once, unless leadership moves.
     pub(super) fn mix_keys(&mut self) -> Result<bool> {
         let members = self.site.members() as u64;
         if members == 1 {
@@ -80,7 +81,7 @@ impl Player<'_> {
         self.site.differences = (2..=members).map(|node| (node, elsewhere.clone())).collect();
         self.site.restart_all(&[])?;
         self.write()?;
-        // The first backup to the copy archives nothing.
+        // Make two backups, because the first backup to the copy archives nothing.
         for _ in 0..2 {
             self.back_up(Request::default());
         }
@@ -93,8 +94,8 @@ impl Player<'_> {
         Ok(true)
     }
 
-    /// Starts a copy of the first node's data directory, and reads it. That node has just been read, so it has all
-    /// data. The cluster is off meanwhile, so that the copy can't reach it.
+    /// Starts a node on a copy of the first node's data directory, and reads from it. The first node has just been
+    /// read, so the copy has all data. The cluster is stopped meanwhile, so that the copy can't reach it.
     pub(super) fn read_old_directory(&mut self) -> Result<bool> {
         let members = self.site.members() as u64;
         if members == 1 || !self.back_up(Request::default()) {
