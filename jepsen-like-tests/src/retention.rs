@@ -21,7 +21,7 @@ pub const LIMITED: &str = "limited";
 /// All tenants of the retention workload.
 pub const TENANTS: [&str; 4] = [KEPT, ARCHIVE, CLEANED, LIMITED];
 
-/// Series of [`KEPT`]. In all tenants, every second series holds histograms.
+/// The number of series of [`KEPT`]. In all tenants, every second series holds histograms.
 pub const SERIES: u32 = 12;
 /// The pods of [`ARCHIVE`].
 pub const ARCHIVE_PODS: Range<u32> = 4..64;
@@ -29,7 +29,7 @@ pub const ARCHIVE_PODS: Range<u32> = 4..64;
 pub const CLEANED_PODS: Range<u32> = 64..104;
 /// The first pod of [`LIMITED`].
 pub const LIMITED_PODS: u32 = 200;
-/// The most series of a pod.
+/// The maximum number of series in a pod.
 const POD: u32 = 100;
 
 /// A day.
@@ -48,7 +48,7 @@ pub const INACTIVE_MS: i64 = 6 * 3_600_000;
 /// late deletion may remove samples that were written since. This is longer than a request's time limit and a pause
 /// together.
 pub const LATE: Duration = Duration::from_secs(20);
-/// A request that is answered within this time had no attempt that timed out.
+/// A response that arrives within this time proves that no attempt of the request timed out.
 pub const PROMPT: Duration = Duration::from_millis(1_500);
 
 /// The pod of a series.
@@ -115,8 +115,9 @@ pub enum Order {
     Write(Page),
     /// Samples to delete.
     Delete(Deletion),
-    /// Samples that reach the end of their retention. The order is acknowledged when a read no longer shows them. The
-    /// checker treats it as a deletion, so their shards' removal time must already be past these samples.
+    /// Samples that reach the end of their retention. This order counts as acknowledged once a read no longer returns
+    /// the samples. The checker treats it as a deletion, so the removal time of their shards must already be past the
+    /// samples.
     Expire(Deletion),
     /// How many series [`LIMITED`] may have.
     MaxSeries(u64),
@@ -147,7 +148,7 @@ pub enum Order {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Extent {
-    /// Everything of all tenants, when nothing changes any more.
+    /// All samples of all tenants. They are read once the data has stopped changing.
     All,
     /// The samples that make series of [`LIMITED`] active.
     Active,
@@ -155,7 +156,7 @@ pub enum Extent {
     Series(Vec<u32>),
 }
 
-/// A sample as it is compared.
+/// A sample, in the form in which the checker compares it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Sample {
     /// The series.
@@ -201,7 +202,7 @@ impl Page {
         let series = |sample: Sample| {
             let mut series =
                 Series::new(format!("kept_{}", sample.series % 3)).label("number", sample.series.to_string());
-            // Series with the same instance lie on one shard.
+            // The series of a pod share the label `instance`, which puts them on one shard.
             if tenant_of(sample.series) != KEPT {
                 series = series.label("instance", format!("pod-{}", pod_of(sample.series)));
             }
@@ -257,7 +258,7 @@ pub fn read(data: &SeriesData) -> Option<Vec<Sample>> {
     Some(numbers.chain(histograms).collect())
 }
 
-/// The series that has these labels.
+/// Returns the number of the series that has these labels.
 pub fn number_of(labels: &LabelSet) -> Option<u32> {
     labels.get("number")?.parse().ok()
 }

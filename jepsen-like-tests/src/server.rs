@@ -1,4 +1,4 @@
-//! Nodes run one by one with `quorate server`, for tests of what a single node does when it starts and ends.
+//! Starts individual nodes with `quorate server`, for tests of how a single node starts and stops.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub struct Server {
     pub data_dir: PathBuf,
     /// The value of `--peers`.
     pub peers: String,
-    /// Copies of each sample.
+    /// The replication factor.
     pub copies: u64,
     /// The file that gets the node's output.
     pub log: PathBuf,

@@ -1,7 +1,8 @@
-//! The traces that tests send. Every span follows from the key of its trace, so a history needs to hold only keys.
+//! The traces that tests send. Every span can be computed from the key of its trace, so a history needs to hold only
+//! keys.
 //!
-//! A writer sends one *round* of traces after another. Each request of a round has one *part* of each of its traces, so it
-//! concerns several Raft groups, and no request has a whole trace.
+//! A writer sends one *round* of traces after another. Each request of a round has one *part* of each of the round's
+//! traces. So a request is spread over several Raft groups, and no request has a whole trace.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -14,20 +15,22 @@ pub const COUNTED: &str = "spans";
 pub const DELETED: &str = "deleted-spans";
 /// The tenant of each writer.
 pub const WRITERS: [&str; 3] = [COUNTED, COUNTED, DELETED];
-/// The Raft groups of spans, by default.
+/// The ids of the span groups in the default configuration.
 pub const GROUPS: RangeInclusive<u32> = 0x2_0000..=0x2_0002;
-/// The traces of a round.
+/// The number of traces in a round.
 pub const TRACES: u8 = 4;
-/// The requests of a round.
+/// The number of requests in a round.
 pub const PARTS: u8 = 3;
-/// The spans of a trace in one request.
+/// The number of spans of one trace in one request.
 const PART_SPANS: u8 = 2;
-/// The spans of a trace.
+/// The number of spans in a trace.
 pub const SPANS: u8 = PARTS * PART_SPANS;
-/// The time of the first round, in Unix seconds. Retention goes by arrival, so spans may have any time. This one is in
-/// the future, because span metrics leave old spans out, and a request may be retried for as long as a fault lasts.
+/// The time of the first round, in Unix seconds. The retention of spans depends on when they arrive, so they may have
+/// any timestamp. This time is in the future because span metrics ignore old spans, and a request may be retried for as
+/// long as a fault lasts.
 const FIRST_ROUND_S: u64 = 4_000_000_000;
-/// OTLP's kinds of the spans of a trace: server, client, server, and internal ones.
+/// The OTLP span kind of each span of a trace. The first three are server, client and server, and the rest are
+/// internal.
 const KINDS: [u8; SPANS as usize] = [2, 3, 2, 1, 1, 1];
 
 /// Names a trace.
@@ -73,7 +76,7 @@ pub fn operation_of(part: u8) -> String {
     format!("step-{part}")
 }
 
-/// A time, in Unix seconds, after all spans of earlier rounds and before those of this one.
+/// Returns a time, in Unix seconds, that is after all spans of earlier rounds and before the spans of `round`.
 pub fn time_before_s(round: u32) -> u64 {
     FIRST_ROUND_S + 2 * u64::from(round)
 }

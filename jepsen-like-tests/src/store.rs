@@ -1,4 +1,5 @@
-//! The store of a cluster under test: a mock bucket that can be away, slow or lose its responses, with its key.
+//! The store of a cluster under test: a mock bucket and its encryption key. The bucket can be made unavailable or slow,
+//! or can lose its responses.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -38,7 +39,7 @@ pub enum Condition {
     Full,
     /// Each request waits for up to this many milliseconds, before or after it takes effect.
     Slow(u64),
-    /// One in this many requests takes effect, and gets no response.
+    /// One in this many requests takes effect but gets no response.
     LosesResponses(u32),
 }
 
@@ -46,11 +47,12 @@ pub enum Condition {
 #[derive(Debug)]
 pub struct Store {
     shared: Arc<Shared>,
-    /// The MinIO server, if one was started. Its data is in `files`, so it is declared first, to be dropped first.
+    /// The MinIO server, if one was started. This field is declared before `files` so that the server stops before its
+    /// data there is removed.
     minio: Option<S3Server>,
     files: TempDir,
     endpoint: String,
-    /// The endpoint at which the test itself reaches the bucket, whatever its condition.
+    /// The endpoint at which the test itself reaches the bucket. It works regardless of the bucket's condition.
     own_endpoint: String,
     _servers: JoinSet<()>,
 }
@@ -113,7 +115,8 @@ impl Store {
         format!("s3://{BUCKET}")
     }
 
-    /// Gives nodes and commands a wrong secret for MinIO, or the right one again. MinIO knows no other [`Condition`].
+    /// Gives nodes and commands a wrong secret for MinIO, or restores the right secret. No other [`Condition`] can be
+    /// simulated with MinIO.
     pub fn set_minio_refuses(&self, refuses: bool) -> Result<()> {
         let Some(minio) = &self.minio else { return Ok(()) };
         let secret = if refuses { "mistyped" } else { SECRET };
@@ -142,7 +145,7 @@ impl Store {
         self.files.path()
     }
 
-    /// Gives the key file the keys with these numbers, the current one first.
+    /// Writes the keys with these numbers to the key file. The first is the current key.
     pub fn set_keys(&self, keys: &[u32]) -> Result<()> {
         self.write_keys("key", keys).map(drop)
     }
@@ -175,7 +178,7 @@ impl Store {
         self.shared.condition.send_replace(condition);
     }
 
-    /// How many requests were not served as usual.
+    /// Returns how many requests were disturbed by the bucket's condition.
     pub fn disturbed(&self) -> u64 {
         self.shared.disturbed.load(Ordering::Relaxed)
     }
@@ -199,8 +202,8 @@ impl Store {
         Ok(BackupStore::open(&config, &url).await?)
     }
 
-    /// Adds a day to the elapsed time that the store at `url` counts. Thinned backups are then removed, and the
-    /// collector makes a pass after the next backup. Changing a wall clock wouldn't have that effect.
+    /// Adds a day to the elapsed time that the store at `url` counts. Pruned backups are then removed, and garbage
+    /// collection runs after the next backup. Changing a wall clock wouldn't have that effect.
     pub async fn pass_day(&self, url: &str) -> Result<()> {
         let store = self.open(url).await?;
         let day = Duration::from_millis(GRACE_MS);

@@ -28,7 +28,7 @@ impl TestProgram {
     }
 }
 
-/// A line of Cargo's JSON output. Only those about artifacts have these fields.
+/// A line of Cargo's JSON output. Only messages about artifacts have these fields.
 #[derive(Debug, Deserialize)]
 struct Message {
     manifest_path: Option<PathBuf>,

@@ -1,4 +1,4 @@
-//! The parts of the page, from the verdict at its head to where the logs are.
+//! The sections of the page, from the verdict at the top to the paths of the logs at the bottom.
 
 use super::chart;
 use super::family::{Family, kind_name};
@@ -12,7 +12,7 @@ use crate::report::quantile;
 /// mean nothing.
 const MIN_TRIALS: usize = 10;
 
-/// The verdict, the figures that matter, and how to repeat the run.
+/// Writes the top of the page: the verdict, the main figures, and the command that repeats the run.
 pub(crate) fn head(main: &mut Markup, summary: &RunSummary, timeline: &Timeline) {
     let violations = summary.violations();
     let (class, verdict) = match &summary.outcome {
@@ -251,7 +251,7 @@ pub(crate) fn all_faults(main: &mut Markup, timeline: &Timeline) {
     });
 }
 
-/// What ran, and what was kept of it.
+/// Writes the section that describes the cluster, and lists the files that were kept.
 pub(crate) fn facts(main: &mut Markup, summary: &RunSummary) {
     main.element("section", &[], |section| {
         section.leaf("h2", &[], "Cluster and logs");

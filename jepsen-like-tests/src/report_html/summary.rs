@@ -14,21 +14,22 @@ pub struct RunSummary {
     pub name: String,
     /// When the run began, as text.
     pub began: String,
-    /// From the first write to the last, in milliseconds.
+    /// The time from the first write to the last, in milliseconds.
     pub duration_ms: u64,
     /// The seed of all random choices.
     pub seed: u64,
     /// The command that repeats the run.
     pub command: String,
-    /// The cluster, one fact a row: nodes, network, medium, version, settings that differ from the default.
+    /// Facts about the cluster, as names and values: its nodes, network, disk medium, version, and the settings that
+    /// differ from the defaults.
     pub facts: Vec<(String, String)>,
-    /// What came out.
+    /// The outcome of the run.
     pub outcome: Outcome,
     /// The number of acknowledged samples, which had to be stored at the end of the run.
     pub acked: u64,
-    /// Samples with an unknown outcome that are there.
+    /// The number of samples whose write had an unknown outcome, and that turned out to be stored.
     pub unknown_stored: u64,
-    /// Samples with an unknown outcome that are absent.
+    /// The number of samples whose write had an unknown outcome, and that turned out not to be stored.
     pub unknown_absent: u64,
     /// What each checker found.
     pub checkers: Vec<CheckerResult>,
@@ -37,13 +38,13 @@ pub struct RunSummary {
     /// For each shard that lost its leader, the time until it acknowledged a write again, in milliseconds and in any
     /// order.
     pub failovers_ms: Vec<f64>,
-    /// Shards that lost their leader and never acknowledged again.
+    /// The number of shards that lost their leader and never acknowledged a write again.
     pub failovers_unfinished: u64,
     /// The files that were kept, each with a description.
     pub kept: Vec<(String, PathBuf)>,
 }
 
-/// What came out of a run.
+/// The outcome of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
@@ -72,8 +73,8 @@ pub struct CheckerResult {
 }
 
 impl CheckerResult {
-    /// Returns the results of all known checkers, and of any other checker that found something. `shown` has a
-    /// checker's name and a description for each violation to show.
+    /// Returns the results of all known checkers, and of any other checker that found a violation. `shown` lists the
+    /// violations to display, each as a checker's name and a description.
     pub fn all(violations: &BTreeMap<String, u64>, shown: &[(String, String)]) -> Vec<CheckerResult> {
         let known: BTreeSet<&str> = CHECKERS.iter().map(|(name, _)| *name).collect();
         let found = violations.keys().map(String::as_str);
@@ -261,7 +262,7 @@ pub fn watches(checker: &str) -> &'static str {
 }
 
 impl RunSummary {
-    /// Violations of all checkers.
+    /// Returns the total number of violations of all checkers.
     pub fn violations(&self) -> u64 {
         self.checkers.iter().map(|checker| checker.violations).sum()
     }

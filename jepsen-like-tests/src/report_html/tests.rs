@@ -1,4 +1,4 @@
-//! The page as a whole: well-formed, self-contained, escaped, and with everything in it.
+//! Tests of the whole page: it is well-formed, self-contained and complete, and its text is escaped.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::history::FaultKind;
 use serde_json::{Value, json};
 
-/// A minute of two writers under one fault of every kind, the last of which is never healed.
+/// Returns a history of one minute, with two writers and one fault of every kind. The last fault is never healed.
 fn eventful() -> Vec<Operation> {
     let mut lines: Vec<(u64, &str, Value)> = Vec::new();
     for number in 0..600_u64 {
@@ -91,7 +91,8 @@ fn failed() -> RunSummary {
     summary
 }
 
-/// Names of the elements of a page, in order; an error if they don't nest or something is not escaped.
+/// Returns the names of a page's elements, in order. Fails if the elements aren't properly nested, or if some text
+/// isn't escaped.
 fn elements(page: &str) -> Result<Vec<String>, String> {
     let mut names = Vec::new();
     let mut open = Vec::new();
@@ -232,7 +233,7 @@ fn it_is_written_where_it_is_wanted() {
     let history = eventful();
     write(&path, &summary, &history).unwrap();
     assert_eq!(std::fs::read_to_string(&path).unwrap(), page(&summary, &history));
-    // For looking at it: QUORATE_REPORT_SAMPLES=directory.
+    // To look at the pages, set `QUORATE_REPORT_SAMPLES` to a directory to which they should be written.
     if let Some(directory) = std::env::var_os("QUORATE_REPORT_SAMPLES") {
         let directory = PathBuf::from(directory);
         write(&directory.join("failed.html"), &summary, &history).unwrap();

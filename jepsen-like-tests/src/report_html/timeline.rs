@@ -9,7 +9,8 @@ use crate::values::Batch;
 
 /// The largest number of buckets. In a longer run each bucket is wider than a second, so that the page doesn't grow.
 const MAX_BUCKETS: u64 = 600;
-/// Leaders are polled about once a second. A longer gap than this is drawn as unknown.
+/// The longest gap between two polls of the leaders that is drawn as continuous. In a longer gap, the leader is drawn
+/// as unknown. Leaders are polled about once a second.
 const MAX_SILENCE_S: f64 = 5.0;
 
 /// A run over time, in seconds since the history's start.
@@ -23,7 +24,7 @@ pub(crate) struct Timeline {
     pub(crate) leaders: BTreeMap<u32, Vec<LeaderSpan>>,
 }
 
-/// What was acknowledged in a piece of time.
+/// The throughput and latency of the writes that were acknowledged in one interval of time.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Bucket {
     pub(crate) samples_per_s: f64,
@@ -38,7 +39,7 @@ pub(crate) struct FaultWindow {
     pub(crate) id: u64,
     pub(crate) kind: FaultKind,
     pub(crate) from_s: f64,
-    /// None if it was never healed.
+    /// When the fault was healed, or `None` if it never was.
     pub(crate) to_s: Option<f64>,
     pub(crate) victims: Vec<u64>,
     pub(crate) detail: String,
@@ -147,7 +148,8 @@ fn faults(history: &[Operation]) -> Vec<FaultWindow> {
                 let window = open.remove(id).and_then(|at| windows.get_mut(at));
                 if let Some(window) = window {
                     window.to_s = Some(seconds(operation));
-                    // Only the end of a fault says what effect it had.
+                    // The fault's effect is known only when it ends, so the detail of the end replaces that of the
+                    // beginning.
                     if !detail.is_empty() {
                         window.detail.clone_from(detail);
                     }

@@ -1,5 +1,5 @@
-//! Collects what the nodes did with the archive during a run. It is taken from their logs, because each kill resets
-//! their metrics.
+//! Collects what the nodes did with the archive during a run. The figures come from the nodes' logs, because each kill
+//! resets their metrics.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use crate::testbed::Testbed;
 
 const FIRST_ITEMS: Duration = Duration::from_secs(120);
 
-/// Waits until an item of each signal is archived. Once the faults have begun, frequent restarts hold the removal time
-/// back, so it is possible that nothing else becomes due.
+/// Waits until an item of each signal is archived. This has to happen before the faults begin: frequent restarts hold
+/// the removal time back, so no further item may become due for archiving.
 pub(super) fn await_first_items(testbed: &Testbed) -> Result<()> {
     wait::until_every(
         Duration::from_secs(1),
@@ -41,16 +41,16 @@ pub struct Items {
     pub rewritten: u64,
 }
 
-/// The work of a run with an archive.
+/// What the nodes did with the archive during a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Archived {
     /// The archived samples. Each item is one day of a shard.
     pub samples: Items,
-    /// The items of span groups.
+    /// The archived items of span groups.
     pub spans: Items,
-    /// The items of line groups.
+    /// The archived items of line groups.
     pub lines: Items,
-    /// The objects that the collector has deleted.
+    /// The number of objects that garbage collection has deleted from the store.
     pub collected: u64,
     /// Whether a read of old samples failed at the end of the run because the store was unavailable.
     pub needs_store: bool,

@@ -1,9 +1,10 @@
-//! One run: a cluster, load, faults that overlap, healing, and a check of everything that is left.
+//! One run of a fault test: it puts load on a cluster, injects overlapping faults, heals them, and checks all remaining
+//! data.
 //!
-//! [`run`] starts a testbed, waits for leaders, puts load on it and runs a nemesis. Then it heals the cluster, waits
-//! until every shard acknowledges writes again, reads everything back from every node, restarts all nodes, and reads
-//! once more. A kind of fault that had no effect is drawn again. If it still has none, the run proves nothing and
-//! returns an error.
+//! [`run`] starts a testbed, waits for leaders, puts load on it and runs a nemesis, which injects the faults. Then it
+//! heals the cluster, waits until every shard acknowledges writes again, reads everything back from every node,
+//! restarts all nodes, and reads once more. If a kind of fault had no effect, it is injected again. If it still has no
+//! effect, the run is *void*: it proves nothing, and returns an error.
 
 mod archived;
 mod monitor;
@@ -50,8 +51,8 @@ const RECORD_PAUSE: Duration = Duration::from_millis(400);
 
 /// The factor by which the light load is slowed down in a run with an archive, to leave CPU time for backups.
 const ARCHIVE_DIVISOR: u32 = 8;
-/// The rate at which the clients of the mix `archive` run at full speed. A lower rate slows them down, for machines on
-/// which they would starve the backups.
+/// The value of `RunOptions::rate` at which the clients of the mix `archive` run at full speed. A lower rate slows them
+/// down, which is needed on machines where they would leave the backups too little CPU time.
 const FULL_RATE: u64 = 20_000;
 
 /// What to run.
@@ -59,11 +60,11 @@ const FULL_RATE: u64 = 20_000;
 pub struct RunOptions {
     /// The seed of all random choices. The machine's timing still varies.
     pub seed: u64,
-    /// For how long new faults begin. Healing and checking take additional time.
+    /// The length of the phase in which new faults are injected. Healing and checking take additional time.
     pub duration: Duration,
-    /// Which faults.
+    /// The kinds of faults to inject.
     pub mix: Mix,
-    /// What the disks are made of.
+    /// Whether the nodes' disks are in memory or on a real disk.
     pub medium: Medium,
     /// Load in samples per second.
     pub rate: u64,
@@ -71,7 +72,7 @@ pub struct RunOptions {
     pub binary: PathBuf,
     /// Whether nodes and clients have certificates.
     pub certificates: bool,
-    /// Environment of the nodes, e.g. which bug a mutant has.
+    /// The environment variables of the nodes, such as the one that selects a planted bug.
     pub environment: Vec<(String, String)>,
     /// The output directory. Every run writes its result there. A failed run also leaves its history, logs and
     /// configurations.
@@ -89,8 +90,8 @@ pub const CRASH_FILE: &str = "QUORATE_CRASH_FILE";
 /// The name of the history file in the directory of the run.
 pub const HISTORY: &str = "history.jsonl.zst";
 
-/// Runs and checks. An error means that the run proves nothing: the machine or the harness failed, or a kind of fault
-/// never happened. Violations are in the result.
+/// Performs a run and checks its history. Violations are reported in the result. An error means that the run proves
+/// nothing, because the machine or the harness failed, or because a kind of fault never happened.
 pub fn run(options: &RunOptions) -> Result<RunResult> {
     std::fs::create_dir_all(&options.out_dir)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -136,7 +137,8 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
     Ok(result)
 }
 
-/// Adds a note to the error if the machine was too busy. No checker reports that for a run that ends early.
+/// Adds a note to the error if the nodes were starved of CPU time. The checkers would report that, but they don't run
+/// if a run ends early.
 fn with_starvation(error: anyhow::Error, recorder: &Recorder) -> anyhow::Error {
     let Some(starvation) = describe_starvation(&recorder.operations()) else {
         return error;
@@ -154,7 +156,7 @@ fn testbed_options(options: &RunOptions) -> TestbedOptions {
         settings.push(("flush.log_bytes".to_owned(), "1MiB".to_owned()));
     }
     if options.mix.months {
-        // Few shards fill up with inactive series sooner, and have longer logs.
+        // With only three shards, each shard fills up with inactive series sooner, and has a longer log.
         let own = MONTHS_SETTINGS.into_iter().chain([("shards", "3")]);
         settings.extend(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
     }
@@ -201,7 +203,7 @@ fn inject_and_check(
     let backups = context.store.clone().map(|store| Backups::start(&nodes, store));
     let backups = backups.map(|start| runtime.block_on(start)).transpose()?;
     let (workload, retention) = runtime.block_on(start_load(options, &nodes, shards, recorder))?;
-    // The shards of `months` have no room for span metrics.
+    // The mix `months` sends no records, because its shards have no room for the series of span metrics.
     let signals = Signal::ALL.into_iter().filter(|_| !options.mix.months);
     let pause = RECORD_PAUSE
         * if options.mix.archive {
@@ -278,7 +280,8 @@ async fn start_load(
         shards,
         seed,
     };
-    // The probes of shards send most of the requests. They measure failovers, and would only slow the other probes down.
+    // A run in which every fault is a lasting one starts no probes of shards. Those probes measure failovers and send
+    // most of the requests, so they would only slow down the probes of availability.
     let workload = match options.mix.lasting_every {
         Some(1) => workload::start_without_probes(nodes, load, recorder)?,
         _ => workload::start_all(nodes, load, recorder).await?,
@@ -286,7 +289,7 @@ async fn start_load(
     Ok((workload, RetentionWorkload::start(nodes, seed, recorder).await?))
 }
 
-/// Reads everything, restarts all nodes, and reads everything.
+/// Reads all data back, restarts all nodes, and reads all data again.
 fn check_cluster(
     options: &RunOptions,
     context: &FaultContext<'_>,
@@ -299,7 +302,7 @@ fn check_cluster(
     let in_order = options.seed.is_multiple_of(2);
     let restarted = match (&context.store, &mut result.archived) {
         (Some(store), Some(archived)) => {
-            // A node doesn't retry a request that the store refuses with 403.
+            // The store refuses with 403 because nodes don't retry such requests, so reads of the archive fail at once.
             store.set(Condition::Refuses(403));
             let restarted = verify::restart_all(context, in_order).context("without their store");
             let needed = restarted

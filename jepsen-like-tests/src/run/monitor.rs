@@ -1,4 +1,4 @@
-//! Monitors the leaders, and whether processes exit on their own, while faults go on.
+//! While faults are injected, monitors which nodes are leaders, and whether processes exit on their own.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -13,7 +13,8 @@ use crate::nemesis::context::FaultContext;
 const LEADERS: Duration = Duration::from_secs(1);
 /// The interval at which processes are polled.
 const PROCESSES: Duration = Duration::from_millis(100);
-/// How long faults may take to release their claim on a node that has died.
+/// How long to wait for running faults to release their claim on a node that has died, so that the node can be
+/// restarted.
 const WAIT_LIMIT: Duration = Duration::from_secs(300);
 
 /// Records the leaders until it is stopped.
@@ -50,7 +51,8 @@ fn newest_leaders(statuses: &[StatusResponse]) -> Vec<(u32, Option<u64>, u64)> {
     best.into_iter().map(leader).collect()
 }
 
-/// Records processes that exit without a fault as the cause, and restarts them as a supervisor would.
+/// Records each process that exits although no fault has stopped it, and restarts it as a supervisor would. Returns an
+/// error message if a node couldn't be restarted.
 pub(super) fn processes(context: &FaultContext<'_>, stop: &AtomicBool) -> Vec<String> {
     let mut troubles = Vec::new();
     while !stop.load(Ordering::Relaxed) {

@@ -24,22 +24,22 @@ pub struct RunResult {
     pub began: String,
     /// Name of the mix.
     pub mix: String,
-    /// Faults by kind, begun and undone.
+    /// The number of faults of each kind that were injected and undone.
     pub fired: BTreeMap<FaultKind, u64>,
-    /// How often each kind of fault was drawn again because it had no effect until then.
+    /// How often each kind of fault was injected again because it had had no effect so far.
     pub redrawn: BTreeMap<FaultKind, u64>,
     /// The number of acknowledged samples, which had to be stored.
     pub acked: u64,
-    /// Samples that had to be gone because they were deleted.
+    /// The number of samples that were deleted, and so had to be absent.
     pub deleted: u64,
     /// Spans that were acknowledged.
     pub spans: u64,
     /// Lines that were acknowledged.
     #[serde(default)]
     pub lines: u64,
-    /// Samples of unknown outcome that are there.
+    /// The number of samples whose write had an unknown outcome, and that turned out to be stored.
     pub unknown_stored: u64,
-    /// Samples of unknown outcome that are absent.
+    /// The number of samples whose write had an unknown outcome, and that turned out not to be stored.
     pub unknown_absent: u64,
     /// Faults that lasted long enough for availability to be checked.
     pub lasting_faults: u64,
@@ -51,7 +51,8 @@ pub struct RunResult {
     pub violations: BTreeMap<String, u64>,
     /// The first violations, each with its rule and what was seen.
     pub shown: Vec<(String, String)>,
-    /// The first time bounds that were missed while the nodes were starved. They make the run void.
+    /// A description of the first time bounds that were missed while the nodes were starved of CPU time. Such misses
+    /// make the run void.
     pub starved: Option<String>,
     /// What kept the run from finishing, such as a fault that could not be injected or undone, or a cluster that did
     /// not heal.
@@ -60,7 +61,7 @@ pub struct RunResult {
     pub failover_ms: Vec<f64>,
     /// How many shards of killed leaders never acknowledged a write again.
     pub failover_unfinished: usize,
-    /// How often a shard stood still although its leader stayed.
+    /// How often a shard stopped acknowledging writes although its leader didn't change.
     pub stalls: usize,
 }
 
@@ -90,7 +91,8 @@ impl RunResult {
         self.fired.values().sum()
     }
 
-    /// Fails if a planned kind of fault never fired, a step of archiving never happened, or starved nodes were late.
+    /// Fails if the run has no violation but is void: a planned kind of fault never took effect, a step of archiving
+    /// never happened, or nodes missed a time bound while they were starved of CPU time.
     pub fn ensure_not_void(&self, wished: &[FaultKind]) -> Result<()> {
         if let Some(starved) = self.starved.as_ref().filter(|_| self.is_good()) {
             bail!(
@@ -119,7 +121,7 @@ impl RunResult {
         Ok(())
     }
 
-    /// Fails with a description of what is wrong, if anything is.
+    /// Returns the result if the run was good, and otherwise an error that describes what went wrong.
     pub fn into_result(self) -> Result<RunResult> {
         ensure!(self.is_good(), "{self}\n{:#?}\n{:#?}", self.troubles, self.shown);
         Ok(self)
@@ -128,7 +130,7 @@ impl RunResult {
     pub(super) fn add_reading(&mut self, when: &str, reading: Result<Verdict>) {
         let verdict = match reading {
             Ok(verdict) => verdict,
-            // A failed reading says nothing about what is stored, so it is no violation.
+            // If the data couldn't be read back, nothing is known about what is stored, so this is not a violation.
             Err(error) => return self.troubles.push(format!("{when}, can't be checked: {error:#}")),
         };
         self.acked = self.acked.max(verdict.acked);
@@ -150,7 +152,8 @@ impl RunResult {
                 self.starved = Some(shown.join(" "));
                 continue;
             }
-            // A later reading checks the same history again, and more, so its count replaces the earlier one.
+            // Each read-back checks the whole history so far, including the part that an earlier one checked. So its
+            // count replaces the earlier count.
             self.violations.remove(*checker);
             self.blame(checker, *count, format!("{when}: {}", shown.join(" ")));
         }
@@ -179,7 +182,7 @@ impl RunResult {
 }
 
 impl RunResult {
-    /// What the run's page says.
+    /// Returns the summary that the run's HTML report shows.
     pub(super) fn summary(&self, options: &RunOptions) -> RunSummary {
         let outcome = match (self.is_good(), self.ensure_not_void(options.mix.kinds)) {
             (true, Ok(())) => Outcome::Passed,

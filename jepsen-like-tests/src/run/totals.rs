@@ -14,7 +14,7 @@ use crate::report::quantile;
 /// Sums over runs.
 #[derive(Debug, Clone, Default)]
 pub struct Totals {
-    /// Runs that got to their end.
+    /// The number of runs that finished.
     pub runs: u64,
     /// Runs that prove nothing.
     pub void: u64,
@@ -24,13 +24,13 @@ pub struct Totals {
     pub fired: BTreeMap<FaultKind, u64>,
     /// Violations, by the name of the rule that found them.
     pub violations: BTreeMap<String, u64>,
-    /// Runs that did not get to their end.
+    /// The number of runs that didn't finish.
     pub unfinished: u64,
     /// The times from a leader's SIGKILL to the first acknowledgement, in milliseconds, in runs with no other faults.
     pub clean_failover_ms: Vec<f64>,
     /// Like `clean_failover_ms`, but for runs in which other faults overlapped.
     pub failover_ms: Vec<f64>,
-    /// How often a shard stalled although its leader stayed, in runs whose only faults were kills of leaders.
+    /// How often a shard stalled although its leader didn't change, in runs whose only faults were kills of leaders.
     pub clean_stalls: usize,
     /// How often each scenario of an operator's mistake was played. Each counts as a run.
     pub scenarios: BTreeMap<String, u64>,
@@ -78,7 +78,7 @@ impl Totals {
         }
     }
 
-    /// Whether nothing was wrong.
+    /// Whether all runs were free of problems.
     pub fn is_good(&self) -> bool {
         self.violations.is_empty() && self.void == 0 && self.unfinished == 0 && self.runs > 0
     }
@@ -91,28 +91,28 @@ impl Totals {
             .sum()
     }
 
-    /// SIGKILLs, one for each fault however many nodes it hit.
+    /// Returns the number of faults that killed nodes with SIGKILL. A fault counts once, however many nodes it hit.
     pub fn kills(&self) -> u64 {
         use FaultKind::{KillAll, KillLeader, KillRandom};
         self.count(|kind| matches!(kind, KillLeader | KillRandom | KillAll))
     }
 
-    /// Power cuts of all nodes at once.
+    /// Returns the number of faults that cut the power of all nodes at once.
     pub fn power_cuts(&self) -> u64 {
         self.count(|kind| kind == FaultKind::PowerCutAll)
     }
 
-    /// Partitions of every shape.
+    /// Returns the number of network partitions of any kind.
     pub fn partitions(&self) -> u64 {
         self.count(|kind| kind.name().starts_with("partition_"))
     }
 
-    /// All faults.
+    /// Returns the total number of faults.
     pub fn faults(&self) -> u64 {
         self.fired.values().sum()
     }
 
-    /// The sums, and how long failovers took.
+    /// Returns the sums and the durations of failovers, as JSON.
     pub fn to_json(&self) -> Value {
         json!({
             "runs": self.runs,
@@ -131,7 +131,8 @@ impl Totals {
     }
 }
 
-/// The highest rate of losses that is compatible with no loss in `trials` independent trials, with 95 % confidence.
+/// Returns the upper bound on the rate of losses, at 95 % confidence, given that `trials` independent trials had no
+/// loss.
 fn bound(trials: u64) -> String {
     match trials {
         0 => "nothing".to_owned(),

@@ -15,7 +15,7 @@ use crate::testbed::{Clock, DiskFault, Testbed};
 use crate::workload::{read_kept, records};
 use crate::{readback, wait};
 
-/// How long a healed cluster may take until it is whole.
+/// How long a cluster may take to recover fully after its faults are healed.
 const HEAL: Duration = Duration::from_secs(120);
 /// How long a read that is expected to fail is retried. This gives the nodes time to elect their leaders.
 const ELECTED: Duration = Duration::from_secs(10);
@@ -88,7 +88,7 @@ pub(super) async fn await_writes(recorder: &Recorder, from: usize, shards: u32) 
 
 /// Reads everything back from every node in every way.
 pub(super) async fn read_all(nodes: &[Node], recorder: &Recorder) -> Result<Verdict> {
-    // A run sends all signals or none.
+    // A run sends either all signals or none, so any operation on records means that all signals must be read back.
     if recorder.any_since(0, |operation| matches!(operation.action, Action::Records(_))) {
         for signal in Signal::ALL {
             records::read_back(signal, nodes, recorder, HEAL).await?;

@@ -1,5 +1,5 @@
-//! The kernel's bridge. It is fast, and packet filters at its ports cut links. Packets on a cut link are dropped
-//! silently, also those of open connections.
+//! Connects the nodes with a bridge of the kernel, which is fast. Links are cut by packet filters at the bridge's
+//! ports. All packets on a cut link are dropped silently, including those of open connections.
 
 use std::fmt::Write as _;
 use std::time::Duration;

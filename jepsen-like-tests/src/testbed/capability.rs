@@ -1,4 +1,4 @@
-//! What a testbed needs of the machine.
+//! Checks whether the machine has what a testbed needs.
 
 use std::path::Path;
 use std::sync::OnceLock;
@@ -26,7 +26,7 @@ const TRIAL: &str = "ip link add name bed type bridge && \
      nft 'table bridge bed { set pairs { type ifname . ifname; };
           chain between { type filter hook forward priority 0; iifname . oifname @pairs drop; }; }'";
 
-/// Why no testbed can be made here.
+/// Returns the reason why no testbed can be created on this machine, or `None` if one can.
 pub(super) fn missing() -> Option<String> {
     static FOUND: OnceLock<Option<String>> = OnceLock::new();
     FOUND.get_or_init(find_missing).clone()

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 
-/// Where the hierarchies of the CPU controller are mounted: version 1, version 2.
+/// The mount points of the CPU controller's hierarchy, for cgroup version 1 and version 2.
 pub(super) const ROOTS: [&str; 2] = ["/sys/fs/cgroup/cpu", "/sys/fs/cgroup"];
 /// The period of the CPU quota, in microseconds.
 const PERIOD: u64 = 100_000;
@@ -18,7 +18,7 @@ pub(super) struct CpuGroup {
 }
 
 impl CpuGroup {
-    /// The group of a node, within the group of its testbed, which is called `base`.
+    /// Returns the control group of a node. It is nested in the control group of the testbed, which is named `base`.
     pub(super) fn new(base: &str, node: u64) -> CpuGroup {
         let [v1, v2] = ROOTS;
         let is_v2 =
@@ -53,7 +53,7 @@ impl CpuGroup {
         self.join(pid)
     }
 
-    /// Puts a process into the group if there is one.
+    /// Moves a process into the control group, if the group has been created.
     pub(super) fn join(&self, pid: u32) -> Result<()> {
         if self.path.exists() {
             write(&self.path.join("cgroup.procs"), &pid.to_string())?;
@@ -61,7 +61,7 @@ impl CpuGroup {
         Ok(())
     }
 
-    /// How many times the limit has stopped the node.
+    /// Returns how many times the CPU limit has throttled the node.
     pub(super) fn throttled(&self) -> Result<u64> {
         let path = self.path.join("cpu.stat");
         let text = std::fs::read_to_string(&path).with_context(|| path.display().to_string())?;

@@ -1,4 +1,4 @@
-//! What a dying disk does to the files of the database and its journal while the node is down.
+//! Damages the files of the database and the journal as a failing disk would. This is done while the node is down.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -10,7 +10,7 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::{Rot, Tear, Wal};
 
-/// Bytes that a disk writes at once.
+/// The size of a disk sector, in bytes.
 const SECTOR: u64 = 512;
 /// The size of a log's block. `HEADER` is the size of the header before each part of a record.
 pub(crate) const BLOCK: usize = 32 << 10;
@@ -20,8 +20,8 @@ const HOLED_BYTES: u64 = 8 << 10;
 /// The number of bits that `rot` flips.
 const FLIPS: usize = 8;
 
-/// Appends a record to the newest log of the database in `data`, removes a part of it, and describes what was done.
-/// Earlier records stay, because they may have been synced.
+/// Appends a record to the newest log of the database in `data`, removes a part of that record, and returns a
+/// description of the damage. Earlier records are left intact, because they may have been synced.
 pub(super) fn tear_log_tail(data: &Path, wal: Wal, tear: Tear) -> Result<String> {
     let (path, length) = newest_log(data, wal)?;
     let payload_bytes = match tear {
@@ -87,7 +87,8 @@ pub(super) fn rot(data: &Path, what: Rot, seed: u64) -> Result<String> {
     let mut random = StdRng::seed_from_u64(seed);
     let (path, length) = match what {
         Rot::Wal(wal) => match newest_log(data, wal)? {
-            // The database's log is empty from a start until the next flush.
+            // The database's log is empty from the node's start until its next flush, so the journal is damaged
+            // instead.
             (_, 0) => newest_log(data, Wal::Journal)?,
             filled => filled,
         },
@@ -145,7 +146,7 @@ fn newest_log(data: &Path, wal: Wal) -> Result<(PathBuf, u64)> {
         .with_context(|| format!("{} has no log", data.display()))
 }
 
-/// Files by name, with their lengths.
+/// Returns the files in `folder` whose names are `wanted`, with their lengths, sorted by name.
 fn files(folder: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<(PathBuf, u64)>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(folder).with_context(|| folder.display().to_string())? {

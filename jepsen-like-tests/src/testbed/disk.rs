@@ -1,4 +1,4 @@
-//! A node's disk: an ext4 file system on a loop device, which can lose power, fill up, and be made anew.
+//! A node's disk: an ext4 file system on a loop device, which can lose power, fill up, and be wiped.
 
 use std::ffi::CStr;
 use std::fs::File;
@@ -21,7 +21,7 @@ const UNMOUNT: Duration = Duration::from_secs(20);
 const FILLER: &str = "filler";
 /// Major number of loop devices.
 const LOOP_MAJOR: u32 = 7;
-/// The smallest piece of filler.
+/// The smallest number of bytes by which the file that fills the disk is extended.
 const BLOCK: u64 = 4096;
 
 /// The file behind a loop device.
@@ -95,13 +95,13 @@ impl Disk {
         power_off(&self.mountpoint)
     }
 
-    /// Mounts again what [`Disk::power_off`] cut off.
+    /// Mounts the disk again after [`Disk::power_off`].
     pub(super) fn power_on(&self) -> Result<()> {
         self.unmount()?;
         self.mount()
     }
 
-    /// Takes all space but about `leave_bytes`.
+    /// Fills the disk until about `leave_bytes` are free.
     pub(super) fn fill(&self, leave_bytes: u64) -> Result<()> {
         let filler = File::options()
             .create(true)
@@ -110,7 +110,8 @@ impl Disk {
         let mut piece = u64::MAX;
         loop {
             let free = self.free_bytes()?;
-            // The file's own metadata blocks take space too, so the sizes of the last pieces are found by trial.
+            // The filler file's metadata takes space too, so an allocation can fail. It is then retried with half the
+            // size.
             piece = piece.min(free.saturating_sub(leave_bytes)) / BLOCK * BLOCK;
             if piece == 0 {
                 return Ok(());
@@ -124,7 +125,7 @@ impl Disk {
         }
     }
 
-    /// Gives back what [`Disk::fill`] took.
+    /// Frees the space that [`Disk::fill`] used.
     pub(super) fn free(&self) -> Result<()> {
         match std::fs::remove_file(self.mountpoint.join(FILLER)) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

@@ -12,7 +12,7 @@ use crate::history::ResolverFault;
 
 /// Resource limits.
 impl Testbed {
-    /// Leaves a node `percent` of one processor, also after restarts.
+    /// Limits a node to `percent` of one processor. The limit lasts across restarts.
     pub fn starve_cpu(&self, id: u64, percent: u32) -> Result<()> {
         let mut state = self.host(id)?.lock();
         let pid = state.running_pid(id)?;
@@ -24,7 +24,7 @@ impl Testbed {
         self.host(id)?.lock().cpu.lift()
     }
 
-    /// How many times a starved node has had to wait for its share.
+    /// Returns how many times the CPU limit has throttled the node.
     pub fn throttled(&self, id: u64) -> Result<u64> {
         self.host(id)?.lock().cpu.throttled()
     }
@@ -40,7 +40,7 @@ impl Testbed {
         self.host(id)?.lock().limit(id, Resource::Nofile, None)
     }
 
-    /// Files that the process has open.
+    /// Returns the number of files that the node's process has open.
     pub fn open_files(&self, id: u64) -> Result<u64> {
         let pid = self.host(id)?.lock().running_pid(id)?;
         Ok(std::fs::read_dir(format!("/proc/{pid}/fd"))?.count() as u64)
@@ -48,8 +48,8 @@ impl Testbed {
 
     /// The bytes that the node has sent to other hosts, with the headers of their packets.
     pub fn sent_bytes(&self, id: u64) -> Result<u64> {
-        /// The index of the column with the sent bytes. Before it, a device's line has its name and eight columns on
-        /// what it has received.
+        /// The index of the column with the sent bytes. In a device's line, it follows the device's name and eight
+        /// columns about received traffic.
         const SENT_BYTES_COLUMN: usize = 9;
         let pid = self.host(id)?.lock().running_pid(id)?;
         let devices = std::fs::read_to_string(format!("/proc/{pid}/net/dev"))?;
@@ -103,9 +103,9 @@ impl Testbed {
     pub fn power_cut(&self, ids: &[u64]) -> Result<()> {
         let hosts = self.hosts(ids)?;
         let mut states: Vec<_> = hosts.iter().map(|host| (host.id, host.lock())).collect();
-        // First stop all processes, and wait until none is inside a system call. Otherwise one could tell another
-        // about data that is about to be lost, and a sync that runs while the file system is shut down may report
-        // success.
+        // First pause all processes, and wait until none is inside a system call. Otherwise a node could tell another
+        // node about data that is about to be lost. Also, a sync that runs while the file system is shut down may
+        // report success.
         for (id, state) in &mut states {
             if state.running_pid(*id).is_ok() {
                 state.pause(*id)?;
@@ -140,8 +140,8 @@ impl Testbed {
         Ok(["IDENTITY", "db/NODE"].into_iter().try_for_each(remove)?)
     }
 
-    /// Leaves a part of a record at the end of the newest log, as if the rest had never reached the disk, and says what was done.
-    /// The node must be down.
+    /// Leaves a partial record at the end of the newest log, as if the rest had never reached the disk. Returns a
+    /// description of the damage. The node must be down.
     pub fn tear_log_tail(&self, id: u64, wal: Wal, tear: Tear) -> Result<String> {
         let host = self.host(id)?;
         let mut state = host.lock();
@@ -166,7 +166,7 @@ impl Testbed {
         self.network()?.cut(pairs)
     }
 
-    /// Ends the cuts of these pairs alone.
+    /// Ends the cuts between these pairs. Other cuts remain.
     pub fn heal(&self, pairs: &[(Peer, Peer)]) -> Result<()> {
         self.network()?.heal(pairs)
     }
@@ -186,12 +186,12 @@ impl Testbed {
         self.network()?.set_link(self.host(id)?.id, true)
     }
 
-    /// Limits what a node sends to these peers together, in kbit/s. Traffic to others has no limit.
+    /// Limits the total rate at which a node sends to these peers, in kbit/s. Traffic to other peers has no limit.
     pub fn cap_rate(&self, id: u64, to: &[Peer], kbit_per_s: u32) -> Result<()> {
         sending::cap(&self.names, self.host(id)?.id, to, kbit_per_s)
     }
 
-    /// Ends [`Testbed::cap_rate`], and says how often a packet had to wait.
+    /// Ends [`Testbed::cap_rate`], and returns how often a packet had to wait.
     pub fn uncap_rate(&self, id: u64) -> Result<u64> {
         sending::uncap(&self.names, self.host(id)?.id)
     }
@@ -201,7 +201,7 @@ impl Testbed {
         sending::reset(&self.names, self.host(id)?.id, to)
     }
 
-    /// Ends [`Testbed::reset_connections`], and says how many packets were answered by a reset.
+    /// Ends [`Testbed::reset_connections`], and returns how many packets were answered with a reset.
     pub fn allow_connections(&self, id: u64) -> Result<u64> {
         sending::connect(&self.names, self.host(id)?.id)
     }
@@ -227,8 +227,8 @@ impl Testbed {
         firewall::open(&self.names, self.host(id)?.id)
     }
 
-    /// Disturbs all links, or one; [`Wire::Switch`](super::Wire::Switch) only. Replaces the earlier disturbance of the
-    /// same links.
+    /// Disturbs one link or all links, and replaces any earlier disturbance of the same links. This works only with
+    /// [`Wire::Switch`](super::Wire::Switch).
     pub fn disturb(&self, links: Disturbance) -> Result<()> {
         self.network()?.disturb(links)
     }
@@ -239,7 +239,8 @@ impl Testbed {
         Ok(())
     }
 
-    /// What the switch has done to frames so far; all 0 with [`Wire::Bridge`](super::Wire::Bridge).
+    /// Returns the counts of frames that the switch has disturbed so far. With [`Wire::Bridge`](super::Wire::Bridge),
+    /// all counts are 0.
     pub fn switched(&self) -> Switched {
         match &self.network {
             Some(Network::Switch(switch)) => switch.counts(),
@@ -268,7 +269,7 @@ impl Testbed {
         self.host(id)?.lock().control.set_resolver(fault)
     }
 
-    /// What disk faults have really done to a node so far.
+    /// Returns how many of a node's syncs and writes have been affected by disk faults so far.
     pub fn faked(&self, id: u64) -> Result<Faked> {
         self.host(id)?.lock().control.faked()
     }

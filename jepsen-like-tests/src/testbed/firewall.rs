@@ -47,7 +47,7 @@ pub(super) fn drop_large(names: &Names, from: u64, to: u64) -> Result<()> {
 
 /// Removes all filters of a node.
 pub(super) fn open(names: &Names, node: u64) -> Result<()> {
-    // Deleting a table that doesn't exist would be refused.
+    // The table is added first, because nft refuses to delete a table that doesn't exist.
     let script = format!("add table {TABLE}\ndelete table {TABLE}\n");
     inside(names, node, &["nft", "-f", "-"], &script).map(drop)
 }

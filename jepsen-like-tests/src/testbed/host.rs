@@ -1,4 +1,4 @@
-//! One node: its process, and what is done to it.
+//! The process of one node, and the operations that start, stop and limit it.
 
 use std::fs::File;
 use std::os::unix::fs::MetadataExt as _;
@@ -77,14 +77,14 @@ impl Host {
         state.disk.mountpoint().join("data")
     }
 
-    /// Starts the process with `binary` and more environment.
+    /// Starts the node's process from `binary`, with additional environment variables.
     pub(super) fn start(&self, binary: &Path, environment: &[(String, String)]) -> Result<()> {
         let all = self.launch.environment.iter().chain(environment);
         let all: Vec<String> = all.map(|(name, value)| format!("{name}={value}")).collect();
         self.spawn(binary, &self.launch.arguments, &all)
     }
 
-    /// Starts another program in the node's place, without the shim.
+    /// Starts another program instead of the node, without the shim (the preloaded library that fakes faults).
     pub(super) fn start_program(&self, program: &Path, arguments: &[String]) -> Result<()> {
         self.spawn(program, arguments, &[])
     }
@@ -96,7 +96,8 @@ impl Host {
         let log = File::options().create(true).append(true).open(&self.log)?;
         let mut command = Command::new("nsenter");
         command.arg(format!("--net={}", self.launch.namespace.display()));
-        // The shim is for the node alone, not for the tools that start it.
+        // The variables are set by `env`, so that the shim is preloaded only into the node, and not into the tools that
+        // start it.
         command.args(["--", "env"]).args(environment);
         command.arg(program).args(arguments);
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
@@ -134,7 +135,7 @@ impl Host {
 }
 
 impl State {
-    /// Notices whether the process has ended.
+    /// Checks whether the process has exited, and if so records its exit status.
     pub(super) fn look(&mut self) {
         if let Some(status) = self
             .running
@@ -146,8 +147,8 @@ impl State {
         }
     }
 
-    /// Waits until the process has entered its namespace and executed the program. If it were stopped earlier, the
-    /// reaper wouldn't find it in the namespace, and a fault wouldn't hit the program that it is meant for.
+    /// Waits until the process has entered its namespace and executed the program. If the process were paused before
+    /// that, the clean-up script wouldn't find it in the namespace, and a fault wouldn't hit the intended program.
     fn await_entry(&mut self, namespace: &Path) -> Result<()> {
         let inside = std::fs::metadata(namespace)?.ino();
         let process = PathBuf::from(format!("/proc/{}", self.pid));
@@ -184,7 +185,7 @@ impl State {
         Ok(())
     }
 
-    /// SIGSTOP, and waits until no thread runs.
+    /// Sends SIGSTOP, and waits until no thread of the process runs.
     pub(super) fn pause(&mut self, id: u64) -> Result<()> {
         self.signal(id, Signal::STOP)?;
         let pid = self.pid;
@@ -213,14 +214,14 @@ impl State {
         }
     }
 
-    /// Fails if the process runs. Callers are about to change its disk.
+    /// Fails if the process is running. This is checked before the node's disk is changed.
     pub(super) fn ensure_down(&mut self, id: u64) -> Result<()> {
         self.look();
         ensure!(self.running.is_none(), "node {id} runs: stop it first");
         Ok(())
     }
 
-    /// Sets the soft limit of a resource; `None` lifts it up to the hard one.
+    /// Sets the soft limit of a resource. `None` raises it to the hard limit.
     pub(super) fn limit(&mut self, id: u64, resource: Resource, limit: Option<u64>) -> Result<()> {
         let pid = i32::try_from(self.running_pid(id)?).ok().and_then(Pid::from_raw);
         let maximum = rustix::process::getrlimit(resource).maximum;

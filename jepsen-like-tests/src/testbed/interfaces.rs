@@ -1,12 +1,12 @@
-//! The network interfaces of nodes and of the orchestrator, whatever connects them.
+//! Sets up the network interfaces of the nodes and of the orchestrator, for both a bridge and a switch.
 
 use anyhow::Result;
 
 use super::names::Names;
 use crate::command;
 
-/// Sets up the inner end of a node's link, called `eth0`. Neighbours are fixed, so that a cut is silent: with ARP,
-/// the kernel would notice it and tell the node.
+/// Sets up `eth0`, the end of a node's link inside its namespace. The neighbour entries are static, so that a cut is
+/// silent. With ARP, the kernel would notice the cut and report it to the node.
 pub(super) fn set_up_inner_end(names: &Names, node: u64, nodes: &[u64]) -> Result<()> {
     let mut batch = format!(
         "link set lo up\nlink set eth0 addrgenmode none\naddr add {}/24 dev eth0\nlink set eth0 up\n",

@@ -64,12 +64,12 @@ pub struct Testbed {
 }
 
 impl Testbed {
-    /// Why no testbed can be made on this machine; `None` if it can.
+    /// Returns the reason why no testbed can be created on this machine, or `None` if one can.
     pub fn missing() -> Option<String> {
         capability::missing()
     }
 
-    /// Makes namespaces, wire and disks, and starts the nodes. Doesn't wait for them.
+    /// Creates the namespaces, the network and the disks, and starts the nodes. Doesn't wait until they are ready.
     pub fn start(options: TestbedOptions) -> Result<Testbed> {
         let testbed = Testbed::prepare(&options)?;
         testbed.start_all()?;
@@ -120,7 +120,7 @@ impl Testbed {
     pub fn stop(mut self) -> Result<()> {
         let running = self.hosts.iter().filter(|host| self.is_running(host.id));
         let running: Vec<&Host> = running.collect();
-        // Stop them at once, or the last one would be left without a majority.
+        // Stop all nodes at the same time, because otherwise the last one would be left without a majority.
         at_once(&running, |host| host.stop(STOP))?;
         self.remove()
     }
@@ -158,19 +158,19 @@ impl Testbed {
         }
     }
 
-    /// Adds configuration by key to every node that starts from now on.
+    /// Adds configuration keys and their values to every node that starts from now on.
     pub fn add_settings(&mut self, settings: &[(String, String)]) {
         for host in &mut self.hosts {
             host.launch.arguments.extend(settings.iter().map(flag));
         }
     }
 
-    /// Where logs are, and the mounted disks.
+    /// Returns the directory that holds the nodes' logs and the mount points of their disks.
     pub fn directory(&self) -> &Path {
         &self.names.directory
     }
 
-    /// The ends of all logs.
+    /// Returns the last lines of each node's log.
     pub fn logs(&self) -> String {
         let log = |host: &Host| format!("--- node {}\n{}\n", host.id, process::tail(&host.log));
         self.hosts.iter().map(log).collect()
@@ -222,7 +222,7 @@ impl Testbed {
         self.host(id)?.lock().kill()
     }
 
-    /// SIGKILL to all nodes at once. Returns when all are gone.
+    /// Sends SIGKILL to all nodes at once, and returns when all have exited.
     pub fn kill_all(&self) -> Result<()> {
         let hosts: Vec<&Host> = self.hosts.iter().collect();
         at_once(&hosts, |host| host.lock().kill()).map(|_| ())
@@ -255,7 +255,7 @@ impl Testbed {
         self.host(id)?.stop(limit)
     }
 
-    /// Whether a node's process has not ended. It may be paused.
+    /// Whether a node's process is still alive. A paused process counts as alive.
     pub fn is_running(&self, id: u64) -> bool {
         self.host(id)
             .is_ok_and(|host| host.lock().running_pid(id).is_ok())
@@ -268,7 +268,7 @@ impl Testbed {
         state.last_exit.map(host::describe)
     }
 
-    /// Waits until the process of a node has ended by itself, and says how.
+    /// Waits until a node's process has exited by itself, and returns a description of its exit status.
     pub fn await_exit(&self, id: u64, limit: Duration) -> Result<String> {
         Ok(host::describe(self.host(id)?.await_end(limit)?))
     }
@@ -378,7 +378,7 @@ fn arguments(id: u64, ids: &[u64], names: &Names, options: &TestbedOptions) -> V
     if !given("replication_factor") {
         settings.push(("replication_factor".to_owned(), ids.len().min(3).to_string()));
     }
-    // The default reserve is as large as a whole disk of the testbed.
+    // The default reserve is as large as a whole disk of the testbed, so a smaller one is set.
     if !given("disk_reserve_bytes") {
         settings.push((
             "disk_reserve_bytes".to_owned(),
@@ -408,7 +408,7 @@ fn at_once<T: Sync, R: Send>(all: &[T], act: impl Fn(&T) -> Result<R> + Sync) ->
             Ok(outcome) => outcome,
             Err(panic) => std::panic::resume_unwind(panic),
         });
-        // All are waited for before the first error is returned.
+        // Wait for all threads before returning the first error.
         outcomes.collect::<Vec<_>>().into_iter().collect()
     })
 }

@@ -7,10 +7,10 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::command;
 
-/// Numbers of testbeds: 14 bits, each with a /24 of its own in 10.192.0.0/10.
+/// The range of testbed numbers. They have 14 bits, so each testbed gets its own /24 in 10.192.0.0/10.
 const NUMBERS: std::ops::Range<u16> = 0..0x4000;
 const ATTEMPTS: usize = 100;
-/// The last part of the address at which the orchestrator, and with it every client, is reached.
+/// The last byte of the orchestrator's IP address, which is also the address of every client.
 const CLIENTS: u8 = 254;
 
 /// The names of one testbed, and its directory.
@@ -52,7 +52,7 @@ impl Names {
         format!("qb{:04x}", self.number)
     }
 
-    /// The outer end of a node's link.
+    /// Returns the name of the interface at the end of a node's link that is outside the node's namespace.
     pub(super) fn port(&self, node: u64) -> String {
         format!("{}v{node}", self.bridge())
     }
@@ -74,7 +74,7 @@ impl Names {
         format!("{}.{last}", self.network())
     }
 
-    /// The first three numbers of all addresses.
+    /// Returns the first three bytes of the testbed's IP addresses, in dotted form.
     pub(super) fn network(&self) -> String {
         format!("10.{}.{}", 192 + (self.number >> 8), self.number & 0xff)
     }
@@ -91,16 +91,16 @@ impl Names {
     pub(super) fn hardware_address(&self, node: Option<u64>) -> [u8; 6] {
         let [high, low] = self.number.to_be_bytes();
         let last = node.and_then(|node| u8::try_from(node).ok()).unwrap_or(CLIENTS);
-        // Locally administered.
+        // The first byte, 0x02, marks the address as locally administered.
         [0x02, b'q', b'b', high, low, last]
     }
 
-    /// The directory of testbeds whose disks are in memory.
+    /// Returns the testbed's directory if its disks are in memory.
     pub(super) fn in_memory(&self) -> PathBuf {
         Path::new("/dev/shm").join(self.base())
     }
 
-    /// The directory of testbeds on a real disk. `/tmp` may be in memory.
+    /// Returns the testbed's directory if its disks are on a real disk. `/tmp` isn't used, because it may be in memory.
     pub(super) fn on_disk(&self) -> PathBuf {
         Path::new("/var/tmp").join(self.base())
     }

@@ -1,10 +1,10 @@
-//! What a testbed is made of, and what is done to it.
+//! The options of a testbed, and the parameters of its faults.
 
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 
-/// What a testbed is made of.
+/// The options of a testbed.
 #[derive(Debug, Clone)]
 pub struct TestbedOptions {
     /// Number of nodes, 1 to 9.
@@ -15,8 +15,7 @@ pub struct TestbedOptions {
     pub medium: Medium,
     /// Size of each disk. It takes space as it fills.
     pub disk_mib: u64,
-    /// The `quorate` binary. If this is empty, it is the one that other tests run, see
-    /// [`crate::process::quorate_binary`].
+    /// The `quorate` binary. If the path is empty, [`crate::process::quorate_binary`] is used, as in other tests.
     pub binary: PathBuf,
     /// Configuration by key, as in `("flush.interval", "5s")`.
     pub settings: Vec<(String, String)>,
@@ -26,7 +25,7 @@ pub struct TestbedOptions {
     pub named_peers: bool,
     /// Environment of the nodes.
     pub environment: Vec<(String, String)>,
-    /// Leaves logs and the images of the disks behind.
+    /// Whether the logs and the disk images are kept when the testbed is removed.
     pub keep: bool,
     /// The seed of the switch's random choices.
     pub seed: u64,
@@ -71,7 +70,8 @@ impl TestbedOptions {
 pub enum Wire {
     /// The kernel's bridge.
     Bridge,
-    /// A switch in the orchestrator's process that can also delay, lose, duplicate and reorder.
+    /// A software switch in the orchestrator's process. Unlike the bridge, it can also delay, lose, duplicate and
+    /// reorder frames.
     Switch,
 }
 
@@ -115,22 +115,22 @@ pub struct Disturbance {
 pub enum Refusal {
     /// Only new connections.
     Dials,
-    /// Open connections too, which are reset when their client next sends.
+    /// New and open connections. An open connection is reset when its client next sends.
     DialsAndConnections,
 }
 
-/// What the switch has done to frames.
+/// The numbers of frames that the switch has disturbed, by kind of disturbance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Switched {
-    /// Lost at random, or because the buffer was full.
+    /// Frames that were dropped at random, or because the buffer was full.
     pub lost: u64,
-    /// Lost in a cut.
+    /// Frames that were dropped because their link was cut.
     pub cut: u64,
-    /// Held back.
+    /// Frames that were delayed.
     pub delayed: u64,
-    /// Sent twice.
+    /// Frames that were sent twice.
     pub duplicated: u64,
-    /// Overtaken.
+    /// Frames that were overtaken by later ones.
     pub reordered: u64,
 }
 
@@ -157,7 +157,7 @@ impl Clock {
 /// What happens to syncs and writes of a node's data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskFault {
-    /// Nothing.
+    /// Syncs and writes work normally.
     None,
     /// Every sync fails with EIO, and syncs nothing.
     FsyncEio,
@@ -168,7 +168,7 @@ pub enum DiskFault {
         /// The added time, in milliseconds.
         ms: u64,
     },
-    /// No sync returns until another fault, or none, is set.
+    /// Every sync blocks until this fault is replaced or cleared.
     Hang,
     /// Every sync succeeds at once without syncing, like a disk that ignores flushes or a program that doesn't sync.
     FsyncLies,
@@ -211,20 +211,22 @@ pub enum Tear {
         /// How much is missing.
         bytes: u64,
     },
-    /// The record has its end, but a hole before that, because pages reach a disk in any order.
+    /// The record's end is present, but an earlier part of it is missing. This can happen because pages reach a disk in
+    /// any order.
     Hole,
 }
 
 /// One of the two write-ahead logs of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wal {
-    /// The log of entries and votes. Until the journal begins, that is the database's log.
+    /// The log of Raft entries and votes. Until the journal is enabled, they are in the database's log, which is then
+    /// used instead.
     Journal,
     /// RocksDB's own log, which gets the rows of flushes.
     Database,
 }
 
-/// Which file rots.
+/// The kind of file in which bits are flipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rot {
     /// The newest file of a write-ahead log.

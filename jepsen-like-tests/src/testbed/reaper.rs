@@ -40,7 +40,7 @@ impl Reaper {
     /// Starts the clean-up, and waits until it has finished.
     pub(super) fn finish(&mut self) -> Result<()> {
         if let Some(mut pipe) = self.shell.stdin.take() {
-            // Without this line the shell cleans up as after a kill, which only takes longer.
+            // If this write fails, the shell cleans up as if the orchestrator had been killed, which only takes longer.
             let _sent = pipe.write_all(b"done");
         }
         let status = self.shell.wait()?;
@@ -96,7 +96,8 @@ fn cleanup(names: &Names, nodes: &[u64], images: &Path, keep: bool) -> String {
     script
 }
 
-/// A path in single quotes. Paths of testbeds contain none.
+/// Returns a path in single quotes, for a shell. No escaping is needed, because the paths of testbeds contain no
+/// quotes.
 fn quoted(path: &Path) -> String {
     format!("'{}'", path.display())
 }

@@ -25,8 +25,8 @@ fn address(names: &Names, peer: Peer) -> String {
     }
 }
 
-/// Limits what a node sends to these peers together to `kbit_per_s`. The excess waits in a queue, which drops what
-/// doesn't fit.
+/// Limits the total rate at which a node sends to these peers to `kbit_per_s`. Excess packets wait in a queue, and are
+/// dropped if it is full.
 pub(super) fn cap(names: &Names, node: u64, to: &[Peer], kbit_per_s: u32) -> Result<()> {
     // Traffic to other peers has no limit.
     let mut batch = format!(
@@ -43,7 +43,7 @@ pub(super) fn cap(names: &Names, node: u64, to: &[Peer], kbit_per_s: u32) -> Res
     inside(names, node, &["tc", "-batch", "-"], &batch).map(drop)
 }
 
-/// Ends [`cap`], and says how often something had to wait.
+/// Ends [`cap`], and returns how often a packet had to wait.
 pub(super) fn uncap(names: &Names, node: u64) -> Result<u64> {
     let classes = inside(names, node, &["tc", "-s", "class", "show", "dev", "eth0"], "")?;
     let Some((_, waited)) = classes.split_once("overlimits ") else {

@@ -1,4 +1,4 @@
-//! The library that is preloaded into nodes (`shim/faults.c`), and the file that controls what it fakes.
+//! The shim, a library that is preloaded into nodes to fake faults (`shim/faults.c`), and the file that controls it.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -84,7 +84,7 @@ impl Shown {
 }
 
 impl Control {
-    /// A file that fakes nothing.
+    /// Creates a control file with no faults set.
     pub(super) fn create(path: &Path) -> Result<Control> {
         let file = File::options()
             .read(true)
@@ -129,7 +129,8 @@ impl Control {
                 rate: clock.rate,
             }
         };
-        // The monotonic clock keeps what it has gained, so it never goes back or jumps.
+        // When its rate changes, the monotonic clock continues from its current reading, so it never goes back or
+        // jumps.
         let rate = if clock.monotonic_too { clock.rate } else { 1.0 };
         if rate != self.monotonic.rate {
             let from_ns = now_ns(ClockId::Monotonic);
@@ -171,7 +172,8 @@ impl Control {
         self.write(at::RESOLVER, &resolver.to_ne_bytes())
     }
 
-    /// What the shim has done to all the node's processes since the testbed began.
+    /// Returns how many syncs and writes the shim has affected in all of the node's processes since the testbed was
+    /// created.
     pub(super) fn faked(&self) -> Result<Faked> {
         let mut counts = [0; 5];
         for (count, at) in counts.iter_mut().zip((at::COUNTS..).step_by(8)) {

@@ -1,4 +1,5 @@
-//! A switch in this process: delays, loses, duplicates and reorders frames by link, from a seed.
+//! A network switch that runs in this process. It delays, loses, duplicates and reorders the frames of each link, with
+//! random choices that follow from a seed.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap, HashMap};
@@ -20,13 +21,13 @@ use super::names::{Names, in_hex};
 use super::{Disturbance, Peer, Switched, tap};
 use crate::command;
 
-/// How soon the thread notices that it should end.
+/// The longest time that the forwarding thread waits before it checks whether it should stop.
 const LOOK: Duration = Duration::from_millis(50);
 /// By how much a reordered frame is delayed.
 const REORDERED: Duration = Duration::from_millis(5);
-/// Frames held at a time. A real switch has buffers, too, and drops what doesn't fit.
+/// The maximum number of frames that are buffered. Further frames are dropped, as by a real switch.
 const MAX_HELD: usize = 50_000;
-/// Frames taken from one port before the others have their turn.
+/// The maximum number of frames that are read from one port before the other ports are served.
 const BURST: usize = 64;
 const FRAME_BYTES: usize = 65_536;
 
@@ -61,7 +62,7 @@ impl Links {
         self.down.contains(&from) || self.down.contains(&to) || self.cut.contains(&(from, to))
     }
 
-    /// The disturbance of a link itself overrides that of all links.
+    /// Returns the disturbance of a link. One that was set for this link overrides one that was set for all links.
     fn disturbance(&self, from: Peer, to: Peer) -> Option<Disturbance> {
         self.single.get(&(from, to)).copied().or(self.all)
     }
@@ -175,7 +176,7 @@ struct Port {
     peer: Peer,
     hardware_address: [u8; 6],
     tap: File,
-    /// False once the port's device is gone.
+    /// Whether the port's device still exists.
     alive: bool,
 }
 
@@ -199,7 +200,8 @@ struct Forwarding {
     ports: Vec<Port>,
     by_address: HashMap<[u8; 6], usize>,
     rules: Arc<Rules>,
-    /// A generator for each link, so that traffic on one doesn't change what happens on another.
+    /// A random number generator for each link, so that traffic on one link doesn't change the random choices for
+    /// another.
     random: HashMap<(usize, usize), StdRng>,
     seed: u64,
     held: BinaryHeap<Reverse<Held>>,
