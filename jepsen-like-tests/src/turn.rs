@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result};
 use quorate_test_support::process::programs_directory;
 
-/// Held while a test has its turn.
+/// A lock that a test holds while it runs a cluster.
 #[derive(Debug)]
 pub struct Turn(#[expect(dead_code, reason = "its lock is released when it is dropped")] File);
 
@@ -14,7 +14,7 @@ pub struct Turn(#[expect(dead_code, reason = "its lock is released when it is dr
 /// because the tier itself decides which steps run concurrently.
 pub const LOCK_VARIABLE: &str = "QUORATE_TEST_LOCK";
 
-/// Waits until no other test of this build has a cluster, in this process or in another.
+/// Waits until no other test of this build is running a cluster, in this process or in another, and takes the lock.
 pub fn take() -> Result<Turn> {
     let path = match std::env::var_os(LOCK_VARIABLE) {
         Some(path) => PathBuf::from(path),

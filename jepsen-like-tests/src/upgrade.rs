@@ -19,19 +19,19 @@ use crate::report::say;
 use crate::server::Server;
 use crate::workload::{self, RetentionWorkload, WorkloadOptions};
 
-/// How long a node may take to stop, and to be ready.
+/// How long a node may take to stop. It may take equally long to become ready.
 const STOP: Duration = Duration::from_secs(40);
 const READY: Duration = Duration::from_secs(120);
-/// A 5xx response is attributed to a leader change if they are at most this far apart.
+/// A 5xx response is attributed to a leader change if the two happened at most this far apart.
 const ELECTION: Duration = Duration::from_secs(5);
 const LOOK: Duration = Duration::from_millis(100);
 
-/// What to do.
+/// The options of an upgrade test.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The program that the nodes run at first.
     pub from: PathBuf,
-    /// The program that they run in the end.
+    /// The program to which the nodes are upgraded.
     pub to: PathBuf,
     /// How long the cluster is left alone before the first node is replaced, and after each.
     pub pause: Duration,
@@ -45,7 +45,7 @@ pub struct Options {
 pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     let mut servers = Server::cluster(3, directory)?;
     for server in &mut servers {
-        // Both versions flush, compact and purge their logs within the time of the test.
+        // With this short interval, both versions flush, compact and purge their logs during the test.
         server.settings.push(("flush.interval".into(), "5s".into()));
         server.settings.push(("enable_admin_api".into(), "true".into()));
     }
@@ -64,7 +64,7 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
         seed: options.seed,
     };
     let workload = workload::start_all(&nodes, load, &recorder).await?;
-    // What is deleted under the rules of one format level has to stay deleted under those of the next.
+    // This workload checks that samples that were deleted at one format level stay deleted at the next.
     let retention = RetentionWorkload::start(&nodes, options.seed, &recorder).await?;
     let began = Instant::now();
     let elections = Elections::watch(&nodes)?;
@@ -105,7 +105,8 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Makes the nodes write the new version's formats, and waits until all of them know.
+/// Raises the format level so that the nodes write the new version's formats, and waits until all nodes have the new
+/// level.
 pub(crate) async fn finalize(nodes: &[Node]) -> Result<()> {
     let level = client_of(&nodes[0])?.finalize().await?;
     let until = Instant::now() + READY;
@@ -131,8 +132,9 @@ async fn replace(server: &Server, process: &mut Process, program: &Path) -> Resu
     let began = Instant::now();
     process.signal(Signal::TERM)?;
     let status = process.wait(STOP)?;
-    // A node that had no time to finish its requests says so and exits with an error, but has lost nothing. The first
-    // release can panic after that if a query is still running.
+    // A node that had no time to finish its requests exits with an error, although it has lost nothing. The first
+    // release can also panic at that point if a query is still running. So it is enough that the log shows a completed
+    // shutdown.
     let closed = std::fs::read_to_string(&server.log)?.contains("server::shutdown: stopped");
     ensure!(
         closed,
@@ -141,7 +143,7 @@ async fn replace(server: &Server, process: &mut Process, program: &Path) -> Resu
         process.log_tail()
     );
     let stopped = began.elapsed();
-    // The old program's log stays as it is.
+    // The new program gets its own log file, so that the old program's log is preserved.
     let server = Server {
         log: server.log.with_extension("upgraded.log"),
         ..server.clone()
@@ -217,7 +219,7 @@ fn calm(run: Range<Instant>, changes: &[Instant], restarts: &BTreeMap<u64, Range
     gaps.map(calm_between).sum()
 }
 
-/// Notes when leaders change.
+/// Records the times at which leaders change.
 struct Elections {
     stop: watch::Sender<bool>,
     task: JoinHandle<Vec<Instant>>,

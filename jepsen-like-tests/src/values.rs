@@ -1,15 +1,15 @@
-//! Defines the samples that a writer sends. They are pure functions of writer, batch and position, so that a history
-//! needn't hold samples, and the bits of an unexpected sample show which writer it resembles.
+//! Defines the samples that a writer sends. Each sample is a pure function of writer, batch and position, so a history
+//! needn't hold samples. The bits of an unexpected sample also show which writer it may have come from.
 
 use serde::{Deserialize, Serialize};
 
 /// The first writer number of the probes, which send one sample at a time. See [`crate::probes`].
 pub const FIRST_PROBE: u32 = 1_000;
-/// Metric of probes.
+/// The metric name of the probes' series.
 pub const PROBE_METRIC: &str = "probe_value";
-/// Metrics over which the series of a writer are spread.
+/// The number of metrics over which the series of a writer are spread.
 const METRICS: u32 = 10;
-/// For how many batches a series lives, in a writer whose series come and go.
+/// The number of batches for which a series lives, if its writer keeps replacing its series.
 pub const LIFE: u64 = 6;
 /// One in this many samples has a value from `SPECIAL_BITS`.
 const SPECIAL_EVERY: u64 = 61;
@@ -28,7 +28,7 @@ const SPECIAL_BITS: [u64; 10] = [
     0x4340_0000_0000_0001, // beyond 2^53
 ];
 
-/// What a writer does. It follows from the writer's number, so that a history need not say it.
+/// The behaviour of a writer. It is derived from the writer's number, so a history doesn't need to record it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     /// Appends to the same series, in order.
@@ -37,13 +37,13 @@ pub enum Kind {
     Probe,
     /// Like `Load`, but the values are growing whole numbers, so that sums can be predicted.
     Whole,
-    /// Several batches for the same timestamps. Only one may win.
+    /// Sends several batches with the same timestamps. Only one value may be stored for each sample.
     Overwrite,
     /// Sends samples in any order, up to many minutes late.
     Late,
     /// Sends each batch to all nodes at once.
     Storm,
-    /// New series all the time.
+    /// Keeps creating new series.
     Churn,
 }
 
@@ -58,13 +58,13 @@ impl Kind {
         (50_000, Kind::Churn),
     ];
 
-    /// What the writer of this number does.
+    /// Returns the kind of the writer with this number.
     pub fn of(writer: u32) -> Kind {
         let known = Kind::ALL.iter().rev().find(|(first, _)| *first <= writer);
         known.map_or(Kind::Load, |(_, kind)| *kind)
     }
 
-    /// Returns the writer number of this kind's writer `at`, counted from 0.
+    /// Returns the number of the writer that has index `at`, counted from 0, among the writers of this kind.
     pub fn writer(self, at: u32) -> u32 {
         let first = Kind::ALL.iter().find(|(_, kind)| *kind == self);
         first.map_or(0, |(first, _)| first + at)
@@ -89,9 +89,9 @@ impl Kind {
 pub struct Batch {
     /// The writer.
     pub writer: u32,
-    /// Counts the writer's batches.
+    /// The batch's sequence number among the writer's batches.
     pub number: u64,
-    /// How many series.
+    /// The number of series in the batch.
     pub series: u32,
     /// The timestamp of every sample, in milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
@@ -106,7 +106,7 @@ pub struct SeriesId {
     pub number: u32,
 }
 
-/// A sample as it is compared.
+/// A sample, in the form in which the checkers compare it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Entry {
     /// The series.
@@ -132,7 +132,7 @@ impl Batch {
         })
     }
 
-    /// Returns the lowest number of the batch's series. The others follow consecutively.
+    /// Returns the lowest series number in the batch. The batch's series have consecutive numbers.
     pub fn first_series(self) -> u32 {
         match Kind::of(self.writer) {
             Kind::Churn => {
@@ -158,7 +158,8 @@ impl Batch {
             Kind::Probe => (self.number as f64).to_bits(),
             // The value is unique among all writers, and the sum of a hundred values stays below 2^53.
             Kind::Whole => (((u64::from(self.writer % 1_000) + 1) << 36 | sequence) as f64).to_bits(),
-            // Overwrites get no special values, because contenders for one timestamp must be distinguishable.
+            // Overwrites get no special values, because the values that compete for one timestamp must be
+            // distinguishable.
             kind if kind != Kind::Overwrite && sequence % SPECIAL_EVERY == 0 => {
                 let kind = (sequence / SPECIAL_EVERY) % SPECIAL_BITS.len() as u64;
                 SPECIAL_BITS.get(kind as usize).copied().unwrap_or_default()

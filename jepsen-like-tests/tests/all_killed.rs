@@ -17,7 +17,7 @@ const ROUNDS: u64 = 2;
 /// The load. `QUORATE_TEST_RATE` overrides it.
 const SAMPLES_PER_SECOND: u64 = 50_000;
 const HEAL: Duration = Duration::from_secs(120);
-/// Acknowledged batches that each round has to see before the next kill.
+/// The number of batches that must be acknowledged in each round before the next kill.
 const BATCHES_BETWEEN_KILLS: usize = 100;
 
 #[tokio::test(flavor = "multi_thread")]

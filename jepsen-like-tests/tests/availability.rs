@@ -1,5 +1,5 @@
-//! A cluster goes on serving while its network half works. These are short versions of `make availability`. They print
-//! its figures, and assert only what the checkers find.
+//! Tests that a cluster keeps serving while parts of its network fail. These are short versions of `make availability`.
+//! They print the same figures, but fail only if a checker finds a violation.
 
 use std::path::Path;
 use std::time::Duration;
@@ -59,8 +59,8 @@ fn two_nodes_go_on_when_they_cannot_dial_the_third() -> Result<()> {
     })
 }
 
-/// No request may give up while a relay is being set up. The checker allows errors in the first seconds of a cut, but
-/// on a link that flaps, those seconds can come at any time.
+/// No request may fail while a relay is being set up. The checker allows errors in the first seconds of a cut, but on a
+/// flapping link those seconds can come at any time.
 #[test]
 #[ignore = "long: make test-long"]
 fn requests_wait_for_the_relay_of_a_broken_link() -> Result<()> {
@@ -79,8 +79,8 @@ fn requests_wait_for_the_relay_of_a_broken_link() -> Result<()> {
     })
 }
 
-/// One node can't dial its peers: node 3 in the first cut, and node 2 in the second. It still confirms reads of its
-/// shards when they ask, but it can't commit a write.
+/// One node can't dial its peers: node 3 in the first cut, and node 2 in the second. That node still confirms reads of
+/// its shards when the peers connect to it, but it can't commit a write.
 #[test]
 #[ignore = "long: make test-long"]
 fn nodes_are_not_ready_while_a_leader_can_only_be_dialled() -> Result<()> {

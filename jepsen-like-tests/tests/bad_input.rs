@@ -24,11 +24,11 @@ struct Tester {
     runtime: tokio::runtime::Handle,
 }
 
-/// Stored samples: metric, timestamp, bits.
+/// Stored samples, each as its metric name, its timestamp and the bits of its value.
 type Stored = Vec<(String, i64, u64)>;
 
 impl Tester {
-    /// Samples of all series with the label `case`.
+    /// Returns the samples of all series whose label `case` has this value.
     fn stored(&self, case: &str) -> Result<Stored> {
         let selector = format!("{{case=\"{case}\"}}");
         let response = self.runtime.block_on(self.client.read(
@@ -156,7 +156,8 @@ fn good(case: &str, at_ms: i64) -> TimeSeries {
 fn unreadable(now_ms: i64) -> Result<Vec<Unreadable>> {
     let body = remote_write::encode(vec![good("unreadable", now_ms)])?;
     let truncated = body.get(..body.len() - 3).unwrap_or_default().to_vec();
-    // Two snappy blocks: one only claims to hold 4 GiB less one byte, and the other really holds 100 MiB.
+    // Two snappy decompression bombs. The first only claims to hold 4 GiB minus one byte, and the second really holds
+    // 100 MiB.
     let lying_bomb = vec![0xff, 0xff, 0xff, 0xff, 0x0f, 0x00, 0x61];
     let true_bomb = remote_write::compress(&vec![0; 100 << 20])?;
     let raw = WriteRequest {
@@ -240,7 +241,7 @@ fn unreadable(now_ms: i64) -> Result<Vec<Unreadable>> {
         case(
             "remote write 2.0 that is said to be 1.0",
             proper(),
-            // The request has only the empty symbol.
+            // This is a 2.0 request whose symbol table has only the empty string.
             remote_write::compress(&[0x22, 0])?,
             415,
             "is a remote write 2.0 request",
@@ -483,7 +484,7 @@ fn expect(response: &Response, status: u16) -> Result<()> {
 
 fn empty(tester: &Tester, now_ms: i64) -> Result<()> {
     expect(&tester.send(Vec::new())?, 204)?;
-    // A series without samples is no mistake, and leaves no series.
+    // A series without samples is accepted, and isn't stored.
     expect(
         &tester.send(vec![TimeSeries::new(labels("empty", "hollow"), [])])?,
         204,
@@ -664,7 +665,7 @@ fn slow_sender(tester: &Tester, now_ms: i64) -> Result<()> {
         Duration::from_millis(100),
         until,
     )?;
-    // The status must not be a 4xx, or the sender would drop samples that were only too slow.
+    // The status must not be a 4xx, or the sender would drop samples whose only problem was a slow upload.
     expect(&response, 503)?;
     ensure!(response.text().contains("ms"), "{}", response.text());
     ensure!(

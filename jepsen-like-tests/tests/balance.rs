@@ -20,7 +20,7 @@ fn http(server: &Server) -> Http {
     Http::new(&server.http, Duration::from_secs(30))
 }
 
-/// How many selections the replicas of each node answered so far.
+/// Returns, for each node, how many selections of series its replicas have answered so far.
 fn answered(servers: &[Server]) -> Result<Vec<f64>> {
     servers
         .iter()
@@ -50,7 +50,7 @@ fn start(
     for server in &mut servers {
         server.config = Some(file.clone());
         server.settings.push(("read.balance".into(), policy.into()));
-        // A hedged read would be counted at two replicas.
+        // Hedging is disabled, because a hedged read would be counted at two replicas.
         server.settings.push(("read.hedge".into(), "false".into()));
     }
     let processes = start_all(&servers, HEAL)?;

@@ -1,4 +1,5 @@
-//! Clusters with certificates: all of them are replaced under load, and nobody gets further than a certificate allows.
+//! Tests of clusters with certificates: all certificates can be replaced under load, and no caller can do more than its
+//! certificate allows.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -90,7 +91,8 @@ impl Secured {
         Ok(self.servers.iter().map(node).collect())
     }
 
-    /// Waits until each node accepts, or refuses, new connections of a client with this folder.
+    /// Waits until each node accepts new connections that use the certificates in `folder`, or refuses them if
+    /// `is_taken` is false.
     fn await_taken(&self, folder: &str, is_taken: bool) -> Result<()> {
         self.seen_by(folder)?.iter().try_for_each(|node| {
             wait::until(

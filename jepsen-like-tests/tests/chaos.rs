@@ -43,7 +43,7 @@ fn service_goes_on_while_the_network_half_works() -> Result<()> {
     Ok(())
 }
 
-/// A run in which a signal was never archived or rewritten is void, and fails.
+/// The test also fails if some signal was never archived or rewritten, because such a run is void.
 #[test]
 #[ignore = "long: make test-long"]
 fn nothing_archived_is_lost_and_service_goes_on_without_the_store() -> Result<()> {

@@ -1,5 +1,6 @@
-//! How nodes behave under faults that kill no process: no majority, no space, a disk that hangs, a clock that jumps.
-//! They must report the fault soon, promise nothing, and recover without a restart.
+//! Tests how nodes behave under faults that kill no process: a lost majority, a full disk, a hanging disk and a clock
+//! that jumps. Nodes must report the fault soon, acknowledge nothing that they can't guarantee, and recover without a
+//! restart.
 
 use std::time::{Duration, Instant};
 
@@ -15,8 +16,8 @@ use quorate_jepsen_like_tests::workload::now_ms;
 use quorate_jepsen_like_tests::{readback, turn, wait};
 
 const HEAL: Duration = Duration::from_secs(90);
-/// A node notices a fault within a second or two, or somewhat later on a busy machine. A request that only waits for
-/// its deadline takes [`DEADLINE`].
+/// The time within which a node must notice a fault. That takes a second or two, or somewhat longer on a busy machine.
+/// If the node didn't notice the fault, a request would take the full [`DEADLINE`].
 const SOON: Duration = Duration::from_secs(30);
 const DEADLINE: Duration = Duration::from_secs(90);
 /// The clients' timeout.
@@ -84,8 +85,8 @@ fn ready(node: &Node) -> Result<Response> {
     http(node).get("/-/ready")
 }
 
-/// A leader that loses its majority stays leader, and its followers keep naming it. Unless a node notices that, every
-/// request waits until its own deadline for as long as the majority is down.
+/// A leader that loses its majority stays leader, and its followers keep reporting it as their leader. If nodes didn't
+/// detect this, every request would wait until its deadline for as long as the majority is down.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
     let _turn = turn::take()?;
@@ -97,8 +98,8 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
     let mut processes = start_all(&servers, HEAL)?;
     let survivor = servers.first().context("no node")?.as_node();
     ensure!(write(&survivor, 1)?.status == STORED, "a healthy cluster refused");
-    // Only a majority is sure to have what was acknowledged, and the survivor may not be part of it. So wait until all
-    // replicas are equal.
+    // Only a majority is sure to have the acknowledged writes, and the survivor may not be part of that majority. So
+    // wait until all replicas are equal.
     let nodes: Vec<Node> = servers.iter().map(Server::as_node).collect();
     readback::compare_replicas(&nodes, HEAL).await?;
 
@@ -107,7 +108,8 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
         .skip(1)
         .try_for_each(|process| process.kill())?;
     let killed = Instant::now();
-    // These requests are sent before the node can know. Both must end when it notices, not at their deadline.
+    // These requests are sent before the node can know that its majority is gone. Both must fail as soon as the node
+    // notices, and not only at their deadline.
     let (query, written) = std::thread::scope(|scope| {
         let query = scope.spawn(|| (read(&survivor, "linearizable"), killed.elapsed()));
         let written = scope.spawn(|| (write(&survivor, 2), killed.elapsed()));
@@ -129,7 +131,7 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
         Ok(())
     })?;
     let unready = killed.elapsed();
-    // The node knows by now, so requests fail at once.
+    // By now the node knows that its majority is gone, so requests fail at once.
     let mut slowest = Duration::ZERO;
     for _ in 0..10 {
         for ask in [read(&survivor, "linearizable"), write(&survivor, 3)] {
@@ -156,7 +158,8 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
     cluster::await_ready(&survivor.http, HEAL)?;
     stores_again("writes after the return of a majority", &survivor, 4)?;
     let all = count(&read(&survivor, "linearizable")?)?;
-    // A refused write may be stored, because its outcome was unknown. An acknowledged one must be.
+    // A write that got an error may still be stored, because its outcome was unknown. An acknowledged write must be
+    // stored.
     ensure!(all >= 2 * SERIES, "{all} series of at least {}", 2 * SERIES);
     say(format_args!(
         "degraded: not ready {unready:.1?} after the loss of the majority, a 503 takes {slowest:.0?}"
@@ -164,9 +167,10 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
     Ok(())
 }
 
-/// A node below its reserve takes no entries, so its replicas fall behind. A linearizable read must then go to
-/// another replica instead of waiting for this one. With all disks below the reserve, new leaders still have to
-/// commit the empty entry with which their term begins: until then they have no read index.
+/// A node whose free disk space is below its reserve accepts no entries, so its replicas fall behind. A linearizable
+/// read must then go to another replica instead of waiting for the local one. If all disks are below the reserve, new
+/// leaders must still be able to commit the empty entry that begins their term, because until then they have no read
+/// index.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
@@ -205,7 +209,7 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
         write(first, 2)?.status == STORED,
         "the others have space and were not asked"
     );
-    // The full node accepts no entries, so it is behind, and has to ask another node for what it lacks.
+    // The full node accepts no entries and so falls behind. It has to get the missing data from another node.
     let found = count(&read(first, "linearizable")?)?;
     ensure!(found == 2 * SERIES, "{found} series");
 
@@ -230,8 +234,8 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
         let found = count(&read(node, "local")?)?;
         ensure!(found >= SERIES, "node {}: {found}", node.id);
     }
-    // Reads also have to work with leaders that were elected without space, so the entry that begins their term has to
-    // be accepted.
+    // Reads also have to work with leaders that were elected while the disks were full, so the entry that begins their
+    // term has to be accepted.
     let leader = nodes.get(1).context("no second node")?;
     testbed.kill(leader.id)?;
     testbed.start_node(leader.id)?;
@@ -249,8 +253,8 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
     testbed.stop()
 }
 
-/// Followers can commit entries that a leader with a hung disk can't store. Without a handover, that leader would keep
-/// leading until it has to store a vote, and all requests to it would block.
+/// Followers can commit entries even if their leader's disk hangs. Without a leadership transfer, that leader would
+/// keep leading until it has to store a vote, and all requests to it would block.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
@@ -278,7 +282,8 @@ async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
 
     testbed.disk_fault(victim.id, DiskFault::Hang)?;
     let hung = Instant::now();
-    // A node notices its disk only when it writes. Meanwhile responses are 2xx or 503.
+    // A node notices that its disk hangs only when it writes. Until the cluster has adapted, responses must be 2xx or
+    // 503.
     wait::until("writes without the hung disk", HEAL, || {
         let response = write(other, 2)?;
         ensure!(matches!(response.status, STORED | 503), "{}", response.status);

@@ -1,5 +1,5 @@
-//! Series are deleted from a running cluster: what was stored is gone on every node and stays gone through
-//! flushes and restarts, what is written afterwards is kept, and replicas stay equal.
+//! Tests the deletion of series from a running cluster. Deleted samples are gone on every node, also after flushes and
+//! restarts. Samples that are written afterwards are kept, and replicas stay equal.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -159,7 +159,7 @@ async fn deleted_samples_are_gone_everywhere_and_stay_so() -> Result<()> {
     ensure!(status == 400 && text.contains("match[]"), "{status} {text}");
     check(&servers, &model, "after refused deletions").await?;
 
-    // A whole metric, over HTTP; and a window in the middle of half of the series, over gRPC.
+    // Delete a whole metric over HTTP. Then delete a time range in the middle of half of the series over gRPC.
     let (status, text) = post(
         first,
         "delete_series",
@@ -183,7 +183,7 @@ async fn deleted_samples_are_gone_everywhere_and_stay_so() -> Result<()> {
         "deleted series are listed: {listed}"
     );
 
-    // The same times can be written again, the last one included, with other values.
+    // The deleted timestamps, including the last one, can be written again with other values.
     let other = |number: u64, at: i64| -value(number, at);
     let again = [start_ms + 10 * STEP_MS, start_ms + 299 * STEP_MS];
     write(&client, &mut model, "gone", again.into_iter(), other).await?;

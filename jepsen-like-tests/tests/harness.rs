@@ -29,8 +29,8 @@ const ONE_IN: u64 = 997;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
     None,
-    /// Acknowledges a sample and forgets it. Samples of probes are spared, because their reads would be reported as
-    /// stale too.
+    /// Acknowledges a sample but doesn't store it. Samples of probes are exempt, because losing them would also be
+    /// reported as stale reads.
     Forgets,
     /// Returns a sample that was never sent.
     Invents,
@@ -64,7 +64,7 @@ struct State {
 }
 
 impl Server {
-    /// Stores a request, and responds with where it was committed.
+    /// Stores a request's samples, and returns a response with the position at which they were committed.
     fn store(&self, request: WriteRequest) -> WriteResponse {
         let mut state = self.state.lock().unwrap();
         let mut receipts: BTreeMap<u32, u64> = BTreeMap::new();
@@ -295,7 +295,7 @@ impl Query for Service {
     }
 }
 
-/// Loads a server with this fault, reads it back, and checks.
+/// Puts load on a server that has this fault, reads the data back, and runs the checkers.
 async fn verdict(fault: Fault) -> Result<Verdict> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     listener.set_nonblocking(true)?;
@@ -336,7 +336,7 @@ async fn verdict(fault: Fault) -> Result<Verdict> {
             samples > 10_000 && commits > 200,
             "{samples} samples in {commits} commits"
         );
-        // Wait for enough responses that some began after a probe's second batch was acknowledged.
+        // Wait for many responses, so that some of their queries began after a probe's second batch was acknowledged.
         let saw_any =
             |operation: &&Operation| matches!(&operation.action, Action::Query { newest, .. } if !newest.is_empty());
         let operations = recorder.operations();

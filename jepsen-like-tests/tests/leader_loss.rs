@@ -19,7 +19,7 @@ use rand::rngs::StdRng;
 const KILLS: u64 = 3;
 /// The load. `QUORATE_TEST_RATE` overrides it.
 const SAMPLES_PER_SECOND: u64 = 50_000;
-/// An outage that lasts this long is a failure. The test prints the real time, which is about a second on an idle
+/// The shortest outage that fails the test. The test prints the actual duration, which is about a second on an idle
 /// machine.
 const OUTAGE: Duration = Duration::from_secs(30);
 const HEAL: Duration = Duration::from_secs(120);
@@ -114,7 +114,7 @@ async fn nothing_acknowledged_is_lost_with_a_leader() -> Result<()> {
     cluster.stop()
 }
 
-/// Kills a node that leads, waits until its shards take writes again, and starts it.
+/// Kills a node that leads shards, waits until those shards accept writes again, and restarts the node.
 async fn kill_a_leader(cluster: &mut Cluster, recorder: &Recorder, rng: &mut StdRng) -> Result<()> {
     let (victim, orphaned) = wait::until_async("a node that leads a shard", OUTAGE, async || {
         a_leader(cluster, rng).await
@@ -149,7 +149,7 @@ async fn kill_a_leader(cluster: &mut Cluster, recorder: &Recorder, rng: &mut Std
     await_leaders(cluster, HEAL).await.map(|_| ())
 }
 
-/// A random node that leads a shard, by its own status.
+/// Picks a random node whose own status says that it leads a shard. Returns its id and the shards that it leads.
 async fn a_leader(cluster: &Cluster, rng: &mut StdRng) -> Result<(u64, Vec<Orphan>)> {
     let nodes = cluster.nodes();
     let first = rng.random_range(0..nodes.len());

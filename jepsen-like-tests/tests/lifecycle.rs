@@ -1,4 +1,5 @@
-//! How nodes find one another, stop, come back, are replaced, and refuse what would split the cluster.
+//! Tests how nodes find one another, stop, restart and are replaced, and that they refuse anything that would split the
+//! cluster.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -15,9 +16,9 @@ use quorate_jepsen_like_tests::{readback, turn, wait};
 use rustix::process::Signal;
 
 const HEAL: Duration = Duration::from_secs(90);
-/// The configured bound of a graceful shutdown is 20 s.
+/// How long to wait for a graceful shutdown, whose configured timeout is 20 s.
 const SHUTDOWN: Duration = Duration::from_secs(25);
-/// How long to observe that something does not happen.
+/// How long to watch in order to confirm that something does not happen.
 const WATCH: Duration = Duration::from_secs(5);
 
 fn directory() -> Result<tempfile::TempDir> {
@@ -30,7 +31,7 @@ fn as_nodes(servers: &[Server]) -> Vec<Node> {
     servers.iter().map(Server::as_node).collect()
 }
 
-/// Writes a sample to each of many series, so that every shard has some, and returns how many.
+/// Writes a sample to each of many series, so that every shard gets some. Returns the number of samples.
 async fn write_some(server: &Server, run: &str) -> Result<u64> {
     let at_ms = now_ms();
     let series = |number: u64| {
@@ -68,7 +69,7 @@ async fn status(server: &Server) -> Result<StatusResponse> {
     Ok(server.client()?.status().await?)
 }
 
-/// The cluster that a node says it belongs to, by one quick request.
+/// Asks a node which cluster it belongs to, with a single short request.
 async fn cluster_of(server: &Server) -> Option<String> {
     let client = Client::builder().endpoint(server.grpc.as_str());
     let client = client

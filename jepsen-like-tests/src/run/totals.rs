@@ -78,7 +78,7 @@ impl Totals {
         }
     }
 
-    /// Whether all runs were free of problems.
+    /// Whether there was at least one run, and no run had a violation, was void or failed to finish.
     pub fn is_good(&self) -> bool {
         self.violations.is_empty() && self.void == 0 && self.unfinished == 0 && self.runs > 0
     }

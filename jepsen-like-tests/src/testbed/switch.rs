@@ -210,7 +210,7 @@ struct Forwarding {
     sequence: u64,
 }
 
-/// A frame on its way. Ordered by when it is due.
+/// A buffered frame that is waiting for delivery. These are ordered by the time at which they are due.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Held {
     due: Instant,
@@ -269,7 +269,7 @@ impl Forwarding {
             .filter_map(|index| self.ports.get(*index))
             .map(|port| PollFd::from_borrowed_fd(port.tap.as_fd(), PollFlags::IN))
             .collect();
-        // An interrupted wait is as good as a short one.
+        // The result is ignored: if a signal interrupts the wait, it only returns early.
         let _ready = poll(&mut polled, limit.as_ref());
         let ready = alive
             .iter()
@@ -293,7 +293,7 @@ impl Forwarding {
         }
     }
 
-    /// A frame arrives at the switch.
+    /// Handles a frame that has arrived at the port `from`.
     fn take(&mut self, from: usize, frame: &[u8]) {
         let Some(address) = frame.first_chunk::<6>() else {
             return;
@@ -382,7 +382,7 @@ impl Forwarding {
             self.rules.cut.fetch_add(1, Relaxed);
             return;
         }
-        // What the receiver's kernel doesn't take is lost, as on any wire.
+        // If the receiver's kernel doesn't accept the frame, it is lost, as it would be on a real network.
         let _taken = (&receiver.tap).write(frame);
     }
 }

@@ -1,4 +1,4 @@
-//! Network devices whose other end is a file.
+//! TAP devices: virtual network interfaces whose frames this process reads and writes through a file.
 
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -18,7 +18,7 @@ const IFF_TAP: i16 = 0x0002;
 /// The flag for bare frames, without a header of packet information.
 const IFF_NO_PI: i16 = 0x1000;
 
-/// Makes a device that carries Ethernet frames and is gone when the file is closed. Reads don't block.
+/// Creates a TAP device, which carries Ethernet frames and is removed when the file is closed. Reads don't block.
 pub(super) fn open(device: &str) -> Result<File> {
     let mut request = Request {
         name: [0; 16],
@@ -43,8 +43,9 @@ pub(super) fn open(device: &str) -> Result<File> {
 #[allow(unsafe_code)] // there is no safe call for it
 fn set(file: &File, request: Request) -> rustix::io::Result<()> {
     const TUNSETIFF: rustix::ioctl::Opcode = rustix::ioctl::opcode::write::<i32>(b'T', 202);
-    // SAFETY: the kernel reads and writes a struct ifreq, whose size `Request` has, through the pointer; on a
-    // file of /dev/net/tun this opcode means nothing else. What it writes is dropped.
+    // SAFETY: The kernel reads and writes a `struct ifreq` through the pointer, and `Request` has the size of that
+    // struct. On a file of /dev/net/tun, this opcode has no other meaning. The data that the kernel writes is
+    // discarded.
     unsafe {
         let setter = rustix::ioctl::Setter::<TUNSETIFF, Request>::new(request);
         rustix::ioctl::ioctl(file, setter)

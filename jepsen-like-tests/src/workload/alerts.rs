@@ -1,4 +1,4 @@
-//! Alerts that begin and end all the time, and a webhook that notes their notifications.
+//! A workload of alerts that keep firing and resolving, and a webhook that records their notifications.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::report::say;
 use crate::wait;
 
 const RULES: &str = "groups: [{name: g, interval: 1s, rules: [{alert: Broken, expr: broken == 1}]}]";
-/// How long a write or a notification may take. The lookback for a sample is longer.
+/// How long a write or a notification may take. This is shorter than the lookback for a sample.
 const LIMIT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(100);
 const MAX_BODY_BYTES: usize = 1 << 20;
@@ -77,7 +77,7 @@ impl Alerts {
         })
     }
 
-    /// Begins no more alerts, and waits until the others have ended.
+    /// Stops causing new alerts, and waits until the current alerts have resolved.
     pub async fn stop(&mut self) -> Result<()> {
         self.stop.send_replace(true);
         while let Some(ended) = self.causes.join_next().await {
@@ -116,7 +116,7 @@ async fn cause(
                 );
                 tokio::time::sleep(POLL).await;
             }
-            // The checker reports a notification that never comes.
+            // A timeout is no error here, because the checker reports a missing notification.
             while tokio::time::Instant::now() < deadline
                 && events.lock().get(&event).is_some_and(Vec::is_empty)
             {

@@ -16,17 +16,17 @@ use crate::history::Recorder;
 const MANY_WRITERS: Range<u32> = 100..340;
 /// The smallest number of series in a batch, so that a low rate means fewer requests and not tiny ones.
 const MIN_BATCH_SERIES: u32 = 100;
-/// How many clients the writers of `start_many` share. There are two for each protocol.
+/// The number of clients that the writers of `start_many` share: two for each protocol.
 const SHARED_CLIENTS: u32 = 6;
 
-/// How much load.
+/// The size of a load.
 #[derive(Debug, Clone, Copy)]
 pub struct LoadOptions {
     /// The rate of all writers together, in samples per second.
     pub samples_per_second: u64,
     /// The number of concurrent writers. They are assigned the protocols in turn.
     pub writers: u32,
-    /// Series of each writer; a batch has a sample of each.
+    /// The number of series of each writer. A batch has one sample for each series.
     pub series: u32,
 }
 

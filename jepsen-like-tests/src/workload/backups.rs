@@ -1,7 +1,8 @@
-//! Requests one backup after another, so that the cluster archives, rewrites and collects all the time.
+//! Requests one backup after another, so that the cluster keeps archiving data, rewriting items and collecting garbage.
 //!
-//! Between two backups, all but the newest are deleted, and a day passes in the store. Scheduled backups would test
-//! nothing more, and couldn't be stopped before the replicas are compared.
+//! Between two backups, all but the newest backups are deleted, and the store's elapsed time is advanced by a day.
+//! Scheduled backups aren't used: they would test nothing more, and couldn't be stopped before the replicas are
+//! compared.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,13 +20,13 @@ const PAUSE: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(200);
 /// How long the outcome of one backup is awaited.
 const FINISHED: Duration = Duration::from_secs(60);
-/// One in this many backups is triggered by a deletion of series. Such a backup archives nothing, but the collector
-/// runs after it.
+/// One in this many backups is triggered by a deletion of series. Such a backup archives nothing, but garbage
+/// collection runs after it.
 const BEFORE_DELETION: u64 = 5;
 /// How many of the newest backups are not deleted.
 const KEPT: usize = 2;
 
-/// The running requests.
+/// The background task that keeps requesting backups.
 #[derive(Debug)]
 pub struct Backups {
     client: Client,
@@ -63,7 +64,7 @@ async fn repeat(client: Client, store: Arc<Store>, stopped: watch::Receiver<bool
     // The channel closes if the run ends early.
     for number in (1_u64..).take_while(|_| stopped.has_changed().is_ok_and(|has_changed| !has_changed)) {
         tokio::time::sleep(PAUSE).await;
-        // Each of these may fail while faults go on. A run in which they always do is void.
+        // Errors are ignored, because each of these calls may fail during faults. If they always fail, the run is void.
         let _aged = age(&store).await;
         if number.is_multiple_of(BEFORE_DELETION) {
             let nothing = [format!("{{unwritten=\"{number}\"}}")];

@@ -26,7 +26,7 @@ const LIMIT: Duration = Duration::from_secs(120);
 #[derive(Debug)]
 pub struct Deltas {
     stop: Arc<AtomicBool>,
-    /// Returns the sum of the deltas that each counter got.
+    /// The sending task. It returns the sum of the deltas that it sent to each counter.
     sender: JoinHandle<Result<u64>>,
 }
 

@@ -10,7 +10,7 @@ use quorate_client::{
 use crate::history::{BOUND_US, Form, Level, Query, QueryResult, SeriesPoints, ShardRead};
 use crate::values::SeriesId;
 
-/// Converts a level of the history to the client's type.
+/// Converts a read level from the history's type to the client's type.
 pub fn read_level(level: Level) -> ReadLevel {
     match level {
         Level::Linearizable => ReadLevel::Linearizable,

@@ -41,9 +41,9 @@ pub use readers::query_in_the_end;
 pub use retention::{ARCHIVE_SETTINGS, MONTHS_SETTINGS, RetentionWorkload, read_kept};
 pub use send::{conclude, remote_series_of, series_of};
 
-/// Series of each load writer.
+/// The number of series of each load writer.
 const LOAD_SERIES: u32 = 200;
-/// Load writers.
+/// The number of load writers.
 const LOAD_WRITERS: u32 = 6;
 const LIGHT_LOAD: LoadOptions = LoadOptions {
     samples_per_second: 300,
@@ -56,7 +56,7 @@ const LIGHT_LOAD: LoadOptions = LoadOptions {
 pub struct WorkloadOptions {
     /// The approximate rate of all writers together, in samples a second.
     pub samples_per_second: u64,
-    /// Data shards of the cluster.
+    /// The number of shards in the cluster.
     pub shards: u32,
     /// The seed of all random choices.
     pub seed: u64,
@@ -72,7 +72,7 @@ struct Side {
     batches_per_second: u32,
 }
 
-/// The small writers that send each batch on its own.
+/// The small writers whose batches are sent once each, without competing or duplicate requests.
 const SIDES: [Side; 3] = [
     Side {
         kind: Kind::Whole,

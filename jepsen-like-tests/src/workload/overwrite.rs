@@ -1,8 +1,8 @@
-//! Attempts to overwrite samples. Several batches have different values for the same series and timestamp, and are sent
-//! at once through different nodes, or long after each other. Whichever comes first in the shard's log stays, and the
-//! others are refused.
+//! A workload that attempts to overwrite samples. Several batches have different values for the same series and
+//! timestamp. They are sent through different nodes, either at the same time or long after each other. The value that
+//! comes first in the shard's log is stored, and the other values are rejected.
 //!
-//! Here, a batch counts as acknowledged if all of its values are the ones that stay.
+//! In this workload, a batch counts as acknowledged only if all of its values are stored.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::cluster::Node;
 use crate::history::Recorder;
 use crate::values::Batch;
 
-/// Series of a writer. One batch may win in some of them and lose in others.
+/// The number of series of a writer. A batch's values may be stored in some of them and rejected in others.
 pub(super) const SERIES: u32 = 4;
 /// The time between two rounds.
 const INTERVAL: Duration = Duration::from_millis(400);
@@ -60,7 +60,7 @@ pub(super) fn start(
     Ok(())
 }
 
-/// Which batches contend.
+/// Generates the rounds of batches that compete for a timestamp.
 #[derive(Debug)]
 struct Rounds {
     next: Batch,
@@ -83,8 +83,8 @@ impl Rounds {
         }
     }
 
-    /// Returns the competing batches of the next round: either two or three with a new timestamp, or one with the
-    /// timestamp of an earlier round. That round's samples may be in another file by now.
+    /// Returns the competing batches of the next round. These are either two or three batches with a new timestamp, or
+    /// one batch with the timestamp of an earlier round, whose samples may have been flushed to a file by now.
     fn next(&mut self, now_ms: i64) -> Vec<Batch> {
         let is_old = !self.times.is_empty() && self.rng.random_ratio(1, 3);
         let (timestamp_ms, contenders) = if is_old {
@@ -128,7 +128,7 @@ mod tests {
             }
         }
         assert!((50..150).contains(&old));
-        // Special values come again.
+        // Not all values are distinct, so this is only a lower bound.
         assert!(bits.len() > 1_500);
     }
 }

@@ -44,7 +44,8 @@ impl Batches {
     pub(super) fn next(&mut self, now_ms: i64) -> Batch {
         let next = &mut self.next;
         next.timestamp_ms = match Kind::of(next.writer) {
-            // The first batch gives the series a newest sample. After that, one batch in four is in order.
+            // The first batch is in order, so that later samples can be older than the series' newest sample. After
+            // that, one batch in four is in order.
             Kind::Late if next.number > 0 && !self.rng.random_ratio(1, 4) => {
                 now_ms - self.rng.random_range(1..LATEST_MS)
             }
@@ -107,7 +108,7 @@ impl Pace {
         self.permits.clone().acquire_owned().await.ok()
     }
 
-    /// Waits until every permit is free: every outcome is recorded then.
+    /// Waits until every permit is free, which means that every outcome has been recorded.
     pub(super) async fn drain(self) {
         let _all = self.permits.acquire_many(MAX_IN_FLIGHT as u32).await;
     }

@@ -24,13 +24,13 @@ const QUERY_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_IN_FLIGHT: usize = 200;
 /// How many writers are tried to find one for each shard.
 const MAX_CANDIDATES: u32 = 2_000;
-/// How old the newest sample of a probe may be. It is longer than any run, because some probes are written only once,
-/// to find their shard.
+/// How far back queries look for the newest sample of a probe. This is longer than any run, because some probes are
+/// written only once, to find their shard.
 const LOOKBACK: Duration = Duration::from_secs(24 * 3_600);
 /// How far in the future the newest sample of a probe may be. Timestamps can run ahead because each is later than the
 /// previous one.
 const NEWEST_AHEAD_MS: i64 = 1_000;
-/// After this time a query has failed.
+/// The timeout of a probe's query.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Running probes. Unless they are stopped, they continue as long as the runtime lives.
@@ -85,7 +85,7 @@ impl Probes {
         Ok(Probes { stop, tasks })
     }
 
-    /// Only sends linearizable queries, which read every shard, to one node.
+    /// Starts only a reader, which sends linearizable queries to one node. Each query reads every shard.
     pub fn start_queries(node: &Node, recorder: &Recorder) -> Result<Probes> {
         let client = node.client().max_attempts(1).timeout(QUERY_TIMEOUT).connect()?;
         let (stop, stopped) = watch::channel(false);

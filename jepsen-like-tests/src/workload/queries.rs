@@ -7,18 +7,18 @@ use rand::{RngExt as _, SeedableRng as _};
 use crate::history::{Form, Matcher, Pattern, Query};
 use crate::values::{Kind, SeriesId};
 
-/// Windows of queries about the bulk of the load are short, or responses get large.
+/// The window of queries on the series of the bulk load. It is short to keep responses small.
 const LOAD_WINDOW_MS: i64 = 3_000;
 const WINDOW_MS: i64 = 20_000;
 /// The window of queries that compute numbers from a few series.
 const WIDE_WINDOW_MS: i64 = 25 * 60 * 1_000;
 
-/// Which series there are to ask for.
+/// The writers whose series can be queried, each with its number of series.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Catalogue(Vec<(u32, u32)>);
 
 impl Catalogue {
-    /// A writer with the given number of series.
+    /// Adds a writer with the given number of series.
     pub(super) fn add(&mut self, writer: u32, series: u32) {
         self.0.push((writer, series));
     }
@@ -64,7 +64,7 @@ impl QueryGenerator {
         Some(query)
     }
 
-    /// A query that wasn't sent before.
+    /// Returns a new random query, as opposed to a repetition of the last range query.
     fn another(&mut self, began_ms: i64, now_ms: i64) -> Option<Query> {
         let form = self.form();
         let writers = match form {
@@ -107,7 +107,7 @@ impl QueryGenerator {
         }
     }
 
-    /// Matchers that take some series of a writer, and sometimes of others.
+    /// Returns matchers that select some series of a writer, and sometimes also series of other writers.
     fn matchers(&mut self, form: Form, writer: u32, series: u32) -> Vec<Matcher> {
         let kind = Kind::of(writer);
         let number = match kind {
@@ -121,7 +121,7 @@ impl QueryGenerator {
         let job = || is("job", kind.job().to_owned());
         let shape = match (form, kind) {
             (Form::Sum, _) => self.rng.random_range(0..3),
-            // The other shapes would select too many series of the load.
+            // The other combinations of matchers would select too many series of the bulk load.
             (_, Kind::Load) => self.rng.random_range(3..6),
             _ => self.rng.random_range(0..10),
         };

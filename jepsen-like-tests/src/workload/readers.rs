@@ -19,9 +19,9 @@ use crate::values::Kind;
 pub(super) const INTERVAL: Duration = Duration::from_millis(400);
 /// The timeout of a query.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a response may take when all is healed.
+/// The timeout of a query after all faults are healed.
 const LAST_TIMEOUT: Duration = Duration::from_secs(60);
-/// Questions asked of each node at each level when all is healed.
+/// The number of queries that each node gets at each read level after all faults are healed.
 const LAST_QUERIES: usize = 60;
 
 const LEVELS: [Level; 3] = [Level::Linearizable, Level::Bounded, Level::Local];
@@ -66,7 +66,7 @@ pub(super) fn start(
     Ok(())
 }
 
-/// Asks every node at every level for what a whole run has written.
+/// Queries the data of the whole run, at every node and every read level.
 pub async fn query_in_the_end(nodes: &[Node], recorder: &Recorder) -> Result<()> {
     let outcomes = Outcomes::of(&recorder.operations());
     let mut catalogue = Catalogue::default();

@@ -18,15 +18,15 @@ use crate::wait;
 
 /// How long a page takes to load. Pages are slow, so that many are in flight when a shard changes its leader.
 const PAGE_TAKES: Duration = Duration::from_millis(1_500);
-/// How long a steady target's page takes to load. It is shorter, because a scrape waits for others only in the first
-/// third of its cycle.
+/// How long a steady target's page takes to load. It is shorter than `PAGE_TAKES`, because a scrape waits for other
+/// scrapes only in the first third of its cycle.
 const STEADY_PAGE_TAKES: Duration = Duration::from_millis(1_000);
 const STALE_NAN_BITS: u64 = 0x7ff0_0000_0000_0002;
-/// How long it may take until all targets are scraped, or none is.
+/// How long the cluster may take to start scraping all targets, or to stop scraping them.
 const LIMIT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(300);
 
-/// Targets that are being scraped. They end when this is dropped.
+/// Targets that are being scraped. Their server stops when this is dropped.
 #[derive(Debug)]
 pub struct Scrapes {
     client: Client,
@@ -36,21 +36,21 @@ pub struct Scrapes {
     tasks: JoinSet<()>,
 }
 
-/// What became of the cycles in a span of time.
+/// The outcomes of the scrape cycles in a period of time.
 #[derive(Debug, Default)]
 pub struct Cycles {
-    /// The cycles that hold anything.
+    /// The number of cycles for which any samples are stored.
     pub stored: usize,
-    /// The times at which the cluster took no writes or answered no reads for half an interval.
+    /// How often the cluster accepted no writes or answered no reads for half a scrape interval.
     pub stalls: usize,
-    /// The cycles that are empty or incomplete because of a stall.
+    /// The number of cycles that are empty or incomplete because of a stall.
     pub excused: usize,
     /// All other cycles that break a rule.
     pub violations: Vec<Violation>,
 }
 
 impl Scrapes {
-    /// Serves the targets, and makes them the only ones of a tenant.
+    /// Serves the targets, and replaces a tenant's scrape configuration with them.
     pub async fn start(client: &Client, tenant: &'static str, targets: u64) -> Result<Scrapes> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let config = format!(
@@ -107,7 +107,8 @@ impl Scrapes {
             let history = histories.remove(&target).unwrap_or_default();
             cycles.stored += history.range(span.0..=span.1).count();
             for (rule, time_ms) in check(target, &history, span) {
-                // A cluster that is starved of CPU stores nothing in time. That excuses what is missing, never what is wrong.
+                // A cluster that is starved of CPU time stores nothing in time. So missing samples are tolerated during
+                // a stall, but wrong samples never are.
                 let is_stalled = stalls
                     .iter()
                     .any(|(from, to)| (from - INTERVAL_MS..to + INTERVAL_MS).contains(&time_ms));

@@ -13,9 +13,9 @@ use crate::http::{Http, Response};
 use crate::remote_write::{self, TimeSeries};
 use crate::values::{Batch, Entry};
 
-/// The most batches of a writer that wait for their outcome.
+/// The maximum number of batches that one writer has in flight.
 pub(super) const MAX_IN_FLIGHT: usize = 8;
-/// How long a client tries one batch.
+/// How long a client keeps retrying one batch.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client waits for one node.
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -30,7 +30,7 @@ pub(super) enum Target {
     Unary(Client),
     /// One gRPC stream for all batches.
     Stream(Arc<WriteStream>),
-    /// Remote write to this node first, then to the ones after it.
+    /// Remote write. The first attempt goes to the node with this index, and retries go to the following nodes.
     Http(Arc<Vec<Http>>, usize),
 }
 
@@ -65,7 +65,7 @@ impl Target {
     }
 }
 
-/// A batch as the client's series.
+/// Converts a batch to the client's type of series.
 pub fn series_of(batch: Batch) -> Vec<Series> {
     let series = |entry: Entry| {
         Series::from_labels(entry.series.labels()).sample(entry.timestamp_ms, f64::from_bits(entry.bits))
@@ -73,7 +73,7 @@ pub fn series_of(batch: Batch) -> Vec<Series> {
     batch.entries().map(series).collect()
 }
 
-/// A batch as remote write has it.
+/// Converts a batch to the series of a remote write request.
 pub fn remote_series_of(batch: Batch) -> Vec<TimeSeries> {
     let series = |entry: Entry| {
         let sample = (entry.timestamp_ms, f64::from_bits(entry.bits));
@@ -82,7 +82,7 @@ pub fn remote_series_of(batch: Batch) -> Vec<TimeSeries> {
     batch.entries().map(series).collect()
 }
 
-/// Sends a batch; its outcome is recorded in the background, and then the permit is free.
+/// Sends a batch. A background task records the outcome, and then releases the permit.
 pub(super) async fn send(batch: Batch, target: &Target, recorder: &Recorder, permit: OwnedSemaphorePermit) {
     let recorder = recorder.clone();
     match target.clone() {
@@ -142,7 +142,7 @@ pub fn conclude(batch: Batch, result: Result<WriteResult, ClientError>, recorder
                 Some(code) if is_refusal(code) => Stage::Fail,
                 _ => Stage::Info,
             };
-            // A correct client gives up after this response.
+            // A correct client doesn't retry after such an error, so all samples of the batch count as refused.
             let gives_up = code.filter(|code| !code.retryable() && *code != ErrorCode::Canceled);
             let counts = gives_up.map(|code| refused_whole(batch, code.name()));
             (stage, Vec::new(), counts, Some(error.to_string()))
@@ -169,8 +169,8 @@ fn receipt(receipt: &quorate_client::Receipt) -> Receipt {
     }
 }
 
-/// Returns the outcome of a response from its refusals. The response doesn't say which samples were refused, so the
-/// outcome is unknown unless none or all were.
+/// Derives the outcome of a write from the refusals in its response. The response doesn't say which samples were
+/// refused, so the outcome is unknown unless none or all were.
 fn stage_of(batch: Batch, refused: &[(String, u64)]) -> Stage {
     let samples: u64 = refused.iter().map(|(_, samples)| samples).sum();
     match samples {
@@ -187,7 +187,7 @@ fn refused_whole(batch: Batch, reason: &str) -> Counts {
     }
 }
 
-/// Whether nothing of the request can have been stored.
+/// Whether this error code guarantees that no part of the request was stored.
 fn is_refusal(code: ErrorCode) -> bool {
     matches!(
         code,
@@ -233,7 +233,8 @@ fn remote_write_until_known(batch: Batch, nodes: &[Http], first: usize, recorder
     }
 }
 
-/// The outcome of an error status. Agents drop their data on a 4xx, except for a timeout or a closed connection.
+/// Returns the outcome of a remote write that got an error status. Agents drop their data on a 4xx, unless it reports a
+/// timeout or a closed connection.
 fn remote_refusal(batch: Batch, response: &Response) -> (Stage, Option<Counts>) {
     if response.status / 100 != 4 || matches!(response.status, 408 | 499) {
         return (Stage::Info, None);

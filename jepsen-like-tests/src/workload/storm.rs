@@ -1,4 +1,5 @@
-//! Retry storms: the same batch to every node at once, by both protocols, and again while the first is under way.
+//! Retry storms: the same batch is sent to every node at once by both protocols, and is sent again while the first
+//! requests are in flight.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use super::send::{Target, send};
 use crate::cluster::Node;
 use crate::history::Recorder;
 
-/// Series of a writer.
+/// The number of series of a writer.
 pub(super) const SERIES: u32 = 16;
 /// The time between two batches.
 const INTERVAL: Duration = Duration::from_millis(500);

@@ -51,8 +51,8 @@ async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
     let mut longest_ms = 0;
     for round in (1..=rounds).map(|round| format!("{round:04}")) {
         for (status, value) in [("firing", 1.0), ("resolved", 0.0)] {
-            // The alert's condition changes at the worst moment, just after a tick. Half a second is left to write the
-            // sample before the next tick.
+            // The alert's condition changes at the worst moment, just after an evaluation tick. The tick is chosen so
+            // that at least half a second is left to write the sample before the next tick.
             let crossed_ms = any_tick_ms + (now_ms()? + 500 - any_tick_ms) / interval_ms * interval_ms + 1;
             client
                 .write(vec![
@@ -62,7 +62,8 @@ async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
                 ])
                 .await?;
             let victim = evaluating(&cluster)?;
-            // The kill lands at any step between the next tick and the record of the notification.
+            // The kill can happen at any point between the next tick and the moment when the notification is recorded
+            // as sent.
             let wait_ms = crossed_ms + interval_ms + rng.random_range(-10..100) - now_ms()?;
             tokio::time::sleep(Duration::from_millis(wait_ms.max(0).unsigned_abs())).await;
             cluster.kill(victim)?;
@@ -292,7 +293,7 @@ fn now_ms() -> Result<i64> {
     Ok(i64::try_from(now.as_millis())?)
 }
 
-/// The node that evaluates rules.
+/// Returns the id of the node that evaluates rules.
 fn evaluating(cluster: &Cluster) -> Result<u64> {
     wait::until("a node that evaluates rules", HEAL, || {
         for node in cluster.nodes() {

@@ -24,7 +24,7 @@ global:
   smtp_tls_config: {ca_file: '$authority'}
 ";
 
-/// A request or a mail.
+/// A notification that was received as a webhook request or as a mail.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Notification {
     /// The path of the webhook, or the address of the mail.
@@ -62,8 +62,8 @@ impl Receivers {
         Ok(Some(Receivers { _process, folder }))
     }
 
-    /// Applies a configuration in which `$http` and `$https` stand for the addresses of the webhooks, and `$authority`
-    /// for the file that their certificate is checked with.
+    /// Applies a notification configuration. In it, `$http` and `$https` are replaced by the addresses of the webhooks,
+    /// and `$authority` by the path of the CA certificate that verifies them.
     pub(crate) async fn configure(&self, client: &Client, config: &str) -> Result<()> {
         let ports: serde_json::Value = wait::until("the receivers", HEAL, || {
             Ok(serde_json::from_str(self.lines()?.first().context("no ports")?)?)

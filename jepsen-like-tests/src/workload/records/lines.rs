@@ -1,4 +1,5 @@
-//! Finds lines by an id in their text and page by page through Loki's API, and follows them by gRPC.
+//! Reads log lines in three ways: it searches for an id in their text and pages through them with Loki's API, and it
+//! tails them by gRPC.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -28,14 +29,14 @@ pub(super) struct Returned {
     fields: BTreeMap<String, String>,
 }
 
-/// How a query is read.
+/// The page size and direction with which a query's result is read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Paging {
     pub(super) limit: usize,
     pub(super) is_forward: bool,
 }
 
-/// The lines that contain the id of a trace.
+/// Returns the lines that contain the id of a trace.
 pub(super) fn fetch(reader: &Reader, level: Level, trace: TraceKey) -> Result<FoundTrace> {
     let paging = Paging {
         limit: 100,
@@ -91,8 +92,8 @@ fn pages(
     ];
     let mut lines = Vec::new();
     let mut cursor = None;
-    // The number of pages is limited to far more than the lines can fill, in case a cursor doesn't advance. The checker
-    // then reports the repeated lines.
+    // The loop is bounded in case a cursor doesn't advance, with a limit of far more pages than the lines can fill. If
+    // the limit is hit, the checker reports the repeated lines.
     let max_pages = 4 * (rounds.len() * usize::from(TRACES * SPANS)).div_ceil(paging.limit);
     for _ in 0..max_pages {
         let parameters = Vec::from_iter(first.iter().cloned().chain(cursor.take()));
@@ -153,7 +154,7 @@ pub(super) fn compare(traces: impl IntoIterator<Item = TraceKey>, lines: Vec<Ret
     all.into_values().collect()
 }
 
-/// Follows the lines of [`COUNTED`]. Each poll goes to the next node, with the position that the last poll returned.
+/// Tails the lines of [`COUNTED`]. Each poll goes to the next node, with the position that the last poll returned.
 #[derive(Debug)]
 pub(super) struct Follower {
     nodes: Vec<LogsClient<Channel>>,
@@ -190,7 +191,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Asks the next node for new lines, and returns whether it has more.
+    /// Asks the next node for new lines, and returns whether that node has more lines to return.
     pub(super) async fn poll(&mut self, level: ReadLevel) -> Result<bool> {
         let follow = FollowLinesRequest {
             query: ALL.to_owned(),

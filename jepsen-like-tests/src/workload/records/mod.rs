@@ -32,9 +32,9 @@ pub use spans::metrics_size;
 
 /// The configuration that the nodes need.
 pub const SETTINGS: [(&str, &str); 2] = [("traces.metrics_interval", "1s"), ("enable_admin_api", "true")];
-/// How long a read may take while faults go on.
+/// The timeout of a read during faults.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long the follower of lines may take to begin, and to catch up in the end.
+/// How long the client that tails lines may take to start, and to catch up at the end of the run.
 const FOLLOWER_LIMIT: Duration = Duration::from_secs(60);
 
 /// Running writers and readers. They end soon after this is dropped.
@@ -119,7 +119,7 @@ impl Records {
         })
     }
 
-    /// Stops, once every change that was begun is acknowledged. The cluster must be healed.
+    /// Stops the workload after every change that it has begun is acknowledged. The cluster must be healed.
     pub async fn stop(mut self) -> Result<()> {
         let threads = std::mem::take(&mut self.threads);
         let follower = self.follower.take();
@@ -146,7 +146,7 @@ impl Drop for Records {
 
 async fn follow(mut follower: Follower, shared: Arc<Shared>, pause: Duration, mut rng: StdRng) -> Follower {
     while !shared.is_stopped() {
-        // A local replica may be behind the position that another one has given.
+        // Local reads test the case in which a replica is behind the position that another replica has returned.
         let level = if rng.random() {
             ReadLevel::Local
         } else {

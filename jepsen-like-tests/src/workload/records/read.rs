@@ -1,4 +1,4 @@
-//! Which reads are made while faults go on, and after healing.
+//! Chooses the reads of records, both during faults and after healing.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,15 +18,16 @@ use crate::history::{
 use crate::spans::{COUNTED, DELETED, PARTS, TraceKey, WRITERS, tenant_of};
 use crate::wait;
 
-/// The rounds that a search covers while faults go on.
+/// The number of rounds that a search covers during faults.
 const RECENT_ROUNDS: u32 = 8;
-/// How many rounds one search covers. Their traces are fewer than the limit of a search's results.
+/// The number of rounds that one search covers. It is small enough for all their traces to fit in the search's result
+/// limit.
 const SEARCHED_ROUNDS: u32 = 200;
 /// The page size of the final reads. Lines with the same stream and time come in groups of even size, so an odd page
 /// size puts page boundaries inside such groups.
 const SETTLED_PAGE_LINES: usize = 47;
 
-/// Reads the trace or an earlier one, or searches the rounds up to it.
+/// Makes one random read: it fetches the trace `newest` or an earlier trace, or searches the rounds up to `newest`.
 pub(super) fn read_near(reader: &Reader, newest: TraceKey, rng: &mut StdRng) -> Result<()> {
     let moment = Moment {
         level: if rng.random_ratio(1, 8) {
@@ -73,7 +74,7 @@ fn settled(level: Level) -> Moment {
     }
 }
 
-/// Reads and searches everything at both levels. Returns the stored records of [`COUNTED`].
+/// Reads and searches everything at both read levels. Returns the number of stored records of [`COUNTED`].
 fn read_all(reader: &Reader, traces: &[TraceKey], limit: Duration) -> Result<u64> {
     let began_us = reader.recorder.now_us();
     let stored = wait::until("all traces", limit, || fetch(reader, Level::Linearizable, traces))?;
@@ -169,7 +170,8 @@ pub async fn read_back(signal: Signal, nodes: &[Node], recorder: &Recorder, limi
     Ok(())
 }
 
-/// Lets a follower catch up, and records all that it has got. The cluster must be healed, and the writers stopped.
+/// Lets the client that tails lines catch up, and records all lines that it has received. The cluster must be healed,
+/// and the writers stopped.
 pub(super) async fn finish_following(
     mut follower: Follower,
     recorder: &Recorder,

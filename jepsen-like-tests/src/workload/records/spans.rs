@@ -15,7 +15,7 @@ use crate::history::{
 use crate::spans::{COUNTED, PARTS, SPANS, TraceKey, operation_of, span_id, tenant_of, time_before_s};
 use crate::wait;
 
-/// The most traces that a search returns.
+/// The maximum number of traces that a search returns.
 const SEARCH_LIMIT: u32 = 2_000;
 
 pub(super) fn fetch(reader: &Reader, level: Level, trace: TraceKey) -> Result<FoundTrace> {
@@ -72,7 +72,7 @@ fn with_sorted_attributes(object: &Value) -> Value {
     object
 }
 
-/// Compares OTLP's JSON with what was sent of a trace.
+/// Compares a trace in OTLP's JSON with the spans that were sent for it.
 fn compare(trace: TraceKey, response: &Value) -> FoundTrace {
     let mut spans = Vec::new();
     let mut altered = Vec::new();
@@ -100,7 +100,7 @@ fn compare(trace: TraceKey, response: &Value) -> FoundTrace {
     }
 }
 
-/// Records the span metrics of a node, once they count the `stored` spans.
+/// Waits until a node's span metrics have counted all `stored` spans, and records the metrics.
 pub(super) async fn read_counts(reader: &Reader, node: &Node, stored: u64, limit: Duration) -> Result<()> {
     let began_us = reader.recorder.now_us();
     let mut newest = None;
@@ -116,7 +116,8 @@ pub(super) async fn read_counts(reader: &Reader, node: &Node, stored: u64, limit
     Ok(())
 }
 
-/// The newest values of the counters, added up by part. Their times don't matter, because clocks may have been wrong.
+/// Returns the newest values of the span counters, summed for each part of a trace. The samples' timestamps are
+/// ignored, because clocks may have been wrong.
 async fn calls(node: &Node) -> Result<Vec<u64>> {
     let client = client_of(node)?.with_tenant(COUNTED)?;
     let mut calls = Vec::new();

@@ -16,7 +16,8 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY: Duration = Duration::from_millis(100);
 /// How long a change may stay unacknowledged once the writer is stopping.
 const LAST_CHANGE: Duration = Duration::from_secs(60);
-/// A deletion hits a round that is at least this many rounds older than the newest. A resend hits a more recent one.
+/// The number of recent rounds whose requests may still be resent. Only traces of older rounds are deleted, so a resend
+/// never undoes a deletion.
 const RESENT_ROUNDS: u32 = 3;
 
 pub(super) struct Writer {
@@ -64,7 +65,7 @@ impl Writer {
             position,
         };
         if std::mem::take(&mut self.is_deletion_due) {
-            // Every other deletion hits a trace that may have been flushed long ago.
+            // Half of the deletions choose from all earlier rounds, so their trace may have been flushed long ago.
             let newest = round - RESENT_ROUNDS;
             let oldest = if self.rng.random() { newest } else { 0 };
             let deleted = trace(self.rng.random_range(oldest..=newest));
@@ -96,9 +97,10 @@ impl Writer {
             ("content-type", content_type),
             ("x-scope-orgid", tenant_of(request.writer)),
         ];
-        // Some requests are sent with `only_missing`. Like `_bulk` requests with ids, they have no fingerprint, so a
-        // late attempt would undo a deletion. Only the first request of a round can use the option, because later
-        // requests repeat some of its lines.
+        // Some requests are sent with `only_missing`. Like `_bulk` requests with ids, they have no fingerprint for
+        // deduplication, so a delayed attempt would undo a deletion. The tenant with deletions therefore doesn't use
+        // the option. Also, only the first request of a round can use it, because later requests repeat some of that
+        // request's lines.
         let is_first = u32::from(request.part) == request.round % u32::from(PARTS);
         let is_compared = self.signal == Signal::Lines && is_first && tenant_of(request.writer) != DELETED;
         let path = format!("{path}{}", if is_compared { "?only_missing=true" } else { "" });
@@ -128,7 +130,7 @@ impl Writer {
         self.repeat(&RecordCall::Delete(trace), is_stopped, send)
     }
 
-    /// Asks one node after another until one acknowledges the change or refuses it for good.
+    /// Tries one node after another until a node acknowledges the change or rejects it permanently.
     fn repeat(
         &mut self,
         call: &RecordCall,

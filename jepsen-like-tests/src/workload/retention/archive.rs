@@ -1,4 +1,5 @@
-//! The [months of history](super::months) with local retentions, so that imports, deletions and reads meet archived days.
+//! The workload of [months of history](super::months) with local retentions added, so that imports, deletions and reads
+//! affect archived days.
 
 use anyhow::Result;
 use rand::rngs::StdRng;
@@ -18,7 +19,8 @@ pub const ARCHIVE_SETTINGS: [(&str, &str); 4] = [
 ];
 /// How long after their write the first samples expire. They have been archived by then.
 const EXPIRES_IN_MS: i64 = 15_000;
-/// No sample of this age is imported after the start, so only deletions cause that day to be rewritten.
+/// The age of a day into which nothing is imported after the start, so that only deletions cause its item to be
+/// rewritten.
 const QUIET_AGE_MS: i64 = 8 * DAY_MS;
 /// The name of each local retention, and the values that it is set to. The first is the initial value. The value 0
 /// stops archiving.
@@ -29,7 +31,7 @@ const LOCAL_RETENTIONS_MS: [(&str, [i64; 4]); 3] = [
 ];
 
 /// The requests of this workload. Imports are rarer than in `months`, because a backup doesn't archive a day that gets
-/// samples meanwhile.
+/// new samples during the backup.
 pub(super) const DUTIES: [Duty; 9] = [
     (500, steady::next_page),
     (3_000, steady::next_deletion),

@@ -1,4 +1,5 @@
-//! Sends requests, records their outcomes, and remembers what later requests are chosen from.
+//! Sends requests and records their outcomes. It also remembers what was written and deleted, so that later requests
+//! can refer to that data.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
@@ -33,7 +34,7 @@ pub(super) struct Executor {
 /// What has happened so far.
 #[derive(Debug, Default)]
 pub(super) struct Memory {
-    /// Times of all pages of the steady series, in order.
+    /// The timestamps of all pages of the steady series, in order.
     pub(super) times: Vec<i64>,
     /// What was deleted, and when that was acknowledged.
     pub(super) deleted: Vec<(Instant, Deletion)>,
@@ -45,9 +46,10 @@ pub(super) struct Memory {
     pub(super) active: Vec<u32>,
     /// Samples that are about to expire. No retention that applies to them changes until they have expired.
     pub(super) expiring: Option<Deletion>,
-    /// Default retentions that are set before any random ones, from the last to the first.
+    /// The values that the default retention is set to before any random values. They are taken from the end of the
+    /// list.
     pub(super) first_retentions_ms: Vec<i64>,
-    /// Until when a change of a retention that failed or was slow may still take effect.
+    /// The time until which a failed or slow request to change a retention may still take effect.
     pub(super) unsettled_until: Option<Instant>,
 }
 
@@ -90,7 +92,7 @@ impl Executor {
         }
     }
 
-    /// Does what is asked for, and records how it ended. Returns how many samples were refused.
+    /// Carries out an order, and records its outcome. Returns how many samples were rejected.
     pub(super) async fn carry_out(&self, order: Order) -> Result<u64> {
         let id = self.number();
         let record = |stage, refused, error| {
@@ -192,7 +194,7 @@ impl Executor {
             let ask = move || http.figure("quorate_removal_delay_seconds");
             delay_s = delay_s.max(tokio::task::spawn_blocking(ask).await??);
         }
-        // The metric is rounded down.
+        // The metric is rounded down, so add a second to get a lower bound.
         Ok(asked_ms - (delay_s as i64 + 1) * 1_000)
     }
 

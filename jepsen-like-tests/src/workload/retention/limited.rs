@@ -1,4 +1,5 @@
-//! A tenant that is kept at its limit of series. Its pods lie on changing shards, so quota has to move.
+//! A tenant that is kept at its series limit. Its pods are on different shards over time, so quota has to move between
+//! shards.
 
 use std::ops::Range;
 
@@ -11,7 +12,7 @@ use crate::workload::now_ms;
 
 pub(super) const FIRST_LIMIT: u64 = 200;
 const LATER_LIMITS: Range<u64> = 100..800;
-/// Series of a pod.
+/// The number of series of a pod.
 pub(super) const POD_SERIES: u32 = 20;
 
 /// Returns one of three writes: current samples for a new pod, old samples for a new pod, or current samples for a pod
@@ -24,7 +25,7 @@ pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> 
             inactive.push(pod);
             (pod, INACTIVE_MS)
         }
-        // Some of these pods are still in memory, and others have ended.
+        // The series of some of these pods are still in memory, and others have become ended series on disk.
         1 if inactive.len() > 1 => (inactive.remove(rng.random_range(0..inactive.len() - 1)), 0),
         _ => (executor.new_pod(), 0),
     };
@@ -32,7 +33,7 @@ pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> 
     Some(Order::Write(executor.page(series, now_ms() - age_ms)))
 }
 
-/// Returns a deletion of a whole pod that takes quota.
+/// Returns a deletion of all series of an active pod, which frees their quota.
 pub(super) fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let active = &mut executor.memory.lock().active;
     let at = (!active.is_empty()).then(|| rng.random_range(0..active.len()))?;

@@ -1,5 +1,5 @@
-//! An operator at work while faults go on: samples are written, deleted and written again, retentions change, and a
-//! tenant sends more series than it may have.
+//! The retention workload, which imitates an operator during faults. Samples are written, deleted and written again,
+//! retentions change, and a tenant sends more series than its limit allows.
 
 mod archive;
 mod executor;
@@ -27,10 +27,10 @@ pub use archive::ARCHIVE_SETTINGS;
 pub use months::MONTHS_SETTINGS;
 pub use read::read_kept;
 
-/// The milliseconds between two requests of a kind, and the function that chooses the next one.
+/// A kind of recurring request: its interval in milliseconds, and the function that chooses the next request.
 type Duty = (u64, fn(&Executor, &mut StdRng) -> Option<Order>);
 
-/// What is done in every run.
+/// The recurring requests that every run makes.
 const ALWAYS: [Duty; 6] = [
     (200, steady::next_page),
     (1_300, steady::next_deletion),
@@ -40,7 +40,7 @@ const ALWAYS: [Duty; 6] = [
     (1_500, limited::next_read),
 ];
 
-/// The operator and the writers, running.
+/// The running tasks of the retention workload.
 #[derive(Debug)]
 pub struct RetentionWorkload {
     stop: watch::Sender<bool>,
@@ -63,8 +63,8 @@ impl RetentionWorkload {
         RetentionWorkload::start_with(nodes, &[(5_000, limited::next_limit)], seed, recorder).await
     }
 
-    /// Like [`RetentionWorkload::start`], but the limit of series never changes. After each change of that limit, the
-    /// new series of every tenant need a second write, so a failover could tear a scrape.
+    /// Like [`RetentionWorkload::start`], but the series limit never changes. After each change of that limit, the new
+    /// series of every tenant need a second write, so a failover could leave a scrape only partly stored.
     pub async fn start_with_fixed_limit(
         nodes: &[Node],
         seed: u64,

@@ -18,8 +18,8 @@ use crate::retention::{
 use crate::wait;
 use crate::workload::now_ms;
 
-/// The node configuration that this workload needs. A shard has room for all active series of a light load. Once it has
-/// the same number of inactive series, it ends them.
+/// The node configuration that this workload needs. A shard has room for all active series of a light load. When its
+/// inactive series reach that same limit, they become ended series.
 pub const MONTHS_SETTINGS: [(&str, &str); 3] = [
     ("flush.interval", "2s"),
     ("limits.max_series_per_shard", "200"),
@@ -27,23 +27,24 @@ pub const MONTHS_SETTINGS: [(&str, &str); 3] = [
 ];
 /// The retention that [`MONTHS_SETTINGS`] configures.
 const FIRST_RETENTION_MS: i64 = 15 * DAY_MS;
-/// Later retentions of all tenants and of one.
+/// The values to which the default retention, or the retention of one tenant, is later set.
 const RETENTIONS_MS: [i64; 4] = [MIN_MONTHS_RETENTION_MS, 20 * DAY_MS, 60 * DAY_MS, 60 * DAY_MS];
-/// The final retention. It is longer than all earlier ones, so a shard that accepts older samples proves that it has
-/// this one.
+/// The final retention. It is longer than all earlier retentions. So if a shard accepts samples that are too old for
+/// those, it must have received the final one.
 const LAST_RETENTION_MS: i64 = 62 * DAY_MS;
 /// The ages of samples. None is within a day of a retention, so none expires by chance during a run.
 const AGES_MS: [i64; 5] = [INACTIVE_MS, 3 * DAY_MS, 13 * DAY_MS, 25 * DAY_MS, 45 * DAY_MS];
-/// How many timestamps each age has. They are only a few whole minutes, so that writes hit stored samples.
+/// The number of distinct timestamps for each age. There are only a few, on whole minutes, so that writes collide with
+/// stored samples.
 const MINUTES: i64 = 6;
 const MINUTE_MS: i64 = 60_000;
-/// Series of a short-lived pod.
+/// The number of series of a short-lived pod.
 pub(super) const SERIES: u32 = 10;
-/// The limit of the limited tenant.
+/// The series limit of the limited tenant.
 const MAX_SERIES: u64 = 60;
 /// How long after their write the first samples expire.
 pub(super) const EXPIRES_IN_MS: i64 = 2_000;
-/// How long a healed cluster may take for each step of the conclusion.
+/// How long a healed cluster may take for each step of `conclude`.
 const WAIT_LIMIT: Duration = Duration::from_secs(60);
 /// How long freed quota may take to reach the shard that needs it.
 const REFILL: Duration = Duration::from_secs(20);
@@ -54,7 +55,8 @@ pub(super) const DUTIES: [Duty; 6] = [
     (1_200, next_retention),
     (400, next_read),
     (4_000, |_, _| Some(Order::Clean)),
-    // Each change begins an epoch of quotas. The lower limit is only a little lower, so the check stays tight.
+    // Each change of the limit begins a new epoch of quotas. The two limits differ by only one series, so that the
+    // checker's bound stays tight.
     (7_000, |_, rng| {
         Some(Order::MaxSeries(MAX_SERIES - rng.random_range(0..2)))
     }),
@@ -72,9 +74,10 @@ pub(super) async fn prepare(executor: &Executor, expires_in_ms: i64) -> Result<(
     let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 2));
     let page = backfill_of(executor, series, now_ms() - FIRST_RETENTION_MS + expires_in_ms);
     executor.carry_out(Order::Write(page.clone())).await?;
-    // A restart sets a node's removal time back. Raising a retention then reveals samples that a shard has only hidden.
-    // So before the faults begin, each shard has to learn a removal time that is past the expiry. A shard learns the
-    // removal time with any change of its limits.
+    // A restart sets a node's removal time back. If a retention is then raised, samples that a shard has only hidden
+    // become visible again. So before the faults begin, each shard has to learn a removal time that is past the
+    // samples' expiry. A shard learns the removal time with any change of its limits, so the series limit is set
+    // afterwards.
     wait::until_async("the removal time", WAIT_LIMIT, async || {
         let early_ms = page.timestamp_ms + FIRST_RETENTION_MS - executor.removal_ms().await?;
         ensure!(early_ms < 0, "it is {early_ms} ms before the expiry");
@@ -128,7 +131,7 @@ pub(super) async fn until_done(executor: &Executor, order: Order) -> Result<()> 
     .await
 }
 
-/// The part of a stored page that belongs to one pod.
+/// Picks a stored page at random, and returns the part of it that belongs to one pod.
 fn stored_page(executor: &Executor, rng: &mut StdRng) -> Option<Page> {
     let mut page = executor.memory.lock().pages.choose(rng)?.clone();
     let pod = pod_of(*page.series.choose(rng)?);
@@ -139,9 +142,9 @@ fn stored_page(executor: &Executor, rng: &mut StdRng) -> Option<Page> {
 pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let pod = rng.random_range(ARCHIVE_PODS.start..CLEANED_PODS.end);
     let page = match rng.random_range(0..10) {
-        // The same samples again.
+        // Write stored samples again, with the same values.
         0 => stored_page(executor, rng)?,
-        // Other values at their timestamps.
+        // Write different values at the timestamps of stored samples.
         1 => {
             let stored = stored_page(executor, rng)?;
             backfill_of(executor, stored.series, stored.timestamp_ms)
@@ -198,7 +201,7 @@ pub(super) fn next_retention(executor: &Executor, rng: &mut StdRng) -> Option<Or
     })
 }
 
-/// Reads a pod, mostly one of which something was deleted lately.
+/// Returns a read of one pod. It usually picks a pod from which samples were recently deleted.
 pub(super) fn next_read(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let memory = executor.memory.lock();
     let pods = memory
@@ -221,7 +224,7 @@ pub(super) async fn conclude(executor: &Executor) -> Result<()> {
     settle(executor).await
 }
 
-/// Waits until no delayed change of a retention can take effect any more, and then undoes every shortening.
+/// Waits until no delayed change of a retention can take effect any more, and then sets the longest retention.
 pub(super) async fn settle(executor: &Executor) -> Result<()> {
     let unsettled_until = executor.memory.lock().unsettled_until;
     if let Some(until) = unsettled_until {
@@ -230,8 +233,8 @@ pub(super) async fn settle(executor: &Executor) -> Result<()> {
     undo_shortenings(executor).await.context("the last retention")
 }
 
-/// Moves the limited tenant's quota between the shards, deletes all its active series, and asks for the whole limit on
-/// one shard. The checker verifies how much of it was given.
+/// Moves the limited tenant's quota between the shards, deletes all its active series, and then writes as many new
+/// series to one shard as the whole limit allows. The checker verifies how many of them were accepted.
 async fn refill(executor: &Executor) -> Result<()> {
     until_done(executor, Order::MaxSeries(MAX_SERIES)).await?;
     let active = async || anyhow::Ok(executor.read(Extent::Active).await?.active_series());
@@ -258,7 +261,8 @@ async fn refill(executor: &Executor) -> Result<()> {
         Ok(())
     });
     let _checked_later = refilled.await;
-    // The limit is used up, so series that become active again must be refused. Some may have ended in between.
+    // The limit is used up, so inactive series that get current samples must be rejected. Some of them may have become
+    // ended series between the two writes.
     for _ in 0..3 {
         let series = series_of_pod(executor.new_pod(), POD_SERIES);
         for age_ms in [INACTIVE_MS, 0] {
@@ -276,7 +280,8 @@ async fn undo_shortenings(executor: &Executor) -> Result<()> {
         let tenant = tenant.map(str::to_owned);
         until_done(executor, Order::Retention { tenant, ms }).await?;
     }
-    // Shards learn of a retention a moment later. These pods lie on all of them.
+    // Shards learn of a new retention with a short delay. These pods cover all shards, so the backfill succeeds only
+    // once every shard has the new retention.
     let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 1));
     backfill_all(executor, series, now_ms() - LAST_RETENTION_MS + DAY_MS).await
 }

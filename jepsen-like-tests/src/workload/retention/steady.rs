@@ -1,4 +1,5 @@
-//! A few series that get samples all the time. Windows of them are deleted, and some are written again.
+//! The *steady* series: a few series that get samples all the time. Time ranges of their samples are deleted, and some
+//! of those are written again.
 
 use rand::RngExt as _;
 use rand::rngs::StdRng;
@@ -8,7 +9,8 @@ use super::executor::{Executor, Memory};
 use crate::retention::{Deletion, KEPT, LATE, MIN_RETENTION_MS, Order, SERIES, tenant_of};
 use crate::workload::now_ms;
 
-/// How old samples are when they are written. It is less than the shortest retention by more than the length of a run.
+/// How old samples are when they are written. They are far enough from the shortest retention that they can't expire
+/// during a run.
 const AGE_MS: i64 = 30 * 60_000;
 
 /// Returns a write of the next timestamp for all series, or now and then of a timestamp whose samples were deleted.
@@ -30,7 +32,7 @@ pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> 
     Some(Order::Write(executor.page(0..SERIES, timestamp_ms)))
 }
 
-/// A deletion that can no longer arrive late.
+/// Picks a past deletion that is old enough that no delayed attempt of it can still take effect.
 fn settled_deletion(memory: &Memory, rng: &mut StdRng) -> Option<Deletion> {
     let settled = memory
         .deleted

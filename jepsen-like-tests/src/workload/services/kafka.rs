@@ -1,4 +1,4 @@
-//! The mock brokers of the node's Kafka tests, with a message a second in each partition.
+//! Runs the mock brokers of the node's Kafka tests, and produces one message a second in each partition.
 
 use std::io::{BufRead as _, BufReader, Lines, Write as _};
 use std::process::{ChildStdout, Command, Stdio};
@@ -17,7 +17,8 @@ use crate::workload::now_ms;
 const TOPIC: &str = "influx";
 pub(super) const PARTITIONS: u32 = 5;
 
-/// Running brokers. They end when this is dropped, or with their input if this process is killed.
+/// Running brokers. They exit when this is dropped. If this process is killed, they exit because their standard input
+/// closes.
 #[derive(Debug)]
 pub struct Brokers {
     script: KillOnDrop,

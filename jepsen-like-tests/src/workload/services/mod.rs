@@ -30,9 +30,9 @@ pub const DISCOVERY_PORT: u16 = 7410;
 /// The orchestrator's ports of the Kafka brokers.
 pub const BROKER_PORTS: [u16; 2] = [7411, 7412];
 
-/// The checkers of samples don't look at this tenant.
+/// The tenant of these services. The checkers of samples ignore it.
 const TENANT: &str = "availability";
-/// The metrics of the probes' writes, of the rule, of the targets and of Kafka's messages.
+/// The names of the metrics that the probes, the rule, the targets and Kafka's messages write.
 const WRITTEN: &str = "written";
 const EVALUATED: &str = "evaluated";
 const SCRAPED: &str = "scraped";
@@ -72,7 +72,7 @@ impl Services {
         let host = testbed.clients_address();
         let client = client_of_all(&nodes).tenant(TENANT);
         let client = client.attempt_timeout(ATTEMPT_TIMEOUT).connect()?;
-        // Span metrics would go on changing the shards while their replicas are compared.
+        // Switch span metrics off, because they would keep changing the shards while the replicas are compared.
         records::stop_metrics_of(&nodes, TENANT).await?;
         let servers = start_scraping(&client, &host).await?;
         let alerts = Alerts::start(&client, &host, 1).await?;
@@ -138,7 +138,7 @@ impl Services {
             ended??;
         }
         let stopped = self.alerts.stop().await;
-        // A repeated notification is no progress.
+        // Only the first notification of each event counts as progress.
         for first in self.alerts.events().values().filter_map(|all| all.first()) {
             let seen_us = history_time_us(&self.recorder, first.at_ms);
             self.recorder.observe(Observation::Progress {
@@ -190,7 +190,7 @@ fn history_time_us(recorder: &Recorder, at_ms: i64) -> u64 {
     recorder.now_us().saturating_sub(age_us)
 }
 
-/// What the services have stored in the shards.
+/// Returns an observation of the data that the services have stored in the shards.
 pub async fn stored(node: &Node, timeout: Duration) -> Result<Observation> {
     let client = client_of(node)?.with_timeout(timeout).with_tenant(TENANT)?;
     let mut stream = client

@@ -26,10 +26,10 @@ const SERIES: u32 = 64;
 /// The timeout of a command. It is longer than the checker's time bound, so that the checker sees a command that hangs.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const READINESS_INTERVAL: Duration = Duration::from_millis(250);
-/// A node that takes longer counts as not ready, as it does for a load balancer.
+/// A node that takes longer than this to respond counts as not ready, as it would for a load balancer.
 const READINESS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The timestamp of the newest result of each task that any node has returned.
+/// For each task, the timestamp of the newest result that any node has returned.
 pub(super) type Newest = Arc<Mutex<BTreeMap<Task, i64>>>;
 
 /// A client of one node.
