@@ -189,7 +189,8 @@ async fn a_wiped_node_rejoins_under_new_replica_ids() -> Result<()> {
     let mut processes = start_all(&servers, HEAL)?;
     let mut written = write_some(servers.first().context("no node")?, "before").await?;
     let victim = servers.get(1).context("no second node")?;
-    // A group that was just made may not have reached the first node, which then can't name its replicas.
+    // A newly created group may not be known to the first node yet. So wait until that node lists the voters of every
+    // group.
     let before = wait::until_async("every group's voters at the first node", HEAL, async || {
         let status = status(servers.first().context("no node")?).await?;
         for group in &status.groups {
@@ -269,8 +270,8 @@ async fn wiped_nodes_do_not_bootstrap_a_second_cluster() -> Result<()> {
         async || cluster_of(second).await.is_some() || cluster_of(third).await.is_some(),
     )
     .await?;
-    // The node with data comes back. On its own, it can't know what the others had stored, so no new cluster may be
-    // bootstrapped.
+    // The node that has data comes back. Alone, it can't know what the other two nodes had stored. Even so, no new
+    // cluster may be bootstrapped.
     let _first = first.start()?;
     never("a second cluster", async || {
         let other = async |server: &Server| cluster_of(server).await.is_some_and(|other| other != id);
@@ -397,7 +398,7 @@ async fn a_data_directory_has_one_owner_and_one_identity() -> Result<()> {
         "the owner was disturbed"
     );
     processes.first_mut().context("no node")?.terminate(SHUTDOWN)?;
-    // The same data under another node id.
+    // Start a node with the same data directory but another node id.
     let renamed = Server {
         id: 2,
         peers: format!("2={}", server.grpc),

@@ -1,5 +1,5 @@
-//! Tests of the limits on a tenant's series in the whole cluster, on its samples a second and on its labels, and of a
-//! node's memory budget.
+//! Tests of a node's memory budget, and of a tenant's limits: on its series in the whole cluster, on its samples per
+//! second, and on its labels.
 
 use std::time::Duration;
 
@@ -138,7 +138,8 @@ async fn rates_and_labels_are_limited_as_set_at_run_time() -> Result<()> {
     set(server, Some("acme"), "max_labels", 10).await?;
     set(server, Some("acme"), "max_samples_per_second", 100).await?;
 
-    // Ten seconds' worth may come at once, and the request that exceeds that is still accepted as a whole.
+    // The rate limit allows a burst of ten seconds' worth of samples. The request that exceeds the burst is still
+    // accepted in full.
     let mut taken = 0;
     let mut step = 0;
     let body = |step: i64| remote_write(at_ms + step);
@@ -168,7 +169,7 @@ async fn rates_and_labels_are_limited_as_set_at_run_time() -> Result<()> {
     ensure!(taken >= 1_000, "{taken} samples");
     let limited = http.figure("quorate_limited_samples_total{limit=\"max_samples_per_second\"}")?;
     ensure!(limited >= 100.0, "{limited}");
-    // Other tenants aren't throttled, and what was refused is accepted later.
+    // Other tenants aren't throttled, and the refused samples are accepted later.
     let other = write(&client(server, "other")?, 0..5_000, at_ms).await?;
     ensure!(other.samples_stored == 5_000, "{:?}", other.rejections);
     wait::until("the rate to allow more", LIMIT, || {
@@ -224,7 +225,7 @@ async fn a_node_over_its_memory_budget_refuses_writes_and_answers_reads() -> Res
     ensure!(http.figure("quorate_memory_budget_bytes")? == f64::from(120 << 20));
     let at_ms = now_ms();
     let writer = client(server, "acme")?;
-    // One attempt each, so that a refusal is seen and not waited for.
+    // This client doesn't retry, so that the test sees a refusal instead of waiting it out.
     let once = Client::builder()
         .endpoint(server.grpc.as_str())
         .max_attempts(1)

@@ -1,5 +1,5 @@
-//! Moving in and out: a block made by Prometheus's own tool is imported, and what is exported makes the same
-//! block again.
+//! Tests import and export: a block made by `promtool` is imported, and the exported samples must make the same block
+//! again.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,7 +20,7 @@ const SERIES: u64 = 60;
 const STEP_MS: i64 = 15_000;
 const SPAN_MS: i64 = 5 * 3_600_000;
 
-/// Bits by metric, instance and time.
+/// The bits of the samples' values, by metric, instance and timestamp.
 type Samples = BTreeMap<(String, String), BTreeMap<i64, u64>>;
 
 /// Returns a value of one of many kinds: counters, prices, noise, constants and special floats.

@@ -56,7 +56,8 @@ fn play_sequences(script: Script, usual: u64) -> Result<()> {
             .map(|(step, _)| step.as_str()),
     );
     say(format_args!("steps that were taken: {taken:?}"));
-    // A product that refuses everything would lose nothing.
+    // Each step must have succeeded at least once. Otherwise a server that refuses everything would pass, because it
+    // loses nothing.
     for step in ["BackUp", "ChangeStore", "Delete", "DeleteBackups", "PassDays"] {
         assert!(
             sequences < 12 || taken.contains(step),

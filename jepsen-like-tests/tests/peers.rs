@@ -1,4 +1,4 @@
-//! The comparison with other servers sees a loss where there is one, and none where there is none.
+//! Tests the harness that compares Quorate with other servers: it must report a loss if and only if there is one.
 
 use quorate_jepsen_like_tests::peers::load::LoadOptions;
 use quorate_jepsen_like_tests::peers::server::Subject;
@@ -6,7 +6,7 @@ use quorate_jepsen_like_tests::peers::{self, Options, Strike, Struck};
 use quorate_jepsen_like_tests::testbed::{Medium, Testbed};
 use quorate_jepsen_like_tests::{report, turn};
 
-/// Strikes a server once, after a second or two under load.
+/// Hits a server with one fault, after a second or two under load.
 fn struck(subject: Subject, strike: Strike) -> Vec<Struck> {
     let options = Options {
         strike,

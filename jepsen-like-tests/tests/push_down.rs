@@ -21,11 +21,13 @@ const SCRAPES: i64 = 80;
 const HEAL: Duration = Duration::from_secs(60);
 /// The relative tolerance between results. It is needed because sums are added up in another order.
 const TOLERANCE: f64 = 1e-12;
-/// Counts the bytes that nodes sent each other for queries.
+/// The metric that counts the bytes which a node has received from other nodes for queries.
 const RECEIVED: &str = "quorate_read_received_bytes_total";
-/// The most bytes that a node may receive for a short list. The series of three shards take about 6,000.
+/// The maximum number of bytes that a node may receive from its peers for a short list. Receiving all series of three
+/// shards would take about 6,000.
 const MAX_LIST_BYTES: f64 = 1_500.0;
-/// The metric `dense` has these series, all in one shard. Ten minutes of them fill almost three parts of a stream.
+/// The number of series of the metric `dense`, which are all in one shard. Ten minutes of their samples fill almost
+/// three parts of a streamed response.
 const DENSE_SERIES: i64 = 300;
 
 const QUERIES: [&str; 19] = [
@@ -50,7 +52,7 @@ const QUERIES: [&str; 19] = [
     "absent(p_missing) + scalar(sum(p_temperature))",
 ];
 
-/// Labels, then times with values.
+/// Timestamps with values, by the labels of their series.
 type SamplesByLabels = BTreeMap<String, Vec<(i64, f64)>>;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,7 +114,7 @@ async fn an_answer_does_not_depend_on_where_it_is_worked_out() -> Result<()> {
     cluster.stop()
 }
 
-/// Checks that a partial response lacks series, and that the warning for a shard cites no other shard.
+/// Checks that a partial response lacks some series, and that each of its warnings names exactly one shard.
 fn check_partial_query(asked: &Node) -> Result<()> {
     let response = request(
         asked,
@@ -157,7 +159,7 @@ fn check_reads_without_warnings(asked: &Node, end_ms: i64) -> Result<()> {
     Ok(())
 }
 
-/// Counters of several modes and a gauge for each host.
+/// Writes counters of several modes and a gauge for each host.
 async fn fill(cluster: &Cluster, end_ms: i64) -> Result<()> {
     let client = cluster.client().connect()?;
     let times = || (1 - SCRAPES..=0).map(|scrape| (scrape + SCRAPES, end_ms + scrape * STEP_MS));
@@ -233,8 +235,8 @@ fn compare(nodes: &[&Node], end_ms: i64) -> Result<(f64, f64)> {
     Ok((bytes[0], bytes[1]))
 }
 
-/// Asks every node for label lists and for the first series. Its peers must send it only their results, and not all of
-/// their series.
+/// Asks every node for label lists and for the first few series. The node's peers must send it only their results, and
+/// not all of their series.
 fn check_lists(nodes: &[&Node]) -> Result<()> {
     let of_host = |mode: &str| serde_json::json!({"__name__": "p_cpu_seconds_total", "instance": "host-0", "job": "node", "mode": mode});
     let lists = [
@@ -271,7 +273,8 @@ fn check_lists(nodes: &[&Node]) -> Result<()> {
     Ok(())
 }
 
-/// Asks every node for the first two of many metric families. Its peers must not send it all of theirs.
+/// Asks every node for the metadata of the first two of many metric families. The node's peers must not send it all of
+/// their metadata.
 async fn check_metadata(cluster: &Cluster) -> Result<()> {
     let family = |number| MetricMetadata {
         metric_family_name: format!("a_{number:03}"),
@@ -312,7 +315,8 @@ async fn fill_dense(cluster: &Cluster, end_ms: i64) -> Result<()> {
     Ok(())
 }
 
-/// Checks that federation and a diagnosis's probe of intervals don't fetch all samples of `dense` from another node.
+/// Checks that a node doesn't fetch all samples of `dense` from another node, either for federation or when a diagnosis
+/// probes the sample intervals.
 fn check_raw_reads(nodes: &[&Node], end_ms: i64) -> Result<()> {
     let end = seconds(end_ms);
     let middle = seconds(end_ms - 300_000);
@@ -323,7 +327,8 @@ fn check_raw_reads(nodes: &[&Node], end_ms: i64) -> Result<()> {
         let newest = page.text().matches(&format!(" {end_ms}\n")).count();
         ensure!(newest == DENSE_SERIES as usize, "{}", page.text());
         pages.insert(page.body);
-        // A node with a replica of that shard receives only the empty responses of other shards.
+        // Skip a node that has a replica of the shard of `dense`, because it receives only the empty responses of other
+        // shards.
         if federated < MAX_LIST_BYTES {
             continue;
         }

@@ -64,7 +64,8 @@ const LEVELS: [(ReadLevel, &str); 3] = [
     (ReadLevel::Local, "local"),
 ];
 
-/// A result that doesn't depend on the protocol. It maps labels to times with the values' bits.
+/// A query result in a form that doesn't depend on the protocol. It maps the labels of each series to its timestamps
+/// and the bits of its values.
 type QueryResult = BTreeMap<Labels, Vec<(i64, u64)>>;
 
 /// One way to send a query: a node and a read level, with clients for both protocols.
@@ -146,7 +147,7 @@ async fn every_node_protocol_and_level_agrees() -> Result<()> {
     cluster.stop()
 }
 
-/// Counters of several modes and a gauge for each host, written to all nodes in turn.
+/// Writes counters of several modes and a gauge for each host, to all nodes in turn.
 async fn fill(cluster: &Cluster, end_ms: i64) -> Result<u64> {
     let client = cluster.client().connect()?;
     let mut samples = 0;
@@ -156,7 +157,7 @@ async fn fill(cluster: &Cluster, end_ms: i64) -> Result<u64> {
         for (number, mode) in MODES.iter().enumerate() {
             let mut series = host_series("q_cpu_seconds_total", host).label("mode", *mode);
             for (scrape, at_ms) in times() {
-                // With a reset in the middle.
+                // The counter is reset in the middle.
                 let ticks = if scrape > SCRAPES / 2 {
                     scrape - SCRAPES / 2
                 } else {

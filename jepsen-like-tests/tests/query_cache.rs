@@ -1,5 +1,5 @@
-//! Nodes cache the results of range queries. A late sample or a deletion at one node must still show in the next result
-//! of another.
+//! Nodes cache the results of range queries. A late sample or a deletion that goes through one node must still show in
+//! the next result of every other node.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ const STEP_MS: i64 = 15_000;
 const STEPS: i64 = 240;
 const HOSTS: i64 = 12;
 const ROUNDS: i64 = 24;
-/// How long an instant selector sees a sample.
+/// How far back an instant selector looks for a sample.
 const LOOKBACK_MS: i64 = 300_000;
 const QUERY: &str = "count(k_up)";
 
@@ -67,7 +67,7 @@ async fn late_samples_and_deletions_show_at_once() -> Result<()> {
     show_at_once(3).await
 }
 
-/// No node has all shards, so a node has to ask the others what has changed in theirs.
+/// No node has all shards, so a node has to ask other nodes what has changed in their shards.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn late_samples_and_deletions_show_for_shards_on_other_nodes() -> Result<()> {

@@ -13,7 +13,8 @@ use quorate_jepsen_like_tests::workload::now_ms;
 use quorate_jepsen_like_tests::{readback, turn, wait};
 
 const HEAL: Duration = Duration::from_secs(120);
-/// The number of batches. Each makes one entry in every shard, and a node keeps a few hundred flushed entries.
+/// The number of batches. Each adds one entry to every shard's log. It exceeds the few hundred flushed entries that a
+/// node keeps, so that the logs get purged.
 const BATCHES: u64 = 900;
 const SERIES: u64 = 64;
 
@@ -36,7 +37,7 @@ async fn write_batches(server: &Server, batches: std::ops::Range<u64>) -> Result
     Ok(written)
 }
 
-/// The shards of which a node has purged some of the log.
+/// Returns those of `shards` whose log the node has partly purged.
 fn purged(server: &Server, shards: impl Iterator<Item = u32>) -> Result<Vec<u32>> {
     let http = Http::new(&server.http, Duration::from_secs(5));
     let mut purged = Vec::new();
@@ -57,7 +58,7 @@ fn voters(status: &StatusResponse, node: u64) -> Vec<(u32, Option<u64>)> {
     status.groups.iter().map(voter).collect()
 }
 
-/// How many groups have another voter on the victim than before.
+/// Returns the number of groups whose voter on the victim has a different replica id than in `before`.
 async fn replaced(asked: &Server, victim: &Server, before: &StatusResponse) -> Result<usize> {
     let now = voters(&asked.client()?.status().await?, victim.id);
     let before = voters(before, victim.id);

@@ -1,5 +1,5 @@
-//! Three nodes scrape while one after the other is killed and comes back. Every cycle of every target has to be stored
-//! once (SCR-1), and only series that have left their page may end (SCR-2).
+//! Three nodes scrape while one after the other is killed and restarted. Every cycle of every target has to be stored
+//! once (SCR-1), and a series may end only if it has disappeared from its target's page (SCR-2).
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ async fn every_cycle_is_stored_once_while_nodes_die() -> Result<()> {
     await_leaders(&cluster, HEAL).await?;
     let scrapes = Scrapes::start(&cluster.client().connect()?, "default", targets).await?;
     await_scrapes(&cluster, &scrapes, 0).await?;
-    // After its second cycle, a steady target is stored in one write.
+    // Wait for another cycle. After its second cycle, each scrape of a steady target is stored in a single write.
     await_scrapes(&cluster, &scrapes, now_ms()).await?;
 
     let began_ms = now_ms();
@@ -32,7 +32,8 @@ async fn every_cycle_is_stored_once_while_nodes_die() -> Result<()> {
         let over = sleep(round);
         cluster.kill(victim)?;
         sleep(round / 2).await;
-        // The restarted node gets its shards back from nodes that are still running, so two nodes scrape for one cycle.
+        // The restarted node takes its shards back from nodes that are still running, so two nodes scrape the same
+        // targets for one cycle.
         cluster.restart(&[victim])?;
         cluster.await_ready(HEAL)?;
         over.await;
@@ -51,7 +52,8 @@ async fn every_cycle_is_stored_once_while_nodes_die() -> Result<()> {
         cycles.violations,
         cluster.logs()
     );
-    // A run with a given number of targets is a measurement on an idle machine, so no stall is excused.
+    // A run with `QUORATE_TEST_TARGETS` is a measurement on an idle machine, so cycles that are lost to a stall are not
+    // tolerated.
     ensure!(
         cycles.excused == 0 || std::env::var_os("QUORATE_TEST_TARGETS").is_none(),
         "the cluster didn't keep up"
@@ -59,7 +61,7 @@ async fn every_cycle_is_stored_once_while_nodes_die() -> Result<()> {
     cluster.stop()
 }
 
-/// Waits until every node says of every target that it was up after this time.
+/// Waits until every node reports that every target was up after `after_ms`.
 async fn await_scrapes(cluster: &Cluster, scrapes: &Scrapes, after_ms: i64) -> Result<()> {
     for node in cluster.nodes() {
         scrapes.await_up(&client_of(node)?, after_ms).await?;

@@ -21,7 +21,8 @@ const HEAL: Duration = Duration::from_secs(60);
 /// A node that could respond would have done so within this time.
 const NEVER: Duration = Duration::from_millis(500);
 
-/// A testbed with nodes that are ready. Where none can be made, it reports the test as skipped and returns `None`.
+/// Starts a testbed, and waits until its nodes are ready. If this machine can't run one, it reports the test as skipped
+/// and returns `None`.
 fn testbed(options: TestbedOptions) -> Result<Option<(turn::Turn, Testbed)>> {
     if let Some(missing) = Testbed::missing() {
         skip("testbed", missing);
@@ -75,7 +76,7 @@ async fn write(testbed: &Testbed, run: &str) -> Result<()> {
     Ok(())
 }
 
-/// How many of the samples of a run a node returns.
+/// Returns how many of the samples with the label `run` a node returns.
 async fn count(testbed: &Testbed, id: u64, run: &str, limit: Duration) -> Result<usize> {
     let nodes = testbed.nodes();
     let node = nodes.iter().find(|node| node.id == id).context("no such node")?;
@@ -107,7 +108,7 @@ async fn a_node_that_is_cut_off_or_paused_promises_nothing() -> Result<()> {
     write(&testbed, "before").await?;
     testbed.cut(&cut_off(1, &testbed))?;
     write(&testbed, "while cut").await?;
-    // Clients reach the node, but it has no majority to ask.
+    // Clients can reach the node, but it can't reach a majority, so the read must fail.
     let response = count(&testbed, 1, "while cut", Duration::from_secs(1)).await;
     ensure!(response.is_err(), "a node without a majority read {response:?}");
     testbed.heal_network()?;
@@ -165,7 +166,7 @@ async fn power_cuts_show_whether_nodes_sync() -> Result<()> {
         testbed.disk_fault(id, DiskFault::FsyncLies)?;
     }
     write(&testbed, "not synced").await?;
-    // Any node may be a spare, which syncs later.
+    // Only two nodes must have skipped a sync so far, because the third may be a spare, which syncs later.
     let skipped = testbed
         .ids()
         .into_iter()
@@ -231,7 +232,7 @@ async fn failing_disks_are_seen_by_nodes() -> Result<()> {
     let exit = testbed.await_exit(1, HEAL).context("a node went on after EIO")?;
     ensure!(exit.contains("SIGABRT"), "a node answered EIO with: {exit}");
     ensure!(testbed.faked(1)?.syncs_failed == 1, "{:?}", testbed.faked(1)?);
-    // Only one sync was to fail, so the node can be started without healing its disk.
+    // The fault affected only one sync, so the node can be started without healing its disk.
     start_all(&testbed)?;
     ensure!(
         count(&testbed, 1, "eio", HEAL).await? == 100,
@@ -475,7 +476,7 @@ async fn a_cluster_works_over_a_bad_network() -> Result<()> {
     testbed.stop()
 }
 
-/// Run as a child: makes a testbed, says where it is, and waits to be killed.
+/// Runs as a child process. It creates a testbed, prints its location, and waits to be killed.
 #[test]
 #[ignore = "a child of another test"]
 fn child_orchestrator() -> Result<()> {
@@ -489,7 +490,7 @@ fn child_orchestrator() -> Result<()> {
     }
 }
 
-/// Lists the resources that still exist of the testbed that is called `base`.
+/// Lists the remaining resources of the testbed that is named `base`.
 fn remains(base: &str) -> Result<Vec<String>> {
     let number = base.rsplit('-').next().context("no number")?;
     let mut listings = String::new();

@@ -14,11 +14,11 @@ use quorate_jepsen_like_tests::wait;
 
 use crate::testbed_wire::testbed;
 
-/// Power cuts of each medium. `QUORATE_TEST_ROUNDS` sets another number.
+/// The number of power cuts for each disk medium. `QUORATE_TEST_ROUNDS` overrides it.
 const CUTS: u64 = 3;
 
-/// Runs in a node's place, and appends numbers to `WRITER_FILE` until it is killed. With `WRITER_SYNC`, each number is
-/// synced before it is counted. The count is kept in `WRITER_COUNT`, which is on another disk.
+/// Runs on the testbed instead of a node, and appends numbers to `WRITER_FILE` until it is killed. With `WRITER_SYNC`,
+/// each number is synced before it is counted. The count is kept in `WRITER_COUNT`, which is on another disk.
 #[test]
 #[ignore = "a child of other tests"]
 fn child_writer() -> Result<()> {
@@ -39,7 +39,7 @@ fn child_writer() -> Result<()> {
     Ok(())
 }
 
-/// A writer in a node's place.
+/// A writer process that runs on the testbed instead of a node.
 struct Writer {
     file: PathBuf,
     count: PathBuf,
@@ -132,8 +132,8 @@ fn power_cuts_lose_what_was_not_synced_on_disk() -> Result<()> {
     check_power_cut(Medium::Disk)
 }
 
-/// If a process has a copy of the mounts, as many tools have for a moment, the kernel keeps a file system that was shut
-/// down. Mounting the device again would return that same file system.
+/// Many tools briefly hold a copy of the mount table. While a process does, the kernel keeps a file system alive even
+/// though it was shut down. Mounting the device again would then return that dead file system.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_power_cut_waits_until_nobody_holds_the_disk() -> Result<()> {

@@ -20,7 +20,8 @@ const NEVER: Duration = Duration::from_millis(150);
 /// A stream has ended once nothing arrives for this long.
 const SILENCE: Duration = Duration::from_millis(300);
 
-/// An empty testbed. Where none can be made, it reports the test as skipped and returns `None`.
+/// Creates a testbed without starting its nodes. If this machine can't run one, it reports the test as skipped and
+/// returns `None`.
 pub(crate) fn testbed(test: &str, options: &TestbedOptions) -> Result<Option<Testbed>> {
     if let Some(missing) = Testbed::missing() {
         skip(test, missing);
@@ -107,7 +108,7 @@ impl Ends {
         Ok(numbers)
     }
 
-    /// All pairs between which a datagram gets through, one way.
+    /// Returns all ordered pairs of peers for which a datagram gets from the first peer to the second.
     fn connected(&self, expected: &[(Peer, Peer)]) -> Result<Vec<(Peer, Peer)>> {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         let mut connected = Vec::new();
@@ -140,7 +141,8 @@ impl Ends {
         Ok(())
     }
 
-    /// Sends the numbers from 0 at an even pace. Returns those that arrive before the link falls silent.
+    /// Sends `count` consecutive numbers at an even pace, starting with 0. Returns the numbers that arrive before the
+    /// link falls silent.
     fn stream(&self, from: Peer, to: Peer, count: u32) -> Result<Vec<u32>> {
         std::thread::scope(|scope| {
             let receiver = scope.spawn(|| {
@@ -269,7 +271,7 @@ fn check_sending(network: Wire) -> Result<()> {
     say(format_args!(
         "testbed_wire: {network:?}, {BYTES} bytes took {slow:.0?} at 2 Mbit/s, {other:.0?} to another, {after:.0?} after"
     ));
-    // 400,000 bytes are 3.2 Mbit; a burst of 16 kB goes at once.
+    // The 400,000 bytes are 3.2 Mbit. The bound allows for an initial burst of 16 kB, which is sent without delay.
     ensure!(
         slow >= Duration::from_millis(1_400) && waited > 0,
         "the link was not slow"
@@ -379,7 +381,7 @@ fn a_switch_delays_by_link_and_direction() -> Result<()> {
             ensure!(ends.receive(A, 1, SOON)? == [number], "lost");
             times_ms.push(began.elapsed().as_secs_f64() * 1e3);
         }
-        // Take the fastest round trip, because on a busy machine the others also waited for a processor.
+        // Take the fastest round trip, because on a busy machine the slower ones include waiting for a processor.
         Ok(times_ms.into_iter().fold(f64::INFINITY, f64::min))
     };
     let calm_ms = round_trip(B)?;

@@ -22,7 +22,7 @@ use serde_json::Value;
 const LIMIT: Duration = Duration::from_secs(60);
 /// The pause between requests. The SDKs queue 2,048 spans, which lasts for 100 seconds at this rate.
 const PACE: Duration = Duration::from_millis(100);
-/// How many requests each phase has at least. They take ten times as long as the SDKs wait between exports.
+/// The minimum number of requests in each phase. Sending them takes ten times as long as the SDKs' export interval.
 const REQUESTS: usize = 10;
 /// OTLP's numbers for the kinds of spans.
 const INTERNAL: u64 = 1;
@@ -93,7 +93,7 @@ fn kill_in_turn(servers: &[Server], nodes: &mut [Process], traffic: &Traffic) ->
     await_traces(&servers[0], &traffic.await_more()?)?;
     nodes[2] = start_all(&servers[2..], LIMIT)?.remove(0);
 
-    // Both SDKs point at the second node, and repeat their exports until it is back.
+    // Both SDKs export to the second node, and retry their exports until it is back.
     nodes[1].kill()?;
     traffic.await_more()?;
     nodes[1] = start_all(&servers[1..2], LIMIT)?.remove(0);
@@ -138,7 +138,7 @@ fn log_of(directory: &Path, service: &str) -> PathBuf {
     directory.join(format!("{service}.log"))
 }
 
-/// Returns the processes, and a client of Traefik.
+/// Starts Traefik and the two example services. Returns their processes, and an HTTP client for Traefik.
 fn start_examples(directory: &Path, of_proxy: &Server, of_sdks: &Server) -> Result<([Process; 3], Http)> {
     let front = ports::free()?;
     let shop = ports::free()?;
@@ -199,7 +199,8 @@ fn start_examples(directory: &Path, of_proxy: &Server, of_sdks: &Server) -> Resu
             Ok(Ok(()))
         })??;
     }
-    // Traefik listens before it has read its routes. This request doesn't reach the shop, so the counts leave it out.
+    // Traefik listens before it has read its routes, so wait until a route works. This request doesn't reach the shop,
+    // so it doesn't affect the counts.
     let front = Http::new(&local(front), LIMIT);
     wait::until("Traefik's routes", LIMIT, || get_json(&front, "/stock/tea"))?;
     Ok((services, front))
@@ -242,7 +243,7 @@ fn await_traces(server: &Server, ids: &[String]) -> Result<()> {
     })
 }
 
-/// Requires that a trace in OTLP's JSON is [`CHAIN`] and nothing else.
+/// Checks that a trace in OTLP's JSON consists of exactly the spans of [`CHAIN`].
 fn check_chain(trace: &Value) -> Result<()> {
     let mut by_parent = BTreeMap::new();
     for resource in list(&trace["resourceSpans"]) {
@@ -298,7 +299,7 @@ fn await_metrics(server: &Server, requests: usize) -> Result<()> {
     })
 }
 
-/// Checks that a search for an attribute that the shop's own code has set finds all requests.
+/// Checks that a search finds the traces of all requests, by an attribute that the shop's own code sets.
 fn check_search(server: &Server, ids: &[String]) -> Result<()> {
     let query = form_urlencoded::Serializer::new(String::new())
         .append_pair("q", r#"{ span.shop.item = "tea" }"#)

@@ -120,7 +120,8 @@ impl Story {
             .parse()?)
     }
 
-    /// Checks that everything works at the time that the clocks show. It stores samples and the trace `number`.
+    /// Checks that everything works at the time that the nodes' clocks currently show. To do so, it stores samples and
+    /// the trace `number`.
     fn works(&self, number: u32) -> Result<()> {
         let since_ms = self.now_ms();
         let series = (0..SERIES).map(|at| {
@@ -175,7 +176,8 @@ impl Story {
         )
     }
 
-    /// Checks the data that `steps` calls of [`Story::works`] have stored. In `right` of them, the clocks were correct.
+    /// Checks the data that `steps` calls of [`Story::works`] have stored. `right` is the number of those calls during
+    /// which the clocks were correct.
     fn has_everything(&self, steps: u32, right: usize) -> Result<()> {
         let found = self.value("sum(count_over_time(written[1h]))")?;
         ensure!(found == (right * SERIES) as f64, "{found} samples");

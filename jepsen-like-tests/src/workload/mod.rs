@@ -72,7 +72,7 @@ struct Side {
     batches_per_second: u32,
 }
 
-/// The small writers whose batches are sent once each, without competing or duplicate requests.
+/// The small writers that send one batch after another at a fixed pace.
 const SIDES: [Side; 3] = [
     Side {
         kind: Kind::Whole,

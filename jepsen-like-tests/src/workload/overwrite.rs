@@ -128,7 +128,7 @@ mod tests {
             }
         }
         assert!((50..150).contains(&old));
-        // Not all values are distinct, so this is only a lower bound.
+        // Each batch has its own values, so there must be many distinct ones.
         assert!(bits.len() > 1_500);
     }
 }

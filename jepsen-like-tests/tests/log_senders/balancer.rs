@@ -23,10 +23,11 @@ const OWN_HEADERS: &[&str] = &[
 ];
 const RESPONSE_HEADERS: &[&str] = &["content-type", "retry-after", "warning", "x-elastic-product"];
 
-/// What happens to the writes of the first node.
+/// The faults that hit the writes to the first node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// The node stores a request, and the connection closes before the response, as when it is killed just then.
+    /// The node stores a request, but the connection closes before the response, as if the node had been killed at that
+    /// moment.
     LostResponse,
     /// The node is dead, so the connection closes.
     Killed,
@@ -41,9 +42,9 @@ struct State {
     failures_due: usize,
     /// Whether a write has succeeded since the last one that hit the fault.
     has_recovered: bool,
-    /// The lines in the acknowledged requests that weren't compressed.
+    /// The numbers of the lines in acknowledged requests. Compressed requests aren't included.
     acknowledged: BTreeSet<usize>,
-    /// The responses that no sender should get.
+    /// The unexpected responses that the sender got. Any entry fails the test.
     refusals: Vec<String>,
 }
 
@@ -69,7 +70,8 @@ impl Balancer {
 
     pub(super) fn expect(&self, fault: Fault) {
         let mut state = self.state.lock();
-        // Some senders retry once by default, which would hide a recipe's missing setting.
+        // A 503 is returned twice. Some senders retry once by default, which would hide that a recipe lacks the setting
+        // for retries.
         let failures = if fault == Fault::Unavailable { 2 } else { 1 };
         state.fault = Some(fault);
         state.failures_due = failures;
@@ -104,7 +106,8 @@ fn pass_on(request: &Request, nodes: &[String; 2], state: &Mutex<State>) -> Resp
     let is_write = !request.body.is_empty();
     let mut state = state.lock();
     let met = match response.as_ref().map(|response| response.status) {
-        // In place of a 503, rsyslog gets a broken response.
+        // When the node responds to rsyslog with a 503, the response arrives broken. So a broken response counts as the
+        // expected 503.
         None if state.fault == Some(Fault::Unavailable) => state.fault,
         None => Some(Fault::Killed),
         Some(503) => Some(Fault::Unavailable),

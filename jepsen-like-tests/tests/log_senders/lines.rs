@@ -1,4 +1,4 @@
-//! The lines that the senders read from their files, and how often the cluster has each.
+//! The lines that the senders read from their files, and how many times each line is stored in the cluster.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use quorate_jepsen_like_tests::http::Http;
 
 const NUMBER_KEY: &str = "order=";
 const DIGITS: usize = 5;
-/// The most lines of a response. A sender writes this many in a quarter of an hour.
+/// The maximum number of lines that a query returns. A sender needs a quarter of an hour to write this many.
 const MAX_LINES: usize = 10_000;
 
 /// The text of a line. Its quotes, backslash and letters have to survive each recipe's templates.
@@ -21,7 +21,7 @@ pub(super) fn numbers_in(text: &str) -> impl Iterator<Item = usize> {
     rests.filter_map(|rest| rest.get(..DIGITS)?.parse().ok())
 }
 
-/// How often each line of a sender is stored, by its number.
+/// Returns how many times each line of a sender is stored, by line number.
 pub(super) fn stored(node: &Http, sender: &str) -> Result<BTreeMap<usize, usize>> {
     newest(node, sender, MAX_LINES)
 }

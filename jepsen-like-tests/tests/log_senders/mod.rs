@@ -1,6 +1,6 @@
-//! All senders of `examples/logs` write to three nodes at once. Each loses a response, finds a node killed, and gets a
-//! node's own 503. Afterwards the cluster has to have the lines that `docs/reference/logs.md` promises for each
-//! sender.
+//! All senders of `examples/logs` write to three nodes at the same time. Each sender meets three faults: a lost
+//! response, a killed node, and a real 503 from a node. Afterwards the cluster must have the lines that
+//! `docs/reference/logs.md` promises for each sender.
 
 mod balancer;
 mod lines;
@@ -29,12 +29,12 @@ const LIMIT: Duration = Duration::from_secs(120);
 const PACE: Duration = Duration::from_millis(100);
 /// The pause between two checks, which may be queries.
 const POLL: Duration = Duration::from_millis(250);
-/// `max_line_bytes_per_second`. It is several times what all senders write.
+/// The value of the limit `max_line_bytes_per_second`. It is several times the combined rate of all senders.
 const RATE_BYTES: usize = 100_000;
-/// A node accepts a burst of this many seconds' worth of the rate.
+/// The size of the burst that a node accepts, in seconds' worth of the rate limit.
 const BURST_SECONDS: usize = 10;
 
-/// A sender that runs.
+/// A running sender.
 struct Running {
     sender: &'static Sender,
     site: Site,
@@ -60,7 +60,7 @@ fn no_acknowledged_line_is_lost_though_a_node_is_killed_and_one_is_unavailable()
     })
 }
 
-/// With the default size of its queue, rsyslog drops lines after the first thousand, and leaves its disk unused.
+/// With its default queue size, rsyslog would drop all lines after the first thousand instead of queuing them on disk.
 #[test]
 #[ignore = "needs real senders: make test-senders"]
 fn rsyslog_queues_on_disk_while_no_node_responds() -> Result<()> {
@@ -186,7 +186,7 @@ fn append_line(senders: &[Running], written: &AtomicUsize) -> Result<()> {
     Ok(())
 }
 
-/// Writes what the rate allows in this many seconds, as lines of another service. Returns the status.
+/// Writes as many bytes as the rate limit allows in `seconds`, as lines of another service. Returns the HTTP status.
 fn write_filler(node: &Http, seconds: usize) -> Result<u16> {
     let body = (".".repeat(RATE_BYTES) + "\n").repeat(seconds);
     let response = node.post("/api/v1/import/logs", &[], body.as_bytes())?;
@@ -210,13 +210,13 @@ impl Scene<'_> {
 
         self.expect(Fault::Killed);
         node.kill()?;
-        // Senders that know only this node wait for it.
+        // Senders that can only write to this node have to wait until it is restarted.
         self.await_each("a killed node", Running::check_recovered)?;
         *node = start_all(std::slice::from_ref(first), LIMIT)?.remove(0);
         self.await_new_lines("lines after the restart")?;
         let at_restart = self.written.load(Ordering::SeqCst);
 
-        // Each node enforces the rate on its own, so only the first one responds with 503.
+        // Each node enforces the rate limit on its own, so only the first node responds with 503.
         let flooded = Http::new(&first.http, LIMIT);
         let retries = self.grpc_retries();
         write_filler(&flooded, BURST_SECONDS)?;
@@ -249,7 +249,7 @@ impl Scene<'_> {
         self.await_each(&format!("{fault:?}"), Running::check_recovered)
     }
 
-    /// How often each sender of gRPC has logged a retry.
+    /// Returns how many retries each gRPC sender has logged.
     fn grpc_retries(&self) -> Vec<usize> {
         let senders = self
             .senders
@@ -259,7 +259,7 @@ impl Scene<'_> {
         logs.map(|log| log.matches("retrying").count()).collect()
     }
 
-    /// Waits until each sender has stored a line that is written from now on.
+    /// Waits until, for each sender, a line that was written after this call is stored.
     fn await_new_lines(&mut self, what: &str) -> Result<()> {
         let reader = self.reader;
         let next = self.written.load(Ordering::SeqCst);
@@ -296,12 +296,12 @@ impl Running {
         self.balancer.iter().try_for_each(Balancer::check_recovered)
     }
 
-    /// The numbers of the lines that have to be stored.
+    /// Returns the numbers of the lines that have to be stored.
     fn promised(&self, written: usize, at_restart: usize) -> BTreeSet<usize> {
         match self.sender.promise {
             Promise::Once | Promise::AtLeastOnce => (0..written).collect(),
             Promise::SinceRestart => (at_restart..written).collect(),
-            // The last line shows that the sender has no more to send.
+            // The last line is required too, because its arrival shows that the sender has nothing more to send.
             Promise::Acknowledged => {
                 let acknowledged = self.balancer.iter().flat_map(Balancer::acknowledged);
                 acknowledged.chain([written - 1]).collect()
@@ -309,7 +309,8 @@ impl Running {
         }
     }
 
-    /// Prints the sender's row of the table. Fails if the sender has repeated a line although it promises not to.
+    /// Prints the sender's row of the table. Fails if a line is stored twice although the sender promises no
+    /// duplicates.
     fn count(&self, reader: &Http, written: usize) -> Result<()> {
         let name = self.sender.name;
         let mut stored: BTreeMap<usize, usize> = lines::stored(reader, name).context(name)?;

@@ -39,7 +39,7 @@ pub(super) enum Way {
     Syslog,
 }
 
-/// Which lines have to be stored. `docs/reference/logs.md` says the same of each sender.
+/// Which lines of a sender have to be stored. This matches what `docs/reference/logs.md` says about each sender.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Promise {
     Once,
@@ -101,8 +101,9 @@ const SENDERS: &[Sender] = &[
     sender("collector-otlp", Rebuilt, "otlp/collector.yaml", Http, Once),
 ];
 
-/// The senders whose names contain one of the words in `QUORATE_TEST_SENDERS`, by default all. Debian has neither Fluent Bit
-/// nor Fluentd, so each takes part only if a variable names its program.
+/// Returns the senders whose names contain one of the words in `QUORATE_TEST_SENDERS`, or all senders if that isn't
+/// set. Debian has neither Fluent Bit nor Fluentd, so each of these is included only if an environment variable names
+/// its program.
 pub(super) fn selected() -> Vec<&'static Sender> {
     let words = std::env::var("QUORATE_TEST_SENDERS").unwrap_or_default();
     let is_wanted = |sender: &&Sender| words.split(',').any(|word| sender.name.contains(word));
@@ -123,7 +124,7 @@ fn example(file: &str) -> PathBuf {
     checkout().join("examples/logs").join(file)
 }
 
-/// The text of a recipe with other addresses and directories.
+/// Returns the text of a recipe, with its addresses and directories replaced.
 fn recipe(file: &str, replacements: &[(&str, &str)]) -> Result<String> {
     let mut text = std::fs::read_to_string(example(file))?;
     for (old, new) in replacements {
@@ -133,7 +134,7 @@ fn recipe(file: &str, replacements: &[(&str, &str)]) -> Result<String> {
     Ok(text)
 }
 
-/// Where a sender has its files, and where it sends to.
+/// A sender's directory, and the address to which it sends.
 pub(super) struct Site {
     pub(super) directory: PathBuf,
     pub(super) address: String,
@@ -163,7 +164,7 @@ impl Site {
         recipe(file, &[(HTTP, &self.address)])
     }
 
-    /// A program that gets the lines of the input as they are appended.
+    /// Returns a command that runs `program`, and pipes the lines of the input file to it as they are appended.
     fn following(&self, program: &str, script: &Path) -> Command {
         let mut command = Command::new("bash");
         let line = r#"exec "$@" < <(tail --follow --lines=+1 --pid=$$ "$0")"#;

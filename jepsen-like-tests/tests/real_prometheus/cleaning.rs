@@ -1,7 +1,8 @@
 //! Kills the elected server of a Prometheus HA pair (CLN-1), and the leader of the cluster's meta group. Meanwhile the
 //! cluster aggregates the samples of other tenants (CLN-2).
 //!
-//! What is stored is compared with what was scraped and acknowledged, so a slow machine changes no verdict.
+//! The stored samples are compared with those that were actually scraped and acknowledged, so a slow machine doesn't
+//! change the result.
 
 use quorate_client::{Client, Series};
 use quorate_jepsen_like_tests::cluster::await_leaders;
@@ -10,13 +11,13 @@ use tokio::task::JoinSet;
 
 use super::*;
 
-/// A counter whose values show which server has read them.
+/// A counter whose values show which Prometheus server has scraped them.
 const CLOCK: &str = "node_time_seconds";
 const PAIR: &str =
     "pairs: {failover_timeout: 3s}\nrelabel_configs: [{action: keep_metrics, regex: node_time_seconds}]";
 const AGGREGATION: &str =
     "aggregation: {delay: 3s, rules: [{interval: 2s, without: [instance], outputs: [total, count_samples]}]}";
-/// The number of tenants with aggregation. There are several, because a single node aggregates for each tenant.
+/// The number of tenants with aggregation. There are several, because each tenant is aggregated by only one node.
 const TENANTS: usize = 6;
 const INSTANCES: u32 = 4;
 
@@ -72,7 +73,8 @@ async fn a_pair_and_aggregates_outlive_a_server_and_a_node() -> Result<()> {
     drop(servers.remove(elected.replica.as_str()));
     stop.send_replace(true);
     let mut stored = stored_past(&client, now_ms() + 3_500).await?;
-    // Whenever the cluster stalls for this short timeout, the other server may be elected.
+    // Only samples since the last election are checked. The HA timeout is so short that any earlier stall of the
+    // cluster may have got the other server elected.
     stored.retain(|(time_ms, _)| *time_ms > elected.elected_ms);
 
     let (_, survivor) = servers.pop_first().context("no server")?;
@@ -156,7 +158,8 @@ fn check_pair(stored: &[(i64, f64)], scraped: &[(i64, f64)]) -> Result<()> {
         .windows(2)
         .filter(|two| scraped.contains(&two[0]) != scraped.contains(&two[1]))
         .count();
-    // One switch is expected, and two more if the cluster stalled just before the kill.
+    // The stored samples should switch from one server to the other once. Two more switches are allowed, in case the
+    // cluster stalled just before the kill.
     ensure!(switches <= 3, "both servers are stored: {stored:?}");
     let longest_ms = stored
         .windows(2)
@@ -170,7 +173,8 @@ fn check_pair(stored: &[(i64, f64)], scraped: &[(i64, f64)]) -> Result<()> {
     Ok(())
 }
 
-/// Sends counters, each request twice and to changing nodes. Then checks their aggregates.
+/// Sends counters, and then checks their aggregates. Each request is sent twice, and the requests go to different
+/// nodes.
 async fn aggregate(client: Client, stop: watch::Receiver<bool>) -> Result<()> {
     let mut rounds = 0;
     let mut acknowledged = 0;

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 const STALE_MARKER: u64 = 0x7ff0_0000_0000_0002;
 /// How long scraping goes on. `QUORATE_TEST_SECONDS` sets another time.
 const SECONDS: u64 = 20;
-/// How long remote write may take to send the rest, and nodes to have it.
+/// How long it may take after scraping has stopped until the remaining samples are sent and all nodes have them.
 const DRAIN: Duration = Duration::from_secs(90);
 
 /// The values of the external label that distinguishes the two servers.
@@ -71,8 +71,8 @@ async fn every_node_returns_what_each_prometheus_holds() -> Result<()> {
     cluster.stop()
 }
 
-/// Runs node_exporter and both Prometheus servers, lets node_exporter die before the end, stops scraping
-/// and waits until all is sent.
+/// Runs node_exporter and both Prometheus servers, and kills node_exporter shortly before the end. Then stops scraping,
+/// and waits until all samples are sent.
 fn scrape_for(time: Duration, directory: &Path, nodes: &[Node]) -> Result<Vec<(&'static str, Prometheus)>> {
     let (mut exporter, exporter_address) = prometheus::start_node_exporter(directory)?;
     let config = |replica: &str, node: &Node, targets: &[&str]| {

@@ -1,4 +1,4 @@
-//! The name of an item, and its directory.
+//! The reference to an archived item, and the directory of its frames.
 
 use quorate_series::varint::{Reader, put_u64};
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct ItemRef {
     /// The group that wrote the item. After a restore into more shards, other groups read it too.
     pub group: u32,
-    /// The name of the object that holds the item's directory. It is derived from the item's rows.
+    /// The name of the object that holds the item's directory. The name is derived from the item's rows.
     pub name: [u8; 16],
     /// The size of the object that holds the directory.
     pub directory_bytes: u64,
@@ -58,7 +58,8 @@ impl ItemRef {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Directory {
     keys: Vec<u8>,
-    /// For each frame, where its first key ends in `keys`, and where its values end in the stream.
+    /// For each frame, the end offset of its first key in `keys`, and the end offset of its values in the stream of all
+    /// values.
     ends: Vec<(usize, u64)>,
 }
 
@@ -96,7 +97,8 @@ impl Directory {
         self.end_before(frame).1
     }
 
-    /// Returns the last frame that begins at or before `key`, or else the first frame. The rows must be sorted.
+    /// Returns the last frame that begins at or before `key`, or the first frame if there is no such frame. The rows
+    /// must be sorted.
     pub fn frame_of_key(&self, key: &[u8]) -> usize {
         let mut low = 0;
         let mut high = self.frames();

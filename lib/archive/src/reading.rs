@@ -9,7 +9,7 @@ use crate::rows::Frame;
 /// Why an item can't be read. None of these errors indicates damage to the replica that reads it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ArchiveError {
-    /// The store doesn't respond, refuses, or isn't configured. The text says what to do.
+    /// The store doesn't respond, refuses the request, or isn't configured. The text tells the operator what to do.
     #[error("{0}")]
     Unavailable(String),
     /// An object is missing or damaged.
@@ -28,8 +28,9 @@ pub trait Archive: Debug + Send + Sync {
     /// Returns one frame, whose number must be below [`Directory::frames`].
     fn frame(&self, item: &ItemRef, frame: usize) -> Result<Frame, ArchiveError>;
 
-    /// Loads frames into the cache, with many requests at a time. Adjacent frames in ascending order share a request.
-    /// Loads only as many frames as the cache can keep for one reader, and returns whether that was all of them.
+    /// Loads frames into the cache, with many concurrent requests. Adjacent frames that are listed in ascending order
+    /// share a request. Loads only as many frames as the cache can keep for one reader, and returns whether all
+    /// requested frames were loaded.
     fn prefetch(&self, frames: &[(ItemRef, usize)]) -> Result<bool, ArchiveError>;
 }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-/// A chunk of a snapshot is cut into rows of this size, so that a frame is small.
+/// The size of the rows into which a snapshot chunk is split, so that frames stay small.
 const PIECE_BYTES: usize = 32 << 10;
 /// The key of the row that holds the last piece of a snapshot chunk.
 pub const LAST_PIECE: &[u8] = &[0];
@@ -19,7 +19,7 @@ pub fn push_row(out: &mut Vec<u8>, (key, value): Row<'_>) {
     }
 }
 
-/// The first row, and the bytes after it.
+/// Splits off the first row of `bytes`, and returns it with the remaining bytes.
 pub fn take_row(bytes: &[u8]) -> Option<(Row<'_>, &[u8])> {
     fn field(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
         let (length, rest) = bytes.split_first_chunk()?;
@@ -30,8 +30,8 @@ pub fn take_row(bytes: &[u8]) -> Option<(Row<'_>, &[u8])> {
     Some(((key, value), rest))
 }
 
-/// Splits a chunk of a snapshot into the rows that a backup stores. An item with the same rows shares the backup's
-/// objects.
+/// Splits a chunk of a snapshot into the rows that a backup stores. If an archived item consists of the same rows, it
+/// shares its objects with the backup.
 pub fn pieces(chunk: &[u8]) -> impl Iterator<Item = Row<'_>> {
     let last = chunk.len().div_ceil(PIECE_BYTES).saturating_sub(1);
     let row = move |(at, piece)| (if at == last { LAST_PIECE } else { EARLIER_PIECE }, piece);

@@ -1,17 +1,19 @@
-//! What a backup asks of a state machine to archive its old data.
+//! The interface through which a backup archives the old data of a state machine.
 //!
-//! A backup does this for each group, in this order:
+//! A backup takes these steps for each group, in this order:
 //!
 //! 1. The leader commits the [opening entry](Archivable::opening_entry).
 //! 2. One replica is flushed and [prepares](Archivable::prepare) items, which are uploaded and read back.
 //! 3. The other replicas read the items too, and [digest](Archivable::digest) their own copies of that data. An item
-//!    that differs is left out.
+//!    whose digests differ is left out.
 //! 4. The backup's manifest names the items.
 //! 5. The leader commits the [entry that lists them](Archivable::listing_entry). Every replica then drops its copy.
 //!
 //! The process may be interrupted after any step, and a former coordinator's entry may arrive late. So a replica that
-//! applies the listing entry accepts an item only if no opening entry has come since it was prepared, and if the data
-//! that it replaces has no changes that the item would hide.
+//! applies the listing entry accepts an item only if both of these hold:
+//!
+//! * No opening entry has been applied since the item was prepared.
+//! * The local data that the item replaces has no changes that the item lacks.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -22,12 +24,12 @@ use serde::{Deserialize, Serialize};
 use crate::item::ItemRef;
 use crate::rows::Row;
 
-/// Takes the rows of a new item.
+/// Receives the rows of a new item.
 pub trait ItemWriter {
-    /// Adds a row, and may block. Returns `Break` if nobody waits for the item any more.
+    /// Adds a row, and may block. Returns `Break` if the item is no longer needed.
     fn push(&mut self, row: Row<'_>) -> ControlFlow<()>;
 
-    /// Whether nobody waits for the item any more. Long-running work checks this between rows.
+    /// Whether the item is no longer needed. Long-running work checks this between rows.
     fn is_stopped(&self) -> bool;
 }
 
@@ -44,13 +46,13 @@ pub struct Digest {
 /// A state machine's description of an item that it has written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Draft {
-    /// Where to continue. Pass it to [`Archivable::prepare`] as `after`.
+    /// The position at which the next item begins. Pass it to [`Archivable::prepare`] as `after`.
     pub cursor: i64,
     /// The index of the last log entry whose effect the item includes.
     pub as_of: u64,
     /// The item's name in messages, such as `2026-03-01`.
     pub name: String,
-    /// Which data the item holds, in the terms of its state machine.
+    /// Describes which data the item holds. The encoding is up to the state machine.
     pub description: Vec<u8>,
     /// The digest of the local data that the item replaces, or `None` if it replaces none.
     pub digest: Option<Digest>,
@@ -74,18 +76,20 @@ pub struct ArchiveUsage {
     pub archived_bytes: u64,
     /// The number of the replica's items.
     pub items: u64,
-    /// For how long the oldest local data has been due for the archive, in milliseconds.
+    /// How long ago the oldest local data became due for archiving, in milliseconds.
     pub overdue_ms: u64,
-    /// The deletions whose data may still be in items.
+    /// The number of deletions whose deleted data may still be present in items.
     pub pending_deletions: u64,
 }
 
-/// A replica whose old data can move to the archive. In its methods, data older than `before_ms` is due for the
-/// archive. With `None`, no local data is due. In either case, items that hold deleted or expired data are due for a
-/// rewrite. Times are Unix milliseconds.
+/// A replica whose old data can move to the archive.
+///
+/// In the methods of this trait, local data that is older than `before_ms` is due for archiving. If `before_ms` is
+/// `None`, no local data is due. In either case, items that hold deleted or expired data are due for a rewrite. Times
+/// are Unix milliseconds.
 pub trait Archivable: Send + Sync {
-    /// Returns the entry with which a backup begins, at the leader's time. Returns `None` if the group doesn't need the
-    /// archive.
+    /// Returns the entry with which a backup begins, stamped with the leader's time `now_ms`. Returns `None` if the
+    /// group doesn't need the archive.
     fn opening_entry(&self, now_ms: i64, before_ms: Option<i64>) -> Option<Bytes>;
 
     /// Returns the index of the last flushed entry. Only the flushed state is prepared and digested.
@@ -104,8 +108,8 @@ pub trait Archivable: Send + Sync {
     /// flushed through [`Draft::as_of`]. The call blocks, and may fail once `stop` returns true.
     fn digest(&self, draft: &Draft, stop: &dyn Fn() -> bool) -> io::Result<Digest>;
 
-    /// Returns the entry that replaces local data, or earlier items, with these items. Fails if it can't read a
-    /// description.
+    /// Returns the entry that replaces local data, or earlier items, with these items. Fails if the description of an
+    /// item can't be decoded.
     fn listing_entry(&self, now_ms: i64, items: &[Prepared]) -> io::Result<Bytes>;
 
     /// Returns the entry that discards these items, because their objects are lost. When the entry is applied, items
@@ -113,7 +117,7 @@ pub trait Archivable: Send + Sync {
     /// the newest samples that were in these items.
     fn discarding_entry(&self, now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes;
 
-    /// Returns the items that the applied state lists, each with its name in messages.
+    /// Returns the items that the applied state lists, each with the name that messages use for it.
     fn items(&self) -> Vec<(ItemRef, String)>;
 
     /// Returns how much data is local and how much is archived, without reading any of it.

@@ -1,6 +1,7 @@
 //! Extracts single values from short XML responses.
 
-/// The text of the first element of this name. In these responses, such elements have no attributes and no children.
+/// Returns the text of the first element with this name. In AWS's responses, the elements that are read have no
+/// attributes and no children, so no XML parser is needed.
 pub fn element(xml: &str, name: &str) -> Option<String> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     let (text, _) = rest.split_once('<')?;

@@ -8,7 +8,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::credentials::Credentials;
 
-/// What Signature Version 4 escapes in a canonical path.
+/// The characters that Signature Version 4 escapes in a canonical path.
 const ESCAPED_IN_PATH: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'/')
     .remove(b'-')
@@ -32,9 +32,9 @@ pub struct Call<'a> {
 pub struct HttpRequest {
     /// The URL in the form that was signed.
     pub url: String,
-    /// All headers but `Host`.
+    /// All headers except `Host`.
     pub headers: Vec<(&'static str, String)>,
-    /// The form.
+    /// The URL-encoded form with the call's parameters.
     pub body: String,
 }
 
@@ -53,7 +53,7 @@ pub fn is_region(text: &str) -> bool {
 }
 
 impl<'a> Call<'a> {
-    /// Asks STS at `url` for credentials of a role, which last 15 minutes.
+    /// Returns the call that asks STS at `url` for the credentials of a role. They are valid for 15 minutes.
     pub fn assume_role(url: &'a str, region: &'a str, role_arn: &str, external_id: Option<&str>) -> Call<'a> {
         let parameters = [
             ("Action", "AssumeRole"),
@@ -95,7 +95,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The request, signed at `now_ms` since the Unix epoch.
+    /// Returns the signed request. `now_ms` is the time of the signature, in Unix milliseconds.
     pub fn signed(&self, credentials: &Credentials, now_ms: i64) -> HttpRequest {
         let mut request = self.unsigned();
         let (_, host, path) = self.url_parts();
@@ -165,7 +165,7 @@ fn hex(bytes: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    /// The case `post-x-www-form-urlencoded` of AWS's suite for Signature Version 4.
+    /// This is the case `post-x-www-form-urlencoded` from AWS's test suite for Signature Version 4.
     #[test]
     fn the_signature_is_that_of_aws() {
         let call = Call {

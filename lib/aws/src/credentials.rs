@@ -7,7 +7,7 @@ use crate::answer::element;
 /// The credentials of an AWS principal.
 #[derive(Clone)]
 pub struct Credentials {
-    /// The name of the key.
+    /// The access key id.
     pub access_key: String,
     /// The secret key. It is never sent.
     pub secret_key: String,
@@ -37,7 +37,7 @@ impl Credentials {
         )
     }
 
-    /// Reads credentials from the text of a shared credentials file of AWS's tools.
+    /// Reads the credentials of a profile from the text of an AWS shared credentials file.
     pub fn of_profile(file: &str, profile: &str) -> Option<Credentials> {
         let head = format!("[{profile}]");
         let lines = file.trim_start_matches('\u{feff}').lines().map(str::trim);

@@ -1,6 +1,7 @@
 //! Calls to AWS's query APIs. A call is a form that is signed with Signature Version 4, and the response is XML.
 //!
-//! The SNS integration and the discovery of EC2 instances share this crate. Each sends the calls by its own means.
+//! The SNS integration and the discovery of EC2 instances share this crate. It only builds the requests, and each of
+//! the two sends them itself.
 
 mod answer;
 mod call;

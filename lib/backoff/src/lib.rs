@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// Pauses that double with each failure, up to a maximum. Each is shortened by up to a half at random, so that callers
-/// which failed together don't retry together.
+/// Exponential backoff with jitter. The pause doubles with each failure, up to a maximum. Each pause is shortened at
+/// random by up to half, so that callers which failed together don't retry together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Backoff {
     initial: Duration,
@@ -25,8 +25,8 @@ impl Backoff {
             .min(self.max.max(self.initial))
     }
 
-    /// The pause after `failures` consecutive failures, for callers that bring their own randomness. A `jitter` of 0 gives
-    /// half of the [`ceiling`](Self::ceiling), and 1 gives all of it.
+    /// Returns the pause after `failures` consecutive failures, for callers that supply their own random number. A
+    /// `jitter` of 0 gives half of the [`ceiling`](Self::ceiling), and 1 gives all of it.
     pub fn pause(&self, failures: u32, jitter: f64) -> Duration {
         let ceiling = self.ceiling(failures);
         let half = ceiling / 2;

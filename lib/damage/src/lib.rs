@@ -1,4 +1,5 @@
-//! The damage that readers have found in a replica, for the stores of samples and of records.
+//! Records the damage that readers have found in a replica. The storage of samples and the storage of records both use
+//! it.
 
 use parking_lot::Mutex;
 
@@ -48,8 +49,9 @@ impl<E: MayBeDamage> DamageNote<E> {
         self.0.lock().count
     }
 
-    /// Forgets the damage, unless any was noted since [`Self::count`] returned `count`. A scrub that found nothing calls
-    /// this, because a reader may have found damage in what the scrub had already passed.
+    /// Forgets the damage, unless new damage was noted since [`Self::count`] returned `count`. A scrub that found
+    /// nothing calls this. The condition is needed because a reader may have found damage in data that the scrub had
+    /// already checked.
     pub fn clear_unless_noted_since(&self, count: u64) {
         let mut findings = self.0.lock();
         if findings.count == count {

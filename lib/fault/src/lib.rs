@@ -1,5 +1,5 @@
-//! Planted bugs and crash points, for tests that have to notice them (`docs/internals/planted-bugs.md`). Without the
-//! feature `mutants`, the macros `mutant!` and `crash_point!` do nothing, and leave no code or name in the program. The
+//! Planted bugs, which tests have to detect, and crash points (`docs/internals/planted-bugs.md`). Without the feature
+//! `mutants`, the macros `mutant!` and `crash_point!` do nothing, and leave no code or name in the program. The
 //! simulation also uses this crate to observe file syncs.
 
 #[cfg(feature = "mutants")]

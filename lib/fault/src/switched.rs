@@ -366,7 +366,7 @@ pub fn crash(name: &str) -> ! {
     std::process::abort()
 }
 
-/// Ends the process when it was asked for a planted bug or a crash point that doesn't exist.
+/// Exits the process if the environment names a planted bug or a crash point that doesn't exist.
 pub fn check() {
     for (variable, known) in [("QUORATE_MUTANT", MUTANTS), ("QUORATE_CRASH_AT", CRASH_POINTS)] {
         let asked = std::env::var(variable).unwrap_or_default();

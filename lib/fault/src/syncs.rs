@@ -15,7 +15,7 @@ pub fn watch_syncs(watcher: impl Fn(&Path) + 'static) {
     WATCHER.set(Some(Box::new(watcher)));
 }
 
-/// Says that a file or directory is about to be synced.
+/// Notifies this thread's watcher, if there is one, that a file or directory is about to be synced.
 pub fn before_sync(path: &Path) {
     WATCHER.with_borrow(|watcher| watcher.iter().for_each(|watcher| watcher(path)));
 }

@@ -1,4 +1,4 @@
-//! What one run of a template may use: steps, depth, and the bytes of its values.
+//! The limits on one run of a template: its steps, its nesting depth, and the memory of its values.
 
 use std::any::Any;
 use std::collections::HashMap;
@@ -15,9 +15,9 @@ pub(crate) const MAX_DEPTH: usize = 250;
 /// Work is counted in bytes that are read or written. This many bytes count as one step, because they take about as
 /// long as executing one node of a template.
 const STEP: usize = 64;
-/// The work of copying or looking at one item of a list or map.
+/// The work of copying or reading one item of a list or map, in bytes.
 const ITEM: usize = 8;
-/// The work of making a value.
+/// The work of allocating a value, in bytes.
 const ALLOCATION: usize = 32;
 
 /// The overhead of a value in bytes: its reference counts, the allocator's header and its entry in [`Budget::held`].
@@ -26,13 +26,15 @@ const VALUE_BYTES: usize = 128;
 const MAP_BYTES: usize = 544;
 /// The size of a map entry without the text of its name, assuming that nodes are half full.
 const ENTRY_BYTES: usize = 96;
-/// Dropped values are swept when the counted bytes have doubled and grown by this much.
+/// The margin between sweeps, which remove dropped values from the count. The next sweep happens when the counted bytes
+/// reach twice their amount after the last sweep, plus this margin.
 const SWEEP_BYTES: usize = 256 << 10;
 
 /// The limits of one run.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
-    /// How many nodes of templates may be executed. Functions count a step for about 64 bytes or 8 items.
+    /// The maximum number of steps. Executing one node of a template is one step. A function is charged one step for
+    /// about every 64 bytes or 8 items.
     pub steps: u32,
     /// How many bytes may be written.
     pub output_bytes: usize,
@@ -62,9 +64,10 @@ enum Watched {
     Other(Weak<dyn Any>),
 }
 
-/// What a run may still use.
+/// The remaining budget of a run.
 ///
-/// Only live values count towards the bytes, so a loop may create and drop values for as long as it has steps left.
+/// Only live values count towards the memory limit, so a loop may create and drop values for as long as it has steps
+/// left.
 pub struct Budget {
     bounds: Bounds,
     work: u64,
@@ -88,17 +91,17 @@ impl Budget {
         }
     }
 
-    /// Counts steps.
+    /// Charges this many steps.
     pub fn steps(&mut self, steps: usize) -> Result<(), ExecError> {
         self.work(steps.saturating_mul(STEP))
     }
 
-    /// Counts looking at this many items.
+    /// Charges the work of reading this many items.
     pub fn items(&mut self, items: usize) -> Result<(), ExecError> {
         self.work(items.saturating_mul(ITEM))
     }
 
-    /// Counts reading or writing this many bytes.
+    /// Charges the work of reading or writing this many bytes.
     pub fn work(&mut self, bytes: usize) -> Result<(), ExecError> {
         self.work = self.work.saturating_add(bytes as u64);
         if self.work > u64::from(self.bounds.steps) * STEP as u64 {
@@ -163,14 +166,14 @@ impl Budget {
             Watched::Text(text) => text.strong_count() > 0,
             Watched::Other(other) => other.strong_count() > 0,
         });
-        // Iterating over a hash table takes time in proportion to its capacity.
+        // Shrink the table, because each sweep iterates over it, which takes time in proportion to its capacity.
         self.held.shrink_to(4 * self.held.len() + 1_024);
         self.held_bytes = self.held.values().map(|held| held.bytes).sum();
         self.sweep_at_bytes = 2 * self.held_bytes + SWEEP_BYTES;
         Ok(())
     }
 
-    /// Charges the newly created parts of the result of a function or a method.
+    /// Charges the budget for the values that a function or a method has newly created in its result.
     pub(crate) fn adopt(&mut self, value: Value) -> Result<Value, ExecError> {
         let nesting = self.hold_new(&value)?;
         self.room_below(nesting)?;
@@ -178,8 +181,8 @@ impl Budget {
         Ok(value)
     }
 
-    /// Charges the new parts of a value, and returns its nesting depth. The caller's data counts as flat, because users
-    /// can't make it more than a few levels deep.
+    /// Charges the new parts of a value, and returns the value's nesting depth. The template's input data counts as not
+    /// nested, because users can't make it more than a few levels deep.
     fn hold_new(&mut self, value: &Value) -> Result<usize, ExecError> {
         match value {
             Value::Text(text) | Value::Html(text) | Value::Url(text) if is_new(text) => {
@@ -262,8 +265,8 @@ impl Budget {
     }
 }
 
-/// Whether a function has just created the value. A value that the data, the template or an earlier result holds has
-/// another reference, strong or weak.
+/// Whether a function has just created the value, which is the case if it has no other reference. A value from the
+/// input data, the template or an earlier result always has another strong or weak reference.
 fn is_new<T: ?Sized>(value: &Arc<T>) -> bool {
     Arc::strong_count(value) == 1 && Arc::weak_count(value) == 0
 }
@@ -325,7 +328,7 @@ impl fmt::Write for Writer<'_> {
     }
 }
 
-/// Formats a value within the budget. That needs a limit, because a list can refer to the same inner list many times,
+/// Formats a value within the budget. The limit is needed because a list can refer to the same inner list many times,
 /// so its text may be far larger than its memory.
 pub(crate) fn shown(value: &Value, budget: &mut Budget) -> Result<String, ExecError> {
     let mut writer = Writer::new(budget);

@@ -212,7 +212,7 @@ fn slice(arguments: &[Value], budget: &mut Budget) -> Result<Value, ExecError> {
     }
     Ok(match whole {
         Value::List(list) => Value::list(list.kind, list.items[start..end].to_vec()),
-        // Go slices by bytes. A character that is cut apart becomes U+FFFD here.
+        // Go slices strings by bytes. If that splits a character, the character becomes U+FFFD here.
         _ => Value::from(
             String::from_utf8_lossy(&whole.as_text().unwrap_or_default().as_bytes()[start..end]).into_owned(),
         ),

@@ -8,7 +8,8 @@ use quorate_series::number::format_number;
 
 use crate::value::Value;
 
-/// Error messages are cut at this many characters, because they quote users' texts, which may have any length.
+/// The maximum length of an error message, in characters. Messages are truncated because they quote users' texts, which
+/// may have any length.
 const MAX_ERROR_CHARS: usize = 500;
 
 /// Why a template can't be parsed or executed, with its name and line.
@@ -39,8 +40,8 @@ impl TemplateError {
         }
     }
 
-    /// Whether steps, memory or output ran out. The template may be correct, and succeed with less data or wider
-    /// [`Bounds`](crate::Bounds).
+    /// Whether the run exceeded its limit on steps, memory or output. The template may be correct, and may succeed with
+    /// less data or larger [`Bounds`](crate::Bounds).
     pub fn is_over_budget(&self) -> bool {
         self.over_budget
     }
@@ -51,13 +52,13 @@ impl TemplateError {
 /// Variants are kept small, because every frame of the recursive execution holds results of this type.
 #[derive(Debug, thiserror::Error)]
 pub enum ExecError {
-    /// The run exceeds its steps.
+    /// The run exceeds its limit on steps.
     #[error("it takes more than {0} steps")]
     TooManySteps(u32),
-    /// The run exceeds its memory.
+    /// The run exceeds its limit on memory.
     #[error("its values take more than {0} bytes")]
     ValuesTooLarge(usize),
-    /// The run exceeds its output.
+    /// The run exceeds its limit on output.
     #[error("it writes more than {0} bytes")]
     OutputTooLarge(usize),
     /// The run exceeds the depth that the stack allows.
@@ -91,7 +92,7 @@ pub enum ExecError {
     /// A field is given arguments.
     #[error("{0} has arguments but cannot be invoked as function")]
     FieldWithArguments(Box<str>),
-    /// A value is given arguments.
+    /// A value that is not a function is given arguments.
     #[error("can't give argument to non-function of type {0}")]
     NotAFunction(&'static str),
     /// `call` was used. It always fails, because no value is a function.

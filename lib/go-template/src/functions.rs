@@ -15,8 +15,9 @@ pub trait Functions {
     /// Calls a function.
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, ExecError>;
 
-    /// Calls a function during a run, which charges the result afterwards. The default is right for functions that read
-    /// their texts once and write at most three bytes for each byte. Other functions have to charge their own cost.
+    /// Calls a function during a run, and charges its work. The run itself charges the memory of the result afterwards.
+    /// The default implementation suits functions that read their text arguments once and write at most three bytes for
+    /// each byte. Other functions have to charge their own cost.
     fn call_within(&self, name: &str, arguments: &[Value], budget: &mut Budget) -> Result<Value, ExecError> {
         count_texts(arguments, budget)?;
         self.call(name, arguments)

@@ -224,7 +224,8 @@ pub(super) async fn conclude(executor: &Executor) -> Result<()> {
     settle(executor).await
 }
 
-/// Waits until no delayed change of a retention can take effect any more, and then sets the longest retention.
+/// Waits until no delayed change of a retention can take effect any more. Then it gives all tenants the final
+/// retention, which undoes every shortening.
 pub(super) async fn settle(executor: &Executor) -> Result<()> {
     let unsettled_until = executor.memory.lock().unsettled_until;
     if let Some(until) = unsettled_until {

@@ -1,4 +1,4 @@
-//! Reads times by Go's layouts.
+//! Parses times according to Go's layouts.
 
 use jiff::ZonedDateTime;
 use jiff::civil::{Date, Time};
@@ -6,7 +6,7 @@ use jiff::tz::{Offset, TimeZone};
 
 use super::time::{MONTHS, Piece, WEEKDAYS, pieces};
 
-/// Why a text is not a time in a layout. The message follows Go's.
+/// Why a text doesn't match a time layout. The message imitates Go's.
 #[derive(Debug, thiserror::Error)]
 #[error("parsing time {text:?} as {layout:?}: {kind}")]
 pub struct ParseTimeError {
@@ -42,7 +42,7 @@ struct Reader<'t> {
     zone: Option<&'t str>,
 }
 
-/// `time.ParseInLocation` in UTC.
+/// Implements Go's `time.ParseInLocation`, with UTC as the location.
 pub fn parse_time(layout: &str, text: &str) -> Result<ZonedDateTime, ParseTimeError> {
     let error = |kind| ParseTimeError {
         text: text.to_owned(),
@@ -64,7 +64,7 @@ pub fn parse_time(layout: &str, text: &str) -> Result<ZonedDateTime, ParseTimeEr
         }
         match (piece, pieces.peek()) {
             (_, Some((_, Piece::Fraction))) => {}
-            // Seconds may have a fraction that the layout doesn't show.
+            // The seconds may be followed by a fraction even if the layout has none.
             (Piece::TwoSecond | Piece::OneSecond, _) => _ = reader.fraction(),
             _ => {}
         }
@@ -155,7 +155,7 @@ impl<'t> Reader<'t> {
         self.take(name.len()).map(|_| at)
     }
 
-    /// Parses a point and digits if they come next, and returns their length.
+    /// Parses a fraction of a second if one comes next, and returns its length including the decimal separator.
     fn fraction(&mut self) -> Option<usize> {
         let after = self.rest.strip_prefix(['.', ','])?;
         let digits = after.bytes().take_while(u8::is_ascii_digit).count();
@@ -204,7 +204,8 @@ impl<'t> Reader<'t> {
             Some("UTC") => TimeZone::UTC,
             None if offset_s == 0 => TimeZone::UTC,
             None => TimeZone::fixed(Offset::from_seconds(offset_s).ok()?),
-            // Go keeps the name of a zone and doesn't look up its offset. In POSIX, offsets to the west are positive.
+            // Go keeps the name of a zone and doesn't look up its offset. The sign is inverted because in POSIX,
+            // offsets to the west are positive.
             Some(name) => {
                 let sign = if offset_s < 0 { '+' } else { '-' };
                 let all = offset_s.abs();

@@ -30,7 +30,7 @@ pub(super) const WEEKDAYS: [&str; 7] = [
 /// Go's zero time, the beginning of the year 1, in Unix seconds.
 pub const ZERO_TIME_S: i64 = -62_135_596_800;
 
-/// The pieces of a layout and their meanings. If two begin alike, the longer one comes first.
+/// The pieces of a layout and their meanings. If one piece is a prefix of another, the longer one comes first.
 const PIECES: [(&str, Piece); 34] = {
     use Piece::*;
     [
@@ -145,22 +145,22 @@ pub fn format_time(time: &ZonedDateTime, layout: &str) -> String {
     out
 }
 
-/// The name of a month, from 1.
+/// Returns the name of a month, where 1 is January.
 pub fn month_name(month: i64) -> &'static str {
     MONTHS[(month.rem_euclid(12) as usize + 11) % 12]
 }
 
-/// The name of a day of the week, from 0 for Sunday.
+/// Returns the name of a day of the week, where 0 is Sunday.
 pub fn weekday_name(day: i64) -> &'static str {
     WEEKDAYS[day.rem_euclid(7) as usize]
 }
 
-/// The zone of this machine, as `TZ` or `/etc/localtime` say; UTC if they say nothing.
+/// Returns this machine's time zone from `TZ` or `/etc/localtime`, or UTC if neither gives one.
 pub fn local_zone() -> TimeZone {
     TimeZone::try_system().unwrap_or(TimeZone::UTC)
 }
 
-/// `time.Location.String`: empty for a zone that is only an offset.
+/// Implements Go's `time.Location.String`. The name is empty for a zone that is only an offset.
 pub fn zone_name(zone: &TimeZone) -> &str {
     zone.iana_name().unwrap_or_default()
 }

@@ -15,7 +15,7 @@ pub(super) enum HtmlState {
     Name(Content),
     /// After `=`.
     BeforeValue(Content),
-    /// In the value of an attribute. Without a quote, a space ends it.
+    /// In the value of an attribute, with its quote character if it has one. An unquoted value ends at a space.
     Attribute(Option<u8>, Content),
     /// In `script`, `style`, `textarea` or `title`. Their content isn't parsed as HTML, and runs until their own end
     /// tag.
@@ -39,7 +39,8 @@ pub(super) enum Content {
     Script,
     ScriptString(u8),
     ScriptComment(&'static str),
-    /// After a slash or a backquote. From there on, only a JavaScript parser could tell what is a string.
+    /// In a script, after a slash or a backquote. From there on, only a JavaScript parser could tell which parts are
+    /// strings.
     UnknownScript,
 }
 
@@ -62,7 +63,8 @@ const RAW_ELEMENTS: [(&str, Content); 4] = [
 #[derive(Default)]
 pub(super) struct Context {
     pub(super) state: HtmlState,
-    /// The entry of `RAW_ELEMENTS` for the current element, if the position is in the start tag or the content of one.
+    /// The entry of `RAW_ELEMENTS` for the current element, if the position is in the start tag or the content of a raw
+    /// element.
     raw: Option<(&'static str, Content)>,
 }
 
@@ -91,7 +93,8 @@ impl Context {
         }
     }
 
-    /// Advances, and returns the number of bytes consumed. That may be 0, but then the state has changed.
+    /// Advances over the start of `rest`, and returns the number of bytes consumed. It returns 0 only if the state has
+    /// changed.
     fn next(&mut self, rest: &[u8]) -> usize {
         let first = rest[0];
         let (state, length) = match self.state {

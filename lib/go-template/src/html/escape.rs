@@ -4,11 +4,11 @@ use percent_encoding::percent_encode_byte;
 
 use super::context::{Content, content_of};
 
-/// The replacement for a value that would be harmful in its context. It is the same word as in Go, so that a web search
-/// explains it.
+/// The replacement for a value that would be harmful in its context. It is the same word that Go writes, so users can
+/// find an explanation by searching the web for it.
 pub(super) const REFUSED: &str = "ZgotmplZ";
 
-/// Replaces the characters for which `instead` has a text.
+/// Replaces each character for which `instead` returns a replacement.
 fn replaced(text: &str, instead: impl Fn(char) -> Option<String>) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
@@ -30,7 +30,7 @@ fn entity(character: char) -> String {
     }
 }
 
-/// The function `html`: a text for an element or for an attribute in quotes.
+/// Implements the template function `html`, which escapes a text for an element or a quoted attribute.
 pub fn html_function(text: &str) -> String {
     replaced(text, |c| "\0\"'&<>".contains(c).then(|| entity(c)))
 }
@@ -96,7 +96,7 @@ pub(super) fn is_harmless(address: &str) -> bool {
     }
 }
 
-/// Percent-encodes a text. In a `whole` URL, the delimiters between its parts and existing escapes are kept.
+/// Percent-encodes a text. If `whole` is set, the text is a whole URL, so its delimiters and existing escapes are kept.
 pub(super) fn url(text: &str, whole: bool) -> String {
     let bytes = text.as_bytes();
     let mut out = String::with_capacity(text.len());
@@ -142,7 +142,8 @@ pub(super) fn source_set(text: &str) -> String {
     out
 }
 
-/// Lets words, colours and sizes through, and nothing that could begin a string, a function or another property.
+/// Filters a CSS value. Words, colours and sizes pass. Anything that could begin a string, a function or another
+/// property is refused.
 pub(super) fn css_value(text: &str) -> String {
     let letters: String = text.chars().filter(char::is_ascii_alphanumeric).collect();
     let letters = letters.to_ascii_lowercase();
@@ -161,7 +162,7 @@ pub(super) fn css_string(text: &str) -> String {
             out.push_str("\\\\");
         } else if "\0\t\n\x0c\r\"&'()+/:;<>{}".contains(character) {
             out.push_str(&format!("\\{:x}", u32::from(character)));
-            // A space ends the escape if the next character could be read as part of its number.
+            // Add a space to end the escape if the next character could be read as another digit of it.
             if characters
                 .peek()
                 .is_none_or(|next| next.is_ascii_hexdigit() || next.is_ascii_whitespace())
@@ -189,7 +190,7 @@ pub(super) fn script_string(text: &str) -> String {
     })
 }
 
-/// The text of HTML, without its tags.
+/// Returns the text of an HTML fragment, without its tags.
 pub(super) fn without_tags(html: &str) -> String {
     let mut out = String::new();
     let mut rest = html;

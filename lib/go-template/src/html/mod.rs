@@ -1,4 +1,4 @@
-//! Writes values into HTML so that they stay text, whatever they hold, as Go's `html/template` does.
+//! Escapes values for HTML as Go's `html/template` does, so that a browser treats them as text whatever they contain.
 //!
 //! Go determines the context of each action before the template runs. Here the context is tracked while the text is
 //! written, which gives the same result for every template that Go accepts.
@@ -17,7 +17,8 @@ use context::{Content, Context, HtmlState, UrlPart};
 use escape::REFUSED;
 pub use escape::html_function;
 
-/// The most bytes that one byte can grow to by escaping: `\u0022` in a script, or `&#34;` with the backslash of JSON.
+/// The maximum number of bytes into which escaping turns one byte. Examples are `\u0022` in a script, and `&#34;` after
+/// a backslash that JSON has added.
 const GROWTH: usize = 6;
 
 /// The state of the HTML that is being written.
