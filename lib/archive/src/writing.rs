@@ -46,7 +46,7 @@ pub struct Digest {
 /// A state machine's description of an item that it has written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Draft {
-    /// The position at which the next item begins. Pass it to [`Archivable::prepare`] as `after`.
+    /// Marks how far archiving has got. Pass it to [`Archivable::prepare`] as `after` to get the next item.
     pub cursor: i64,
     /// The index of the last log entry whose effect the item includes.
     pub as_of: u64,

@@ -1,4 +1,4 @@
-//! Cuts a template into text and actions, and actions into tokens.
+//! Splits a template into text and actions, and actions into tokens.
 
 use std::sync::Arc;
 

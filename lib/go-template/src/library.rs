@@ -9,7 +9,7 @@ use crate::regex::Searches;
 use crate::value::{List, ListKind, Map, MapKind, Value};
 use crate::{json, times};
 
-/// What looking for a time zone costs: it may read a file.
+/// The steps that are charged for looking up a time zone, which may read a file.
 const ZONE_STEPS: usize = 10;
 
 /// Calls these functions for one run.

@@ -16,7 +16,7 @@ pub(crate) struct Parser<'a> {
     line: u32,
     variables: Scope,
     is_function: &'a dyn Fn(&str) -> bool,
-    /// Where defined templates go.
+    /// The map to which the templates that the text defines are added.
     defined: &'a mut Definitions,
     depth: usize,
     /// The number of enclosing loops.
@@ -29,12 +29,12 @@ enum End {
     Text,
     Closed,
     Else,
-    /// `else if` and `else with`: the next token is that word.
+    /// `else if` or `else with`. The `if` or `with` is still to be consumed as the next token.
     ElseBranch,
 }
 
 impl<'a> Parser<'a> {
-    /// Reads `text`, in which `variables` are declared. Templates that it defines go to `defined`.
+    /// Parses `text`. `variables` are predeclared in it. The templates that it defines are added to `defined`.
     pub(crate) fn parse(
         name: &'a str,
         text: &str,
@@ -105,7 +105,7 @@ impl<'a> Parser<'a> {
         Ok((Arc::from(nodes), end))
     }
 
-    /// The keyword or function that comes next; empty if something else does.
+    /// Returns the next token if it is a keyword or a function name, and otherwise an empty string.
     fn next_word(&self) -> &str {
         match self.next.as_ref().map(|next| &next.token) {
             Some(Token::Word(word)) => word,

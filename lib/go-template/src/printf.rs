@@ -10,7 +10,7 @@ use crate::value::{Map, MapKind, Value};
 /// The largest width or precision that Go accepts.
 const WIDEST: usize = 1_000_000;
 /// The cap on a float's precision. It is needed because Rust's own limit on precision is far below [`WIDEST`]. No float
-/// has nonzero digits beyond this many.
+/// has a nonzero digit after this many decimal places.
 const MAX_DECIMALS: usize = 1_100;
 
 /// The part of a directive between `%` and the verb.
@@ -29,9 +29,9 @@ struct Printer<'a, 'b> {
     rest: &'a str,
     arguments: &'a [Value],
     next: usize,
-    /// Whether `[n]` was used; then arguments may be left over.
+    /// Whether the format has used an explicit argument index `[n]`. If so, unused arguments are not an error.
     reordered: bool,
-    /// Whether the `[n]` of this verb names no argument.
+    /// Whether the argument index `[n]` of the current verb refers to no argument.
     bad_index: bool,
     out: Writer<'b>,
 }
@@ -117,7 +117,9 @@ impl Printer<'_, '_> {
         Ok(flags)
     }
 
-    /// Parses a width or a precision: digits, or `*` for an argument. Without either, it is 0.
+    /// Parses a width or a precision, which is either digits or a `*` that takes the number from an argument. Returns 0
+    /// if neither follows. If the number is invalid or too large, it writes `complaint` to the output and returns
+    /// `None`.
     fn number(&mut self, complaint: &str) -> Result<Option<isize>, ExecError> {
         self.index();
         let number = if self.accept('*') {

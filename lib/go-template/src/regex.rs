@@ -1,6 +1,8 @@
-//! `match` and `reReplaceAll`. A search can't be interrupted, so its cost is estimated and counted before it begins.
+//! The functions `match` and `reReplaceAll`. A search can't be interrupted, so its cost is estimated and charged before
+//! it begins.
 //!
-//! The size of an expression is measured in *positions*: its letters and classes, with counted repetitions expanded.
+//! The size of an expression is measured in *positions*: the number of its literal characters and character classes,
+//! after counted repetitions such as `a{3}` are expanded.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,11 +13,11 @@ use crate::budget::Budget;
 use crate::error::ExecError;
 use crate::value::Value;
 
-/// How many compiled expressions a run keeps. Templates that escape Markdown use a short one for each special
-/// character.
+/// The number of compiled expressions that a run caches. It is large because templates that escape Markdown use a
+/// separate short expression for each special character.
 const KEPT: usize = 128;
-/// How many of the kept expressions may have more than [`SHORT_POSITIONS`] positions. Each of those may grow a cache of
-/// about a mebibyte.
+/// How many of the cached expressions may have more than [`SHORT_POSITIONS`] positions. Each such expression may grow
+/// an internal cache of about a mebibyte.
 const KEPT_LONG: usize = 16;
 const SHORT_POSITIONS: usize = 6;
 /// The steps that compiling the smallest expression costs. Each further position adds `COMPILE_STEPS_A_POSITION`.
@@ -24,16 +26,17 @@ const COMPILE_STEPS_A_POSITION: usize = 2;
 /// The memory of one position in all automata of an expression. Each group adds `GROUP_BYTES` per position.
 const POSITION_BYTES: usize = 512;
 const GROUP_BYTES: usize = 96;
-/// A class such as `\pL` counts as this many positions, because its compiled form is as large as that of this many
-/// letters.
+/// The number of positions that a Unicode class such as `\pL` counts as. Its compiled form is about as large as this
+/// many literal characters.
 const UNICODE_CLASS_POSITIONS: usize = 200;
-/// A search mostly reads each byte once, but at worst once for each position. The estimate divides the positions by
-/// this number, and adds that many passes over the text.
+/// The number of positions for which a search is charged one additional pass over the text. A search usually reads each
+/// byte once, but at worst once for each position, so this is a compromise.
 const POSITIONS_A_BYTE: usize = 8;
-/// If a match can make the search read the rest of the text again, the estimate assumes that this happens once in this
-/// many bytes.
+/// The assumed distance between two restarts of a search, in bytes. It applies to expressions for which each match can
+/// make the search read the rest of the text again.
 const BYTES_A_RESTART: usize = 32;
-/// If the result of a replacement could be larger than this, its size is measured first.
+/// The largest possible result of a replacement that is charged without measuring it. If the result could be larger,
+/// its actual size is measured first.
 const UNMEASURED_BYTES: usize = 4 << 10;
 
 /// What the text of an expression reveals about its cost.
@@ -53,8 +56,8 @@ struct Compiled {
     search: Search,
 }
 
-/// The compiled expressions that templates have used, the most recent first. A caller may keep them from one run to the
-/// next.
+/// A cache of the compiled expressions that templates have used, the most recent first. A caller may keep it from one
+/// run to the next.
 #[derive(Default)]
 pub struct Searches(VecDeque<Compiled>);
 
@@ -98,7 +101,7 @@ impl Searches {
             matches = search.replace_all(text, "-").len() - unmatched_bytes;
             matched_bytes -= unmatched_bytes;
         }
-        // Matches don't overlap, so each `$` adds at most the matched bytes.
+        // Matches don't overlap, so each `$` in the replacement adds at most the total size of all matches.
         let referred_bytes = matched_bytes.saturating_mul(replacement.matches('$').count());
         let replaced_bytes = matches.saturating_mul(replacement.len());
         budget.work(pass)?;
@@ -155,8 +158,8 @@ impl Size {
         let mut size = Size::default();
         let mut repeats = false;
         let mut branches = false;
-        // `open` has the number of positions before each open group, and `last` that of the item that a repetition
-        // would repeat.
+        // For each group that is still open, `open` has the number of positions before it. `last` is the number of
+        // positions of the latest item, to which a following repetition would apply.
         let mut open = Vec::new();
         let mut last: usize = 0;
         let mut rest = pattern;
@@ -209,7 +212,7 @@ impl Size {
             .saturating_mul(POSITION_BYTES + self.groups * GROUP_BYTES)
     }
 
-    /// The work of reading a text once.
+    /// Returns the estimated work of one search through `text`.
     fn work_of(&self, text: &str) -> usize {
         let a_byte =
             (1 + self.positions / POSITIONS_A_BYTE).saturating_mul(1 + self.groups / POSITIONS_A_BYTE);

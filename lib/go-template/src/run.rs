@@ -199,7 +199,8 @@ impl<'a> Run<'a> {
 
     fn range(&mut self, over: &'a Pipeline, body: &'a Block, otherwise: &'a Block, dot: &Value) -> Flow {
         let known = self.variables.len();
-        // The variables are bound to the items, not to the whole value.
+        // Evaluate only the commands of the pipeline. Its variables are bound to each item later, and not to the whole
+        // value.
         let whole = self
             .commands(over.line, &over.commands, dot)?
             .unwrap_or(Value::Nil);
@@ -251,7 +252,8 @@ impl<'a> Run<'a> {
         let Some(block) = self.templates.iter().find_map(|templates| templates.get(name)) else {
             return Err(ExecError::UndefinedTemplate(name.into()));
         };
-        // The parser has ensured that the block names no variable of its caller.
+        // The caller's variables can stay on the stack, because the parser has ensured that the block refers to none of
+        // them.
         let known = self.variables.len();
         self.variables.push(("$", data.clone()));
         let ran = self.block(block, &data);
@@ -322,8 +324,8 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Evaluates `or` if `decides` is true, and `and` otherwise. Returns the first argument whose truth equals
-    /// `decides`, without evaluating the rest, or else the last argument.
+    /// Evaluates `or` if `decides` is true, and `and` otherwise. Returns the first argument whose truth value equals
+    /// `decides`, without evaluating the rest. If there is no such argument, it returns the last one.
     fn first_that_decides(
         &mut self,
         decides: bool,
@@ -391,7 +393,7 @@ impl<'a> Run<'a> {
         budget.adopt(called.map_err(|error| error.in_call(name))?)
     }
 
-    /// Follows fields and methods; only the last one gets the arguments.
+    /// Evaluates a chain of fields and methods. Only the last member of the chain gets the arguments.
     fn members(
         &mut self,
         mut value: Value,

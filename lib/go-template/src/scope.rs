@@ -1,4 +1,4 @@
-//! The variables that the parser knows.
+//! Tracks which variables are in scope during parsing.
 
 use std::collections::HashMap;
 

@@ -31,7 +31,7 @@ pub(crate) fn call(
         (Some(property), ..) => Some(check_no_arguments(arguments).map(|()| property)),
         (None, Value::Time(time), _) => time_method(time, name, arguments, budget),
         (None, Value::Duration(own), "Truncate" | "Round") => Some(one_duration(arguments).map(|unit| {
-            // Both methods work on the absolute value, so halves are rounded away from zero.
+            // `Round` and `Truncate` both work on the absolute value, so `Round` rounds halves away from zero.
             let size = to_multiple(own.unsigned_abs().into(), unit, name == "Round");
             Value::Duration(saturated(size * i128::from(own.signum())))
         })),
@@ -48,8 +48,8 @@ fn time_property(time: &ZonedDateTime, name: &str) -> Option<Value> {
         "Unix" => since_1970(SECOND_NS.into()),
         "UnixMilli" => since_1970(1_000_000),
         "UnixMicro" => since_1970(1_000),
-        // Wrap around on overflow, as Go does. That happens for Go's zero time, which is the end time of an alert
-        // without an end.
+        // Wrap around on overflow, as Go does. An overflow happens for Go's zero time, which is the end time of an
+        // alert that has no end.
         "UnixNano" => Value::Int(
             time.timestamp()
                 .as_second()
@@ -117,7 +117,8 @@ pub(crate) fn format(time: &ZonedDateTime, layout: &str, budget: &mut Budget) ->
 }
 
 fn duration_property(nanoseconds: i64, name: &str) -> Option<Value> {
-    // The whole part is computed separately, as in Go, because the last digits depend on it.
+    // The integer part and the fraction are computed separately, as in Go, so that the last digits of the result are
+    // the same as Go's.
     let of =
         |unit: i64| Value::Float((nanoseconds / unit) as f64 + (nanoseconds % unit) as f64 / unit as f64);
     Some(match name {
@@ -164,7 +165,8 @@ fn since_year_1(time: &ZonedDateTime) -> i128 {
     nanoseconds_of(time) - i128::from(ZERO_TIME_S) * i128::from(SECOND_NS)
 }
 
-/// Rounds down to a multiple of `unit`, or to the nearest one if `nearest`. A unit that isn't positive changes nothing.
+/// Rounds down to a multiple of `unit`, or to the nearest multiple if `nearest` is set. If `unit` isn't positive, the
+/// number is returned unchanged.
 fn to_multiple(number: i128, unit: i64, nearest: bool) -> i128 {
     let unit = i128::from(unit.max(1));
     let rest = number.rem_euclid(unit);

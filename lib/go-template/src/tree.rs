@@ -1,4 +1,4 @@
-//! What a template is made of, once it is parsed.
+//! The syntax tree of a parsed template.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ pub(crate) enum Node {
     Text(Arc<str>),
     /// A pipeline whose value is written, unless it declares or assigns a variable.
     Action(Pipeline),
-    /// `if`, and `with`, which also makes the value the dot.
+    /// `if` or `with`. A `with` also sets the dot to the value of its condition.
     Branch {
         condition: Pipeline,
         is_with: bool,
@@ -44,11 +44,11 @@ pub(crate) enum Node {
     Continue,
 }
 
-/// Commands, each given the value of the one before.
+/// A sequence of commands. Each command gets the result of the previous one as its last argument.
 #[derive(Debug)]
 pub(crate) struct Pipeline {
     pub(crate) line: u32,
-    /// Variables that take the value; two for `range`.
+    /// The variables that the pipeline's value is stored in. A `range` can have two.
     pub(crate) variables: Vec<String>,
     /// Whether the variables are assigned (`=`) and not declared (`:=`).
     pub(crate) assigns: bool,
@@ -56,7 +56,7 @@ pub(crate) struct Pipeline {
 }
 
 impl Pipeline {
-    /// The variable and the new items of `$list = append $list …`.
+    /// If the pipeline has the form `$list = append $list …`, returns the variable's name and the appended items.
     pub(crate) fn as_append(&self) -> Option<(&str, &[Operand])> {
         let ([target], [Command(operands)]) = (self.variables.as_slice(), self.commands.as_slice()) else {
             return None;

@@ -1,4 +1,4 @@
-//! Writes URLs so that a label's value can't name another host, path or parameter.
+//! Escapes values in URLs, so that a label's value can't change the host, the path or the parameters.
 
 use percent_encoding::percent_encode_byte;
 
@@ -17,7 +17,7 @@ pub(crate) fn escaped(value: &Value, written: &str, budget: &mut Budget) -> Resu
     let mut out = String::with_capacity(bytes.len());
     for (at, byte) in bytes.iter().copied().enumerate() {
         let stays = match byte {
-            // What `urlquery` has encoded isn't encoded again.
+            // Existing escapes are kept, so that the output of `urlquery` isn't encoded twice.
             b'%' => bytes
                 .get(at + 1..at + 3)
                 .is_some_and(|code| code.iter().all(u8::is_ascii_hexdigit)),

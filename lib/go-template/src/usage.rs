@@ -1,4 +1,4 @@
-//! What a template may read and call, so that a caller prepares only that.
+//! Finds out which fields and functions a template may use, so that a caller needs to prepare only those.
 
 use std::collections::BTreeSet;
 

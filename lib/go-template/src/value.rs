@@ -1,4 +1,4 @@
-//! What templates compute with: Go's values, as far as rules and notifications hold any.
+//! The values that templates compute with. They imitate those of Go's types that occur in rules and notifications.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,11 +32,11 @@ pub enum Value {
     Url(Arc<str>),
     /// A moment, with the zone it is shown in.
     Time(Arc<ZonedDateTime>),
-    /// A length of time, nanoseconds.
+    /// A duration in nanoseconds.
     Duration(i64),
-    /// A month, from 1. It compares as a number and shows its name.
+    /// A month, where 1 is January. It is compared as a number and printed as its name.
     Month(i64),
-    /// A day of the week, from 0 for Sunday. It compares as a number and shows its name.
+    /// A day of the week, where 0 is Sunday. It is compared as a number and printed as its name.
     Weekday(i64),
     /// A time zone.
     Zone(TimeZone),
@@ -60,11 +60,11 @@ pub struct List {
 pub enum ListKind {
     /// A list without methods.
     Plain,
-    /// Texts: `Join`.
+    /// A list of texts, which has the method `Join`.
     Strings,
-    /// Names and values: `Names`, `Values`.
+    /// A list of label pairs, which has the methods `Names` and `Values`.
     Pairs,
-    /// Alerts: `Firing`, `Resolved`.
+    /// A list of alerts, which has the methods `Firing` and `Resolved`.
     Alerts,
 }
 
@@ -84,14 +84,14 @@ pub enum MapKind {
     Texts,
     /// Like `Texts`, but with the methods `SortedPairs`, `Names`, `Values` and `Remove`.
     Labels,
-    /// Anything by name.
+    /// Values of any type, by name.
     Any,
     /// A structure with these fields, in this order. It has no others.
     Struct(&'static [&'static str]),
 }
 
 impl MapKind {
-    /// Returns the value of a missing name, or `None` if looking it up is an error.
+    /// Returns the value that a lookup of a missing name gives, or `None` if such a lookup is an error.
     pub(crate) fn absent(self) -> Option<Value> {
         match self {
             MapKind::Texts | MapKind::Labels => Some(Value::from("")),
@@ -102,7 +102,8 @@ impl MapKind {
 }
 
 impl Map {
-    /// Returns the entries: a structure's fields in the order of their declaration, and others sorted by name.
+    /// Returns the entries. A structure's fields come in the order of their declaration, and the entries of any other
+    /// map are sorted by name.
     pub(crate) fn in_order(&self) -> Box<dyn Iterator<Item = (&str, &Value)> + '_> {
         match self.kind {
             MapKind::Struct(fields) => Box::new(
@@ -231,7 +232,7 @@ impl Value {
         }
     }
 
-    /// The text, if it is one.
+    /// Returns the text if the value is a text.
     pub fn as_text(&self) -> Option<&str> {
         match self {
             Value::Text(text) | Value::Html(text) | Value::Url(text) => Some(text),

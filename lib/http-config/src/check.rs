@@ -29,10 +29,10 @@ const RESERVED_HEADERS: [&str; 18] = [
 pub const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 
 impl HttpConfig {
-    /// Checks that a client can be made of this configuration.
+    /// Checks that a client can be built from this configuration.
     ///
     /// # Errors
-    /// If keys contradict each other, or a value is none of those that its key takes.
+    /// Fails if keys contradict each other, or if a key has a value that it doesn't allow.
     pub fn check(&self) -> Result<(), ConfigError> {
         let logins = [
             ("basic_auth", self.basic_auth.is_some()),
@@ -152,7 +152,7 @@ impl TlsConfig {
     /// Checks that a connection can be made with this configuration.
     ///
     /// # Errors
-    /// If keys contradict each other, or a value is none of those that its key takes.
+    /// Fails if keys contradict each other, or if a key has a value that it doesn't allow.
     pub fn check(&self) -> Result<(), ConfigError> {
         is_given("tls_config.ca", self.ca.as_deref(), &self.ca_file)?;
         let has_certificate = is_given("tls_config.cert", self.cert.as_deref(), &self.cert_file)?;

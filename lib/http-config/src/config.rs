@@ -40,13 +40,13 @@ pub struct HttpConfig {
     /// The proxy to go through: `http://`, `https://` or `socks5://`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy_url: Option<MaskedUrl>,
-    /// Hosts, domains and networks to reach without the proxy, with commas between.
+    /// A comma-separated list of hosts, domains and networks that are reached without the proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub no_proxy: Option<String>,
     /// Take the proxy from `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy_from_environment: Option<bool>,
-    /// Headers for the proxy itself, when it is asked for a tunnel.
+    /// The headers of the `CONNECT` request that asks the proxy for a tunnel.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy_connect_header: Option<BTreeMap<String, Vec<Secret>>>,
 }
@@ -111,8 +111,8 @@ pub struct OAuth2 {
     pub client_secret: Option<Secret>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_secret_file: Option<PathBuf>,
-    /// `client_credentials`, which is the default, or `urn:ietf:params:oauth:grant-type:jwt-bearer`, which uses the
-    /// following keys.
+    /// The grant type: `client_credentials`, which is the default, or `urn:ietf:params:oauth:grant-type:jwt-bearer`.
+    /// The second one uses the following keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grant_type: Option<String>,
     /// An RSA private key, in PEM.
@@ -122,7 +122,7 @@ pub struct OAuth2 {
     pub client_certificate_key_file: Option<PathBuf>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_certificate_key_id: Option<String>,
-    /// `RS256`, the default, `RS384` or `RS512`.
+    /// The algorithm that signs the assertion: `RS256`, `RS384` or `RS512`. Default: `RS256`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signature_algorithm: Option<String>,
     /// The issuer of the assertion. Default: `client_id`.
@@ -153,7 +153,7 @@ pub struct OAuth2 {
     pub proxy_connect_header: Option<BTreeMap<String, Vec<Secret>>>,
 }
 
-/// The trusted authorities and the client certificate, as PEM here or in files.
+/// The trusted certificate authorities and the client certificate. Each is given in PEM, either inline or in a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TlsConfig {
@@ -163,7 +163,7 @@ pub struct TlsConfig {
     /// A file that holds the authorities.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_file: Option<PathBuf>,
-    /// Our certificate, for servers that want one.
+    /// The client certificate, for servers that ask for one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cert: Option<String>,
     /// A file that holds the client certificate.
@@ -181,10 +181,11 @@ pub struct TlsConfig {
     /// Accept every certificate, even an attacker's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub insecure_skip_verify: Option<bool>,
-    /// The oldest version: `TLS12`, the default, or `TLS13`. `TLS10` and `TLS11` mean `TLS12`.
+    /// The oldest allowed TLS version: `TLS12` or `TLS13`. Default: `TLS12`. `TLS10` and `TLS11` are treated as
+    /// `TLS12`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_version: Option<String>,
-    /// The newest version.
+    /// The newest allowed TLS version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_version: Option<String>,
 }

@@ -1,7 +1,8 @@
-//! Prometheus's `http_config` as types, read from YAML and checked without opening a connection or a file.
+//! The types of Prometheus's `http_config`. They are read from YAML, and checked without opening a connection or a
+//! file.
 //!
-//! `outgoing` builds a client from it. This is a separate crate so that crates without a runtime can read a
-//! configuration.
+//! The crate `outgoing` builds a client from such a configuration. This crate is separate so that crates without an
+//! async runtime can read one.
 
 mod check;
 mod config;

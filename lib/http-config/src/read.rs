@@ -28,13 +28,13 @@ const FLAGS: [&str; 4] = [
 ];
 
 impl HttpConfig {
-    /// Reads a file that has only these keys.
+    /// Parses a file that has only the keys of `http_config`.
     ///
     /// # Errors
-    /// Names the line and column of each error, and shows no value.
+    /// The message has the line and column of each error. It never shows a value from the file.
     pub fn from_yaml(text: &str) -> Result<HttpConfig, ConfigError> {
-        // The value comes from serde, which preserves the numbers and lists in `claims`. Errors come from
-        // `HttpConfig::read`, which names the wrong key.
+        // The configuration is deserialized by serde, which preserves the numbers and lists in `claims`. If that fails,
+        // `HttpConfig::read` produces the error message, because it names the wrong key.
         let read = quorate_yaml::deserialize(text, "the keys of Prometheus's http_config");
         read.map(Option::unwrap_or_default)
             .map_err(|error| match Diagnostics::gather(text, HttpConfig::read) {
@@ -66,7 +66,7 @@ impl HttpConfig {
         for key in KEYS {
             let Some(node) = fields.take(key) else { continue };
             let value = as_json(key, node);
-            // Each key is read alone, so that an error has its line.
+            // Each key is deserialized on its own, so that an error can be reported at that key's line.
             match serde_json::from_value::<HttpConfig>(json!({key: value})) {
                 Ok(_) => {
                     all.insert(key.into(), value);
@@ -95,8 +95,8 @@ impl TlsConfig {
     }
 }
 
-/// Returns the error's message without quoted text. Serde quotes a misplaced text, which may be a secret, as in
-/// `authorization: TOKEN`.
+/// Returns the error's message without any quoted text. Serde quotes a string that it didn't expect, and that string
+/// may be a secret, as in `authorization: TOKEN`.
 fn without_text(error: &serde_json::Error) -> String {
     let error = error.to_string();
     match error.split_once(" \"").zip(error.rsplit_once('"')) {

@@ -12,7 +12,7 @@ const MASK: &str = "<secret>";
 pub struct Secret(String);
 
 impl Secret {
-    /// Hides a text.
+    /// Wraps a text as a secret.
     pub fn new(text: impl Into<String>) -> Secret {
         Secret(text.into())
     }
@@ -63,7 +63,9 @@ impl fmt::Display for MaskedUrl {
         let start = self.0.find("://").map_or(0, |at| at + 3);
         let (scheme, rest) = self.0.split_at(start);
         let authority = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-        // A password with an unescaped `/`, `?` or `#` ends the authority early, with a port that is no number.
+        // If the password contains an unescaped `/`, `?` or `#`, the authority seems to end early, and the start of the
+        // password looks like an invalid port. In that case, look for the `@` in the whole URL, so that the password is
+        // still masked.
         let port = rest[..authority].rsplit_once(':').map(|(_, port)| port);
         let is_cut = port.is_some_and(|port| port.parse::<u16>().is_err() && !port.ends_with(']'));
         match rest[..authority]

@@ -11,9 +11,9 @@ pub use threads::{at_low_priority, lower_priority, thread_lane};
 /// The priority of work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Lane {
-    /// Samples, alerts, and what keeps the cluster together.
+    /// Samples, alerts, and the work that keeps the cluster running.
     High,
-    /// Records (spans and log lines), large snapshots and backups. They yield to the high lane, but always keep a
-    /// share.
+    /// Records (spans and log lines), large snapshots and backups. They yield to the high lane, but always get a share
+    /// of the resources.
     Low,
 }

@@ -1,11 +1,11 @@
 //! Paces the disk writes of threads in the low lane.
 //!
-//! A sync of the journal waits for everything that was sent to the disk before it. So these threads sync their files in
-//! small pieces, one piece at a time in the whole process, and pause after each piece for as long as it took. They slow
-//! down when the disk does, and use at most half of its time.
+//! A sync of the journal waits for everything that was sent to the disk before it. So threads of the low lane sync
+//! their files in small pieces, and the whole process syncs only one piece at a time. After each piece, they pause for
+//! as long as its sync took. As a result, they slow down when the disk does, and use at most half of the disk's time.
 //!
-//! `sync_file_range` would not do: it leaves the piece in the cache of the device, for the journal's next sync to
-//! flush.
+//! `sync_file_range` would not work here, because it leaves the piece in the device's cache, which the journal's next
+//! sync then has to flush.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -15,12 +15,15 @@ use parking_lot::Mutex;
 
 use crate::{Lane, thread_lane};
 
-/// The bytes between two syncs. With a quarter of this size, the fixed cost of a sync halves the throughput.
+/// The number of bytes that are written between two syncs. With pieces of a quarter of this size, the fixed cost of
+/// each sync would halve the throughput.
 pub const PIECE_BYTES: usize = 1 << 20;
-/// The longest pause. After a disk has hung for a minute, there is no need to pause for a minute.
+/// The longest pause after a piece. Without this cap, a disk that hung for a minute would cause a needless pause of
+/// another minute.
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 
-/// When the next piece may be synced. It is locked during the pause and the sync, and only by threads of the low lane.
+/// The earliest time at which the next piece may be synced. Only threads of the low lane take this lock, and they hold
+/// it during the pause and the sync.
 static NEXT_PIECE: Mutex<Option<Instant>> = Mutex::new(None);
 
 /// Paces the writes to a file that a library writes. Use [`PacedFile`] for other files.
@@ -30,8 +33,8 @@ pub struct Pacer {
 }
 
 impl Pacer {
-    /// Notes that the file has grown by `bytes`. In the low lane, whenever `PIECE_BYTES` are unsynced, it waits for its
-    /// turn and then calls `sync`.
+    /// Notes that the file has grown by `bytes`. On a thread of the low lane, once `PIECE_BYTES` are unsynced, it waits
+    /// until the next piece may be synced and then calls `sync`.
     pub fn wrote(&mut self, bytes: usize, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         if thread_lane() == Lane::High {
             return Ok(());
@@ -52,7 +55,8 @@ impl Pacer {
     }
 }
 
-/// A file whose writes are paced if a thread of the low lane makes them. Its last piece is left to the caller's own sync.
+/// A file whose writes are paced if they come from a thread of the low lane. The caller still has to sync the file at
+/// the end, because the last piece isn't synced automatically.
 #[derive(Debug)]
 pub struct PacedFile {
     file: File,

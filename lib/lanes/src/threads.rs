@@ -7,8 +7,9 @@ use rustix::thread::gettid;
 
 use crate::Lane;
 
-/// The niceness that is added to the process's. With it, a thread gets a tenth of a contended core. `SCHED_IDLE` would
-/// starve the thread, and with it any thread that waits for a lock that it holds.
+/// The niceness that a thread of the low lane has in addition to that of the process. It gives the thread a tenth of a
+/// contended core. `SCHED_IDLE` isn't used because it could starve the thread, and thereby any thread that waits for
+/// one of its locks.
 const NICENESS: i32 = 10;
 
 thread_local! {
@@ -20,7 +21,8 @@ pub fn thread_lane() -> Lane {
     LANE.get()
 }
 
-/// Moves this thread to the low lane, for good: a process without privileges can't raise its priority again.
+/// Moves this thread to the low lane. This is permanent, because a process without privileges can't raise its priority
+/// again.
 pub fn lower_priority() {
     LANE.set(Lane::Low);
     let lower = |usual| setpriority_process(Some(gettid()), usual + NICENESS);

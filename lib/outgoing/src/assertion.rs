@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::{Error, OAuth2};
 
-/// An assertion is used at once. Its lifetime only allows for clock skew.
+/// How long an assertion is valid, in seconds. It is used at once, so this only has to cover clock skew.
 const LIFETIME_S: u64 = 300;
 
 /// What all assertions of a client have in common.
@@ -62,12 +62,12 @@ impl Assertion {
         claims["iat"] = now_s.into();
         claims["exp"] = (now_s + LIFETIME_S).into();
         claims["jti"] = URL_SAFE_NO_PAD.encode(id).into();
-        // The library checks the key only now, and nothing else can fail.
+        // The library validates the key only when it signs, so any error here means that the key is unusable.
         jsonwebtoken::encode(&self.header, &claims, &key).map_err(|_| unfit())
     }
 }
 
-/// Reads an RSA key in PKCS #1 or PKCS #8. The library accepts only PKCS #1, which PKCS #8 wraps.
+/// Parses an RSA key in PKCS #1 or PKCS #8. The library accepts only PKCS #1, so a PKCS #8 key is unwrapped first.
 fn rsa_key(pem: &str) -> Option<EncodingKey> {
     match PrivateKeyDer::from_pem_slice(pem.as_bytes()).ok()? {
         PrivateKeyDer::Pkcs1(key) => Some(EncodingKey::from_rsa_der(key.secret_pkcs1_der())),

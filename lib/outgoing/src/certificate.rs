@@ -3,7 +3,7 @@
 use rustls::pki_types::alg_id::RSA_ENCRYPTION;
 use yasna::{ASN1Result, BERReader, BERReaderSeq, Tag};
 
-/// The crypto library doesn't verify signatures of shorter RSA keys.
+/// The smallest supported RSA key. The crypto library doesn't verify signatures of shorter keys.
 pub(crate) const MIN_RSA_BITS: usize = 2048;
 
 // Object identifiers in DER. They aren't decoded, because those derived from a UUID fit no integer type.
@@ -46,9 +46,9 @@ impl Certificate {
         read.ok()
     }
 
-    /// Returns the reason why the certificate may not sign others, or `None` if it may. A certificate without the
-    /// relevant extensions may sign. Go refuses such a root if it has version 3, but existing configurations rely on
-    /// such roots.
+    /// Returns the reason why the certificate may not sign other certificates, or `None` if it may. A certificate
+    /// without the relevant extensions may sign. Go refuses such a certificate as a root if it has version 3, but
+    /// existing configurations rely on these roots.
     pub(crate) fn ban_on_signing(&self) -> Option<SigningBan> {
         let is_marked = self.extension(BASIC_CONSTRAINTS, |reader| {
             reader.read_sequence(|reader| {

@@ -20,23 +20,23 @@ use crate::target::Target;
 use crate::transport::{Deadline, Transport, blocking, read, read_next, read_start};
 use crate::{Error, HttpConfig};
 
-/// About as many redirects as Go's clients and browsers follow.
+/// The maximum number of redirects. Go's clients and browsers have similar limits.
 const MAX_REDIRECTS: usize = 10;
 
 /// A request to any server.
 #[derive(Debug, Clone)]
 pub struct Request {
-    /// GET, POST or another.
+    /// The HTTP method.
     pub method: Method,
     /// The URL, which begins with `http://` or `https://`. It may hold a user and a password.
     pub url: String,
-    /// The headers of the request. Those of the configuration are added.
+    /// The headers of the request. The headers from the configuration are added to them.
     pub headers: HeaderMap,
-    /// What is sent.
+    /// The body of the request.
     pub body: Bytes,
-    /// The time for the whole response, including redirects and fetching tokens.
+    /// The timeout for receiving the whole response, including redirects and fetching tokens.
     pub timeout: Duration,
-    /// A longer response is an error.
+    /// The maximum size of the response's body. A longer body is an error.
     pub max_response_bytes: usize,
 }
 
@@ -114,7 +114,8 @@ impl Client {
         })
     }
 
-    /// A client without a login that sends every request to a Unix socket. Its URLs begin with `http://` and any host.
+    /// Creates a client without credentials that sends every request to a Unix socket. Its URLs must begin with
+    /// `http://`, and their host is arbitrary.
     ///
     /// # Errors
     /// If TLS can't be set up at all.
@@ -148,11 +149,11 @@ impl Client {
         })
     }
 
-    /// Sends a request and returns as soon as the status is there. The caller bounds what it keeps of the body, so
-    /// `max_response_bytes` has no effect.
+    /// Sends a request, and returns as soon as the response's status has arrived. `max_response_bytes` has no effect,
+    /// so the caller has to limit how much of the body it keeps.
     ///
     /// # Errors
-    /// If there is no status.
+    /// If no status arrives.
     pub fn stream(&self, request: Request) -> BoxFuture<'_, Result<StreamedResponse, Error>> {
         Box::pin(async move {
             let deadline = Deadline::after(request.timeout);
@@ -167,11 +168,11 @@ impl Client {
         })
     }
 
-    /// Sends a request whose status matters more than its body. A body that is too long, breaks off or takes longer
-    /// than `body_timeout` is returned as far as it came. The second value says whether it is whole.
+    /// Sends a request whose status matters more than its body. If the body is too long, breaks off or takes longer
+    /// than `body_timeout`, the part that has arrived is returned. The second value says whether the body is complete.
     ///
     /// # Errors
-    /// If there is no status.
+    /// If no status arrives.
     pub fn send_for_status(
         &self,
         request: Request,
@@ -297,7 +298,8 @@ impl Client {
             .headers()
             .get(LOCATION)
             .filter(|_| leads && self.follows_redirects)?;
-        // Servers leave spaces and other characters in it that a URL has to escape.
+        // Servers send locations with spaces and other characters that are invalid in a URL, so those are
+        // percent-encoded.
         const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
         Some(percent_encode(location.as_bytes(), ESCAPED).to_string())
     }

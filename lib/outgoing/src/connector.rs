@@ -173,7 +173,7 @@ impl Connector {
             if proxy.scheme_str() != Some("https") {
                 return Ok(Link::new(stream, &proxy));
             }
-            // Requests for tunnels are HTTP/1.1.
+            // The `CONNECT` request for a tunnel uses HTTP/1.1, so offer only that protocol to the proxy.
             let mut tls = ClientConfig::clone(&self.tls);
             tls.alpn_protocols = vec![b"http/1.1".to_vec()];
             let host = proxy.host().unwrap_or_default();
@@ -225,7 +225,8 @@ impl hyper::rt::Read for Link {
         Pin::new(&mut link.io)
             .poll_read(context, into)
             .map(|read| match read {
-                // Many servers close without TLS's `close_notify`. HTTP itself notices a body that is shorter than announced.
+                // Treat this as a normal end, because many servers close without TLS's `close_notify`. The HTTP layer
+                // still notices a body that is shorter than announced.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
                 // With TLS 1.3, a server's refusal of our certificate only shows up here, in a read.
                 read => read.map_err(|error| explain_io(error, &link.host)),

@@ -10,7 +10,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use crate::secret::Source;
 use crate::{Error, HttpConfig, Secret};
 
-/// Where login and headers come from.
+/// The sources of a client's login and of its configured headers.
 pub(crate) struct Credentials {
     login: Login,
     headers: Vec<(HeaderName, Source)>,
@@ -54,7 +54,7 @@ impl Credentials {
     }
 }
 
-/// User and password as the header `Authorization` takes them.
+/// Returns the value of the `Authorization` header for basic authentication.
 pub(crate) fn basic(user: &str, password: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
 }

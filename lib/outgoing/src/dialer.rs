@@ -1,4 +1,4 @@
-//! Encrypted connections for gRPC, made as those for HTTP are.
+//! Opens encrypted connections for gRPC, in the same way as for HTTP.
 
 use std::io;
 use std::path::Path;
@@ -45,10 +45,10 @@ impl Dialer {
         Ok(Dialer(Arc::new(transport)))
     }
 
-    /// Tries a connection to `host:port`.
+    /// Tests whether a connection to `host:port` can be opened.
     ///
     /// # Errors
-    /// If nobody is there, or one side refuses the other's certificate.
+    /// If nothing listens there, or if one side refuses the other's certificate.
     pub async fn knock(&self, address: &str) -> io::Result<()> {
         let mut link = TokioIo::new(self.clone().dial(address.to_owned()).await?);
         // Only the server's first bytes show whether it accepted our certificate. A closed connection is no error,

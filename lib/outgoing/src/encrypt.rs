@@ -14,7 +14,7 @@ use crate::handshake::{Records, handshake};
 use crate::tls::TlsSources;
 use crate::transport::blocking;
 
-/// Encrypts a connection to `host`, with the certificates as they are now.
+/// Starts TLS on a connection to `host`, with the current contents of the certificate files.
 pub fn encrypt<'a>(
     stream: TcpStream,
     host: &'a str,

@@ -1,4 +1,4 @@
-//! Why there is no response.
+//! The errors of requests that got no response.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,7 +12,7 @@ pub(crate) const MAX_HEADERS: usize = 1_000;
 /// The most bytes that the headers of a response may have in total.
 pub(crate) const MAX_HEAD_BYTES: u32 = 400 << 10;
 
-/// A request that got no response. It names the server, never the path or the credentials.
+/// Why a request got no response. The message names the server, but never the path or the credentials.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The configuration or the request is wrong. Sending it again changes nothing.
@@ -23,10 +23,10 @@ pub enum Error {
     File {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The error of the operating system.
         error: std::io::Error,
     },
-    /// There is no connection.
+    /// No connection could be opened.
     #[error("can't connect to {server}: {why}")]
     Connect {
         /// `scheme://host:port`.
@@ -41,7 +41,7 @@ pub enum Error {
         server: String,
         /// What went wrong.
         why: String,
-        /// Whether the response is at fault, not the connection.
+        /// Whether the response was malformed, as opposed to a broken connection.
         is_malformed: bool,
     },
     /// The response took too long.
@@ -49,7 +49,7 @@ pub enum Error {
     Timeout {
         /// `scheme://host:port`.
         server: String,
-        /// How long it was waited for.
+        /// The timeout that expired.
         timeout: Duration,
     },
     /// The response is longer than the request allows.
@@ -57,7 +57,7 @@ pub enum Error {
     TooLong {
         /// `scheme://host:port`.
         server: String,
-        /// The bound.
+        /// The size limit that the response exceeded.
         max_bytes: usize,
     },
     /// There were too many redirects, or one had an invalid location.
@@ -75,7 +75,7 @@ pub enum Error {
         server: String,
         /// What the endpoint said.
         why: String,
-        /// Whether another try may help.
+        /// Whether the error is transient, so that a retry may succeed.
         is_passing: bool,
     },
 }
@@ -142,8 +142,8 @@ impl std::fmt::Display for Explanation {
 
 impl std::error::Error for Explanation {}
 
-/// Explains an error by following its sources to the first TLS error or existing explanation, or else to the innermost
-/// error.
+/// Explains an error. It follows the chain of sources, and uses the first TLS error or existing explanation in it. If
+/// there is neither, it uses the innermost error.
 pub(crate) fn explain(mut error: &(dyn std::error::Error + 'static), host: &str) -> Explanation {
     loop {
         if let Some(tls) = as_tls(error) {
@@ -159,7 +159,8 @@ pub(crate) fn explain(mut error: &(dyn std::error::Error + 'static), host: &str)
     }
 }
 
-/// What is wrong with a response in HTTP/1, if the error is about that. Hyper gives most causes only as text.
+/// Describes how an HTTP/1 response is malformed, or returns `None` if the error has another cause. Hyper gives most
+/// causes only as text.
 fn flaw_of_answer(error: &(dyn std::error::Error + 'static)) -> Option<String> {
     let words = error.to_string().to_lowercase();
     let what = match error
@@ -190,8 +191,8 @@ fn flaw_of_answer(error: &(dyn std::error::Error + 'static)) -> Option<String> {
     ))
 }
 
-/// If an I/O error wraps a TLS error, replaces that with a readable explanation. The layers above keep only the error's
-/// text.
+/// If an I/O error wraps a TLS error, replaces the TLS error with a readable explanation. This has to happen here,
+/// because the layers above keep only the error's text.
 pub(crate) fn explain_io(error: std::io::Error, host: &str) -> std::io::Error {
     match as_tls(&error) {
         Some(tls) => std::io::Error::new(error.kind(), explain_tls(tls, host)),
@@ -247,7 +248,8 @@ fn explain_certificate(error: &CertificateError, host: &str) -> Explanation {
     const REPLACE: Option<&str> = Some("replace it, or set tls_config.insecure_skip_verify");
     let flaw = |what: &str, advice| Explanation::new(format!("the certificate of {host} {what}"), advice);
     match error {
-        // The signature is wrong if an authority was replaced by one of the same name.
+        // A bad signature also means an untrusted authority. It occurs if an authority was replaced by another one with
+        // the same name.
         CertificateError::UnknownIssuer | CertificateError::BadSignature => Explanation::new(
             format!("no trusted authority has signed the certificate of {host}"),
             Some("name the right one in tls_config.ca_file"),

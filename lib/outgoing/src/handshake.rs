@@ -1,4 +1,4 @@
-//! Starts TLS on a connection, and tracks its records to find out how it ended.
+//! Starts TLS on a connection, and tracks the TLS records to find out how the connection ended.
 
 use std::io;
 use std::pin::Pin;
@@ -13,7 +13,7 @@ use tokio_rustls::client::TlsStream;
 
 use crate::error::{as_tls, explain_io};
 
-/// A record begins with its type, two bytes of version and two of length.
+/// The size of a TLS record's header: one byte for the type, two for the version and two for the length.
 const HEAD_BYTES: usize = 5;
 const OFFERED: &str = "TLS 1.2 and 1.3 with AES-GCM or ChaCha20 and the curves X25519, P-256 or P-384 are supported, \
                        but not TLS 1.0 and 1.1, CBC ciphers, or key exchange by P-521, RSA or DHE";
@@ -36,8 +36,9 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
             as_tls(&error),
             Some(rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity))
         );
-        // TLS 1.2 uses the same alert for a missing client certificate and for a missing common cipher or curve. In the
-        // second case the alert is the server's first record. It doesn't say whether cipher or curve is missing.
+        // TLS 1.2 uses the same alert for a missing client certificate and for the lack of a common cipher or curve. In
+        // the second case, the alert is the server's first record, which is how the two are distinguished. The alert
+        // doesn't say whether the cipher or the curve is the problem.
         let why = match records.cursor.begun {
             1 if is_refusal => format!("{host} has no cipher in common with us, or no curve for key exchange; {OFFERED}"),
             _ if is_refusal => format!(
@@ -66,7 +67,7 @@ pub struct Records<S> {
 struct RecordCursor {
     /// The number of records that have begun.
     begun: u64,
-    /// How many bytes of an unfinished record head have been read. `length` holds the last two of them.
+    /// How many bytes of an incomplete record header have been read. `length` holds the last two of those bytes.
     head_bytes: usize,
     length: u16,
     /// How many bytes of the current record's body are still to come.

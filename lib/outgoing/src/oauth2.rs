@@ -1,4 +1,4 @@
-//! Fetches OAuth 2.0 tokens, by the grant for client credentials (RFC 6749, 4.4) or for an assertion.
+//! Fetches OAuth 2.0 tokens, either with the client credentials grant (RFC 6749, 4.4) or with a signed assertion.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -23,12 +23,12 @@ use crate::{Error, OAuth2, Secret};
 
 /// How long before its expiry a token is renewed. A short-lived one is renewed after half of its lifetime.
 const MARGIN: Duration = Duration::from_secs(10);
-/// The minimum interval for replacing a token that the server has never accepted.
+/// The minimum age at which a token that the server has never accepted is replaced.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(30);
 const CLIENT_CREDENTIALS: &str = "client_credentials";
 const MAX_ANSWER_BYTES: usize = 1 << 20;
 
-/// Fetches a token and keeps it.
+/// Fetches a token and caches it.
 pub(crate) struct TokenSource {
     transport: Arc<Transport>,
     from: Target,
@@ -131,7 +131,7 @@ impl TokenSource {
         Ok(kept.token.insert(token).header.clone())
     }
 
-    /// Records whether the server accepted a token. Returns whether another one is worth trying.
+    /// Records whether the server accepted a token. Returns whether the request should be retried with a new token.
     pub(crate) async fn judge(&self, header: &HeaderValue, was_taken: bool) -> bool {
         let mut kept = self.kept.lock().await;
         let Some(token) = kept.token.as_mut().filter(|token| token.header == *header) else {
@@ -141,7 +141,8 @@ impl TokenSource {
             token.was_taken = true;
             return false;
         }
-        // A server that refuses a fresh token would refuse the next one too.
+        // A server that refuses a fresh token would refuse the next one too. So a token is replaced only if it has
+        // worked before or is no longer fresh.
         let is_old = token.was_taken || token.since.elapsed() > RENEWAL_PAUSE;
         if is_old {
             kept.token = None;
@@ -152,7 +153,8 @@ impl TokenSource {
     async fn fetch(&self, secret: String, in_form: &mut bool, deadline: Deadline) -> Result<Token, Error> {
         let (mut status, mut body) = self.ask(&secret, *in_form, deadline).await?;
         if !*in_form && self.assertion.is_none() && matches!(status, 400 | 401) {
-            // A server may accept the login only in the header or only in the form, and doesn't say which.
+            // Some servers accept the client's login only in the header, and others only in the form, without saying
+            // which. So retry with the login in the form.
             let (second, answer) = self.ask(&secret, true, deadline).await?;
             if second == 200 {
                 *in_form = true;

@@ -16,12 +16,12 @@ const SCHEMES: [&str; 4] = ["http", "https", "socks5", "socks5h"];
 #[derive(Debug, Default)]
 pub(crate) struct Proxies {
     matcher: Option<Matcher>,
-    /// The exceptions that name a host and a port. The proxy is bypassed only for that port.
+    /// The entries of `no_proxy` that name a host and a port. The proxy is bypassed only for that port.
     hosts_with_port: Vec<(Matcher, u16)>,
     /// Whether loopback addresses bypass the proxy. As in Go's clients, they do if the proxy comes from the environment
-    /// or has exceptions.
+    /// or if `no_proxy` is set.
     spares_loopback: bool,
-    /// Headers of requests for a tunnel.
+    /// The headers of `CONNECT` requests.
     pub(crate) connect_header: HeaderMap,
 }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::{Error, Secret};
 
-/// The limit on a file's size, which is more than any list of authorities needs.
+/// The maximum size of a file. It is more than any list of certificate authorities needs.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// A text that is given in the configuration, or in a file that may change at any time.
@@ -17,7 +17,7 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// The source of a key such as `password` and its `password_file`. Empty ones count as none.
+    /// Returns the source for a pair of keys such as `password` and `password_file`. An empty value counts as absent.
     pub(crate) fn of(text: Option<&str>, file: Option<&PathBuf>, folder: &Path) -> Option<Source> {
         let text = text.filter(|text| !text.is_empty());
         let file = file.filter(|file| !file.as_os_str().is_empty());

@@ -1,4 +1,4 @@
-//! Where a request goes.
+//! Parses the URL to which a request is sent.
 
 use http::Uri;
 use http::uri::Scheme;
@@ -18,7 +18,7 @@ pub(crate) struct Target {
 impl Target {
     pub(crate) fn parse(text: &str) -> Result<Target, Error> {
         let wrong = |why: &str| {
-            // The path is left out, because it may be as secret as a password.
+            // The error message leaves the path out, because a path may be as secret as a password.
             let shown = MaskedUrl::new(text.split(['?', '#']).next().unwrap_or_default()).to_string();
             let end = shown.find("://").map_or(0, |at| at + 3);
             let end = shown[end..].find('/').map_or(shown.len(), |at| end + at);
@@ -79,8 +79,8 @@ impl Target {
         self.uri.scheme() == Some(&Scheme::HTTPS)
     }
 
-    /// Whether data that was meant for this server may be sent to `other` too. It must be the same host, and must not
-    /// downgrade from TLS to plain text.
+    /// Whether data that was meant for this server may also be sent to `other`. For that, `other` must have the same
+    /// host, and must not downgrade from TLS to plain text.
     pub(crate) fn trusts(&self, other: &Target) -> bool {
         let is_same = match (self.uri.host(), other.uri.host()) {
             (Some(one), Some(other)) => one.eq_ignore_ascii_case(other),

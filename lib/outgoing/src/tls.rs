@@ -19,7 +19,7 @@ pub(crate) struct TlsSources {
     authorities: Option<Source>,
     certificate: Option<Source>,
     key: Option<Source>,
-    /// The name to ask for, if it isn't the URL's.
+    /// The server name for the TLS handshake, if it differs from the URL's host.
     pub(crate) server_name: Option<ServerName<'static>>,
     is_checked: bool,
     versions: Vec<&'static SupportedProtocolVersion>,
@@ -110,8 +110,8 @@ fn trusted(authorities: Option<&[u8]>) -> Result<Trusted, Error> {
     Trusted::named(certificates(pem, "ca_file")?).map_err(|_| wrong("ca_file holds a damaged certificate"))
 }
 
-/// Loads the client certificate with its key. The library's own check that they match accepts only certificates of
-/// version 3.
+/// Loads the client certificate and its key, and checks that they match. The library's own check isn't used, because it
+/// accepts only certificates of version 3.
 fn identity(certificate: &[u8], key: &[u8], provider: &CryptoProvider) -> Result<CertifiedKey, Error> {
     let chain = certificates(certificate, "cert_file")?;
     let own = chain.first().and_then(|der| Certificate::parse(der));

@@ -1,4 +1,5 @@
-//! Sends one request to one server and takes its response, with the certificates as they are now.
+//! Sends one request to one server and receives the response. Connections use the current contents of the certificate
+//! files.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::target::Target;
 use crate::tls::{Material, TlsSources};
 use crate::{Error, TlsConfig};
 
-/// The timeout for connecting. The addresses of a host share it.
+/// The timeout for connecting. If a host has several addresses, this time is divided among them.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long an idle connection is kept. It is longer than common scrape intervals, so that each request can reuse the
 /// previous connection.
@@ -103,8 +104,8 @@ impl Transport {
         self
     }
 
-    /// Checks whether the certificates have changed. New certificates get new connections. While they can't be used,
-    /// the old ones stay in use.
+    /// Reloads the certificates if their files have changed, and uses new connections from then on. If the new
+    /// certificates are unusable, the old ones stay in use.
     fn renew(&self) {
         let renewed = self.tls.read().and_then(|material| {
             if self.current.lock().material == material {
@@ -148,7 +149,8 @@ impl Transport {
             .as_ref()
             .and_then(|proxy| proxy.basic_auth())
         {
-            // For a tunnel, the proxy gets the login with the request that opens the tunnel instead.
+            // This request goes to the proxy in plain text, so it carries the proxy's login itself. With a tunnel, the
+            // login is in the `CONNECT` request instead.
             request.headers_mut().insert(PROXY_AUTHORIZATION, login.clone());
         }
         let connections = self.current.lock().connections.clone();
@@ -254,7 +256,8 @@ fn connections(connector: &Connector) -> Connections {
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_TIMEOUT)
-        // Small devices match `Authorization:` case-sensitively, and write their own headers loosely.
+        // Be compatible with small devices. They match header names such as `Authorization:` case-sensitively, and
+        // their responses have malformed headers.
         .http1_title_case_headers(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_allow_obsolete_multiline_headers_in_responses(true)

@@ -1,4 +1,4 @@
-//! Decides whether a server is the one that was asked for.
+//! Verifies the certificates of servers.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, OtherError, RootCer
 
 use crate::certificate::{Certificate, MIN_RSA_BITS, SigningBan};
 
-/// Why a certificate can't be checked, where the library has no error or a misleading one.
+/// Why a certificate can't be verified, for cases in which the library has no error or a misleading one.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unverifiable {
     #[error(
@@ -45,12 +45,13 @@ pub(crate) struct Servers {
 #[derive(Debug)]
 pub(crate) struct Trusted {
     authorities: RootCertStore,
-    /// The certificates in `ca_file`, or else those of the system.
+    /// The certificates in `ca_file`, or the system's certificates if that key isn't set.
     listed: Vec<CertificateDer<'static>>,
 }
 
 impl Trusted {
-    /// Loads the system's authorities. The list may be empty, because servers without encryption can still be reached.
+    /// Loads the system's certificate authorities. An empty list is no error, because servers without TLS can still be
+    /// reached.
     pub(crate) fn of_system() -> Trusted {
         let listed = rustls_native_certs::load_native_certs().certs;
         let mut authorities = RootCertStore::empty();
@@ -58,8 +59,8 @@ impl Trusted {
         Trusted { authorities, listed }
     }
 
-    /// Trusts the listed certificates. One that forbids signing others is trusted only as the certificate of its own
-    /// server.
+    /// Trusts the listed certificates. A certificate that may not sign others isn't used as an authority. It is trusted
+    /// only if a server presents that very certificate.
     pub(crate) fn named(listed: Vec<CertificateDer<'static>>) -> Result<Trusted, Error> {
         let mut authorities = RootCertStore::empty();
         for der in &listed {
@@ -86,8 +87,8 @@ impl Trusted {
             let whose = "its authority's";
             return Some(Unverifiable::ShortKey { whose, bits });
         }
-        // Several trusted certificates can have the issuer's name. A ban is the cause only if it applies to all of
-        // them.
+        // Several trusted certificates can have the issuer's name. A ban on signing is the cause only if all of them
+        // have one.
         let bans: Option<Vec<_>> = listed
             .iter()
             .filter(has_signed)
@@ -105,10 +106,11 @@ fn verify_listed(
     now: UnixTime,
 ) -> Result<(), Error> {
     // The library checks the validity period first, then the CA flag, then the purpose, and only then looks for a
-    // signer.
+    // signer. So `UnknownIssuer` means that all other checks have passed.
     match verify_server_cert_signed_by_trust_anchor(parsed, &RootCertStore::empty(), &[], now, &[]) {
         Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => Ok(()),
-        // `openssl req -x509` creates a CA certificate, which people use as a server's certificate.
+        // `openssl req -x509` creates a CA certificate, and people use that as a server's certificate. So accept it if
+        // it is meant for servers.
         Err(Error::InvalidCertificate(CertificateError::Other(why)))
             if why.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
         {
@@ -120,9 +122,9 @@ fn verify_listed(
 }
 
 impl Servers {
-    /// Verifies the signature of the handshake, but only if certificates are checked. Without that check the signature
-    /// proves nothing, because an attacker would sign with their own key. So keys and certificates that the library
-    /// can't read do no harm in that case.
+    /// Verifies the signature of the handshake, unless `insecure_skip_verify` is set. If the certificate isn't
+    /// verified, the signature proves nothing, because an attacker would sign with their own key. Skipping it also lets
+    /// the client connect to servers whose keys or certificates the library can't read.
     fn verify_handshake(
         &self,
         certificate: &CertificateDer<'_>,

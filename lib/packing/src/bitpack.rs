@@ -1,6 +1,6 @@
 //! Integers of a fixed width in bits, least significant bit first, without gaps.
 
-/// How many integers are unpacked at a time. Whatever their width, this many take whole bytes.
+/// How many integers are unpacked at a time. Eight integers of any width take a whole number of bytes.
 pub(super) const LANES: usize = 8;
 
 /// Bytes that `count` integers of `width` bits take.
@@ -8,7 +8,7 @@ pub(super) fn packed_bytes(count: usize, width: u32) -> usize {
     (count * width as usize).div_ceil(8)
 }
 
-/// Appends the low `width` (0..=64) bits of each value; higher ones are left out.
+/// Appends the low `width` (0..=64) bits of each value. Higher bits are ignored.
 pub(super) fn pack(values: &[u64], width: u32, out: &mut Vec<u8>) {
     if width == 0 {
         return;
@@ -46,7 +46,8 @@ fn unpack_lanes<const WIDTH: usize>(mut bytes: &[u8], groups: &mut [[u64; LANES]
     let mask = u64::MAX >> (64 - WIDTH.clamp(1, 64));
     for lanes in groups {
         let mut padded;
-        // A whole word is read, starting at each integer's first byte.
+        // Each integer is read as a whole word that starts at its first byte, so eight extra bytes are needed. At the
+        // end of the input they come from a padded copy.
         let group = match bytes.get(..WIDTH + 8) {
             Some(group) => group,
             None => {

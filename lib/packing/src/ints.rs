@@ -16,16 +16,16 @@ use super::bitpack::{LANES, pack, packed_bytes, unpack};
 /// The number of residuals in a block. They share a width and a base.
 const BLOCK: usize = 256;
 const ORDER_MASK: u8 = 0b0011;
-/// A unit other than 1 follows.
+/// The flag that says that a unit other than 1 follows.
 const HAS_UNIT: u8 = 0b0100;
-/// Every residual equals the first one, and there are no blocks.
+/// The flag that says that every residual equals the first one, so there are no blocks.
 const CONSTANT: u8 = 0b1000;
-/// In the width byte of a block: patches follow.
+/// The flag in a block's width byte that says that patches follow.
 const HAS_PATCHES: u8 = 0x80;
 /// How many of a block's lowest residuals may be stored as patches.
 const LOW_OUTLIERS: usize = 6;
 
-/// Encodes columns. It keeps its buffers, so that many columns cost no allocation.
+/// Encodes columns. It reuses its buffers, so that it doesn't allocate for each column.
 #[derive(Debug, Default)]
 pub struct IntsEncoder {
     /// The residuals of the orders 0, 1 and 2. Each is stored as its distance from the first, divided by the unit.
@@ -151,7 +151,7 @@ fn scale(residuals: &mut [i64], first: i64) -> u64 {
             unit = gcd(unit, distance.unsigned_abs());
         }
     }
-    // Distances that have wrapped around would not be exact after a division.
+    // If a distance has wrapped around, dividing it would not be exact, so the unit stays 1.
     if unit > 1 && overflow {
         return 1;
     }
@@ -211,7 +211,7 @@ fn likely_orders(values: &[i64]) -> [bool; 3] {
     ]
 }
 
-/// The cheapest base and width of a block.
+/// Returns the base and width with which a block encodes smallest.
 fn plan(block: &[i64]) -> Plan {
     let mut lowest = [i64::MAX; LOW_OUTLIERS + 1];
     for value in block {
@@ -220,7 +220,7 @@ fn plan(block: &[i64]) -> Plan {
         }
     }
     let from_lowest = plan_from(block, lowest[0]);
-    // Another base pays only if it leaves out values far below the rest.
+    // A base above the minimum saves space only if the few values below it are far below all other values.
     let lowest = &lowest[..block.len().min(LOW_OUTLIERS + 1)];
     let gap = |two: &[i64]| two[1].wrapping_sub(two[0]) as u64;
     let widest = lowest.windows(2).max_by_key(|two| gap(two));
@@ -237,7 +237,7 @@ fn plan(block: &[i64]) -> Plan {
     }
 }
 
-/// Puts a value into an ascending list and drops the highest.
+/// Inserts a value into an ascending list, and drops the list's highest value.
 fn insert(lowest: &mut [i64; LOW_OUTLIERS + 1], value: i64) {
     let mut at = LOW_OUTLIERS;
     while at > 0 && lowest[at - 1] > value {
@@ -263,9 +263,11 @@ fn plan_from(block: &[i64], base: i64) -> Plan {
         width: widest,
         bits: packed(widest),
     };
-    // `patches` counts the values that are wider than `width`. `high_bytes` is the size of their high bits, at seven
-    // bits a byte. `by_rest` counts them by their bit length modulo seven, which shows how many need another byte when
-    // `width` falls by one.
+    // Try each smaller width, and keep track of what the patches would cost:
+    // * `patches` counts the values that are wider than `width`.
+    // * `high_bytes` is the size of their high bits, at seven bits a byte.
+    // * `by_rest` counts those values by their bit length modulo seven. That shows how many of them need another byte
+    //   when `width` falls by one.
     let mut patches = 0u64;
     let mut high_bytes = 0u64;
     let mut by_rest = [0u64; 7];
@@ -311,7 +313,8 @@ fn put_block(block: &[i64], plan: Plan, scratch: &mut Vec<u64>, out: &mut Vec<u8
     pack(scratch, plan.width, out);
 }
 
-/// Appends the `count` values of a column that takes all of `bytes`. Memory for them is taken at once.
+/// Decodes a column of `count` values that takes all of `bytes`, and appends the values to `out`. Memory for all values
+/// is allocated up front.
 pub fn decode_all(bytes: &[u8], count: usize, out: &mut Vec<i64>) -> Result<(), CodecError> {
     let mut reader = Reader::new(bytes);
     decode(&mut reader, count, out)?;
@@ -373,7 +376,7 @@ pub fn decode_column<T: Copy + Default>(
         let filled = out.len();
         out.resize(filled + length, T::default());
         let slots = out[filled..].iter_mut().zip(residuals);
-        // One pass scales, sums up and converts.
+        // A single pass scales the residuals, sums up the differences, and converts the values.
         match order {
             0 => slots.for_each(|(slot, residual)| *slot = convert(residual)),
             1 => {

@@ -1,8 +1,8 @@
-//! Encodes a column of floats, bit for bit.
+//! Encodes a column of floats without losing any bit.
 //!
-//! Most measured values are short decimals. If there is an exponent with which nearly all values of the column are
-//! integers divided by a power of ten, those integers (the *mantissas*) are stored, and the few other values (the
-//! *exceptions*) are stored raw.
+//! Most measured values are short decimals. So the encoder looks for a power of ten such that nearly all values of the
+//! column are integers divided by that power. If it finds one, it stores those integers (the *mantissas*), and stores
+//! the few other values (the *exceptions*) raw.
 //!
 //! A sum of decimals is often a few units in the last place away from a decimal. For a column of such *near decimals*,
 //! these distances are stored as well as the mantissas. Any other column is stored as the bits of its floats, mapped to
@@ -21,22 +21,21 @@ const CODEC_BITS: u8 = 16;
 /// If a column's first values have at most this many decimal places, the codec for near decimals isn't tried. Nine
 /// places are enough for nanoseconds.
 const GOOD_EXPONENT: u8 = 9;
-/// Up to this exponent, which suits microseconds, decimals with distances are used without trying other codecs. Beyond
-/// it, the digits may be noise.
+/// If a column's values are near decimals with at most this many places, that codec is used without trying the others.
+/// Six places are enough for microseconds. With more places, the digits may be noise.
 const GOOD_NEAR_EXPONENT: u8 = 6;
-/// The base of the codec byte for a column of decimals that is followed by a column of distances from them. The
-/// exponent is added to it.
+/// The codec byte of a column of near decimals is this number plus the exponent.
 const CODEC_NEAR: u8 = 32;
-/// A value may be this many units in the last place away from its decimal.
+/// The maximum distance between a near decimal and its decimal, in units in the last place.
 const NEAR_UNITS: i64 = 1 << 12;
-/// In the codec byte: exceptions follow.
+/// The flag in the codec byte that says that exceptions follow.
 const HAS_EXCEPTIONS: u8 = 0x80;
 /// At most one in this many values may be stored raw.
 const VALUES_FOR_AN_EXCEPTION: usize = 16;
-/// The number of values for the first guess of the exponent.
+/// The number of values at the start of a column from which the exponent is guessed.
 const GUESS_VALUES: usize = 32;
-/// Larger mantissas are not tried: a float that large has no fraction to lose, and differences of mantissas must not
-/// overflow.
+/// The largest mantissa that is tried. A larger float has no fraction anyway, and the differences between mantissas
+/// must not overflow.
 const MANTISSA_MAX: f64 = (1u64 << 60) as f64;
 const KIND_STALE: u8 = 0;
 const KIND_RAW: u8 = 1;
@@ -45,7 +44,7 @@ const POWERS: [f64; EXPONENT_MAX as usize + 1] = [
     1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15,
 ];
 
-/// Encodes columns. It keeps its buffers, so that many columns cost no allocation.
+/// Encodes columns. It reuses its buffers, so that it doesn't allocate for each column.
 #[derive(Debug, Default)]
 pub struct ValuesEncoder {
     ints: IntsEncoder,
@@ -62,7 +61,7 @@ impl ValuesEncoder {
 
     /// Appends the encoded column of value bits. The number of values is not part of it.
     pub fn encode(&mut self, bits: &[u64], out: &mut Vec<u8>) {
-        // The exponent of the first values is nearly always that of all.
+        // The exponent that suits the first values nearly always suits the whole column.
         let guess = find_exponent(&bits[..bits.len().min(GUESS_VALUES)], usize::MAX);
         let doubtful = guess.is_none_or(|exponent| exponent > GOOD_EXPONENT);
         let near = if doubtful {
@@ -220,8 +219,8 @@ fn near_mantissa(bits: u64, power: f64) -> Option<(i64, i64)> {
         .then_some((mantissa, distance))
 }
 
-/// Returns the smallest exponent that suits all values, ignoring those that no exponent suits. Returns `None` if there
-/// are more than `unsuited_max` of those.
+/// Returns the smallest exponent that suits all values, ignoring values that no exponent suits. Returns `None` if more
+/// than `unsuited_max` values are ignored.
 fn find_exponent(bits: &[u64], unsuited_max: usize) -> Option<u8> {
     let mut exponent = 0;
     let mut unsuited = 0;
@@ -278,7 +277,7 @@ pub fn describe_codec(codec: u8) -> String {
     }
 }
 
-/// Reads columns. It keeps its buffers, so that many columns cost no allocation.
+/// Decodes columns. It reuses its buffers, so that it doesn't allocate for each column.
 #[derive(Debug, Default)]
 pub struct ValuesDecoder {
     distances: Vec<i64>,
@@ -290,7 +289,7 @@ impl ValuesDecoder {
         Self::default()
     }
 
-    /// Appends the `count` values of a column that takes all of `bytes`.
+    /// Decodes a column of `count` values that takes all of `bytes`, and appends the values to `out`.
     pub fn decode(&mut self, bytes: &[u8], count: usize, out: &mut Vec<f64>) -> Result<(), CodecError> {
         let mut reader = Reader::new(bytes);
         let head = reader.u8().ok_or(CodecError::Malformed)?;

@@ -42,7 +42,7 @@ enum Action {
         name: Replacement,
         value: Replacement,
     },
-    /// Keeps what matches if true, and what doesn't match if false.
+    /// The action `keep` if the field is true, and `drop` if it is false.
     KeepIfMatch(bool),
     KeepIfEqual(bool),
     KeepLabelsIfMatch(bool),
@@ -186,12 +186,12 @@ impl Rule {
                 }
             }
             Action::Lowercase => {
-                // Letter by letter, as in Go: a last Σ becomes σ, and İ becomes i.
+                // Convert each letter on its own, as Go does. So a final Σ becomes σ and not ς, and İ becomes i.
                 let lower = text.chars().filter_map(|letter| letter.to_lowercase().next());
                 labels.set(&self.target, &lower.collect::<String>());
             }
             Action::Uppercase => {
-                // Letter by letter, as in Go: ß stays.
+                // Convert each letter to a single letter, as Go does. So ß is unchanged.
                 let upper = |letter: char| {
                     Some(letter.to_uppercase())
                         .filter(|upper| upper.len() == 1)

@@ -1,4 +1,4 @@
-//! Series, named as in PromQL.
+//! Parses series and selectors that are written in PromQL's syntax.
 
 use quorate_promql::parse_selector;
 use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};

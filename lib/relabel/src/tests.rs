@@ -3,7 +3,7 @@ use quorate_yaml::{Diagnostics, Fields};
 
 use crate::{Relabelling, parse_series};
 
-/// Series, rules, and the result or a part of the error.
+/// The test cases. Each has a series, rules, and either the expected result or a part of the expected error.
 const CASES: &str = r#"
 m{a="x",b="y"} => {source_labels: [a, none, b], target_label: a} => m{a="x;;y",b="y"}
 m{a="x"} => {source_labels: [a], target_label: a, replacement: '$1_z'} => m

@@ -1,4 +1,4 @@
-//! Encrypted connections: who is trusted, and the errors if nobody is.
+//! Tests of encrypted connections: which servers are trusted, and the errors for those that aren't.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Certificates and servers as OpenSSL makes them, which is what devices have.
+//! Tests with certificates and servers made by OpenSSL, which is what devices use.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -38,7 +38,7 @@ fn issue(folder: &TempDir, name: &str, signer: Option<&str>, options: &[&str]) {
             .output()
             .unwrap()
     };
-    // From 3.2 on, OpenSSL has to be asked for version 1.
+    // Since OpenSSL 3.2, a certificate of version 1 needs an explicit option.
     let made = Some(run("-x509v1"))
         .filter(|made| made.status.success())
         .unwrap_or_else(|| run(""));
@@ -281,7 +281,7 @@ async fn authorities_and_clients_may_have_version_1() {
     }
 }
 
-/// Kafka and mail connect by `encrypt`.
+/// Kafka and mail use `encrypt` instead of the HTTP client, so both paths are tested.
 #[tokio::test]
 async fn old_ciphers_and_versions_are_named_in_every_protocol() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! Through proxies of each kind.
+//! Tests of requests through each kind of proxy.
 
 use std::sync::{Arc, Mutex};
 
@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::certificates::{Authority, tls};
 use crate::server::{Server, answer, client, send};
 
-/// Makes tunnels, and keeps the heads of the requests for them. Returns its address.
+/// Starts a proxy that opens tunnels, and records the head of each `CONNECT` request in `heads`. Returns its address.
 async fn tunnels(heads: Arc<Mutex<Vec<String>>>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -34,7 +34,7 @@ async fn tunnels(heads: Arc<Mutex<Vec<String>>>) -> String {
     address
 }
 
-/// Speaks as much of SOCKS 5 as clients without a password need. Returns its address.
+/// Starts a minimal SOCKS 5 proxy for clients without a password. Returns its address.
 async fn socks() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();

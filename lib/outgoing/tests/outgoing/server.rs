@@ -85,7 +85,8 @@ impl Server {
                     match tls {
                         None => serve(stream, asked, answer).await,
                         Some(tls) => {
-                            // Some tests are about clients that hang up here.
+                            // A failed handshake is ignored, because in some tests the client is expected to hang up
+                            // here.
                             if let Ok(stream) = TlsAcceptor::from(tls).accept(stream).await {
                                 serve(stream, asked, answer).await;
                             }
@@ -101,7 +102,7 @@ impl Server {
         format!("http://{}{path}", self.address)
     }
 
-    /// What arrived since the last call.
+    /// Returns the requests that have arrived since the last call.
     pub(crate) fn asked(&self) -> Vec<Asked> {
         std::mem::take(&mut self.asked.lock().unwrap())
     }

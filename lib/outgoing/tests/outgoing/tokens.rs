@@ -36,7 +36,8 @@ impl Provider {
         let is_known = if self.reads_forms {
             asked.body.contains("client_id=an+n&client_secret=one")
         } else {
-            // Encoded twice, as the standard wants it: `an+n:one`.
+            // The standard requires the login to be form-encoded and then Base64-encoded. This is the Base64 of
+            // `an+n:one`.
             asked.header("authorization") == "Basic YW4rbjpvbmU="
         };
         if !is_known {
@@ -130,7 +131,7 @@ async fn a_provider_may_want_the_login_in_the_form() {
     assert_eq!(server.asked()[1].header("authorization"), "Bearer token-1");
 }
 
-/// OpenSSL makes the keys, in both of their forms, and checks the signatures.
+/// OpenSSL generates the keys, in both PKCS #1 and PKCS #8, and verifies the signatures.
 #[tokio::test]
 async fn a_client_may_sign_an_assertion_instead() {
     let dir = tempfile::tempdir().unwrap();
