@@ -42,7 +42,7 @@ enum Action {
         name: Replacement,
         value: Replacement,
     },
-    /// The action `keep` if the field is true, and `drop` if it is false.
+    /// Keeps the series that match if the field is true, and drops them if it is false.
     KeepIfMatch(bool),
     KeepIfEqual(bool),
     KeepLabelsIfMatch(bool),

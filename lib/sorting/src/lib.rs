@@ -6,7 +6,7 @@
 
 use std::cmp::Ordering;
 
-/// The stable sorts of a slice, under other names.
+/// Stable sorts of a slice. They work like the standard library's, but are named `order` instead of `sort`.
 pub trait Order<T> {
     /// Like [`slice::sort`].
     fn order(&mut self)
@@ -50,7 +50,7 @@ impl<T> Order<T> for [T] {
     }
 }
 
-/// The indexes of `count` elements, in the order of the elements.
+/// Returns the indexes `0..count`, sorted by comparing the elements that they refer to.
 #[inline(never)]
 fn sorted_indexes(count: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<usize> {
     let mut indexes = Vec::from_iter(0..count);
@@ -62,7 +62,8 @@ fn sorted_indexes(count: usize, compare: &mut dyn FnMut(usize, usize) -> Orderin
 #[inline(never)]
 fn permute(mut sources: Vec<usize>, swap: &mut dyn FnMut(usize, usize)) {
     for start in 0..sources.len() {
-        // Each swap puts one element of a cycle in its place, and passes the cycle's first element on.
+        // Follow the cycle of the permutation that begins at `start`. Each swap puts one element in its final place,
+        // and moves the cycle's first element to the next position.
         let mut index = start;
         while sources[index] != start {
             let source = sources[index];

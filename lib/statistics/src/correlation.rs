@@ -7,7 +7,7 @@ pub struct Samples<'a> {
     pub times_ms: &'a [i64],
     /// One value for each time.
     pub values: &'a [f64],
-    /// The time that all others are taken relative to.
+    /// The time to which the samples' times are relative.
     pub origin_ms: i64,
 }
 
@@ -40,8 +40,9 @@ pub struct Moments {
 }
 
 impl Moments {
-    /// Pairs the two series at the time of each sample of either. The other series must have a sample at that time too,
-    /// or one on each side to interpolate between. Returns `None` if that gives fewer than two pairs.
+    /// Computes the moments of two series. A pair of values is formed at each time at which either series has a sample.
+    /// The other series must have a sample at that time too, or a sample on each side to interpolate between. Returns
+    /// `None` if there are fewer than two pairs.
     pub fn of(a: Samples<'_>, b: Samples<'_>) -> Option<Moments> {
         let mut moments = Moments::default();
         let mut next_a = 0;

@@ -1,10 +1,10 @@
-//! What is kept of a series' history.
+//! A fit: the model that is derived from a series' history and cached in its place.
 
 use crate::band::Band;
 use crate::history::{History, held};
 use crate::trend::Trend;
 
-/// What a history is fitted for.
+/// The kind of model that is fitted to a history.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Model {
     /// See [`Band`].
@@ -31,8 +31,8 @@ pub struct Fit {
 }
 
 impl Fit {
-    /// Fits the last [`HISTORY`](crate::history::HISTORY) values before the point `end`, in which NaN marks a gap. `None`
-    /// if there is too little history.
+    /// Fits a model to the last [`HISTORY`](crate::history::HISTORY) values before the point `end`. In `values`, NaN
+    /// marks a gap. Returns `None` if there is too little history.
     pub fn new(model: Model, values: &[f64], end: i64) -> Option<Fit> {
         let history = History::new(values, end)?;
         let fitted = match model {
@@ -43,8 +43,9 @@ impl Fit {
         Some(Fit { fitted, hold })
     }
 
-    /// Returns the value of a sparse series between two of its samples, given the values of the `recent` points.
-    /// Returns `None` for a series with a value at nearly every point, because its gaps are real.
+    /// Returns the value that a sparse series is assumed to have between two of its samples, given its values at the
+    /// `recent` points. Returns `None` for a series that has a value at nearly every point, because a gap in such a
+    /// series really means missing data.
     pub fn between_samples(&self, recent: &[f64]) -> Option<f64> {
         held(recent, self.hold).filter(|_| self.hold > 1)
     }

@@ -9,8 +9,8 @@ use crate::quantile::{median, present, quantile};
 const NO_CHANGE: f64 = 0.25;
 /// Growth depends on the weekday if one day's growth is less than this share of the mean.
 const SLOW_DAY: f64 = 0.6;
-/// Growth has stopped if it was absent on this many of the last days on which it was expected. Two of them may be
-/// holidays.
+/// Growth counts as stopped if it was absent on this many consecutive days on which it was expected, up to the present.
+/// The number allows for two holidays in a row.
 const LAST_DAYS: usize = 3;
 
 /// Returns the cumulative growth at each part of the coming week, predicted from the `parts` of two weeks. Returns
@@ -18,14 +18,14 @@ const LAST_DAYS: usize = 3;
 /// last days all grew by about the same amount.
 pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     let day = parts.len() / 14;
-    // Each day begins at zero, so that a cleanup distorts one day only.
+    // Measure each day's values relative to its start, so that a cleanup of the disk distorts only one day.
     let start = |part: usize| parts[(part - part % day).saturating_sub(1)];
     let within_day = Vec::from_iter(parts.iter().enumerate().map(|(part, value)| value - start(part)));
     let typical = |part: usize| {
         let typical = SimilarDays::of(&within_day, part).typical();
         let last = within_day[7 * day + part];
-        // If a weekday has values in only one week, the adjacent days would outweigh it and hide that growth pauses on
-        // it.
+        // If this weekday has values only in the last week, the adjacent days would outweigh it, and would hide that
+        // growth pauses on this weekday. So its own value is used if that is smaller.
         if within_day[part].is_nan() && last.abs() < typical.abs() {
             last
         } else {
@@ -54,8 +54,8 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     let goes_on = latest.iter().take(LAST_DAYS).any(|speed| *speed > NO_CHANGE);
     latest.retain(|speed| *speed > NO_CHANGE);
     let speed = if goes_on { median(&mut latest) } else { 0.0 };
-    // Check the earlier week too, because in the last week alone, growth that began some days ago looks like growth
-    // that pauses on some weekdays. Day 0 is skipped, because the value that it starts from isn't in the history.
+    // Check that the earlier week shows growth too. In the last week alone, growth that began some days ago looks like
+    // growth that pauses on some weekdays. Day 0 is skipped, because its starting value isn't in the history.
     let mut earlier = speeds(1..7);
     earlier.retain(|speed| *speed > -NO_CHANGE);
     let has_repeated = earlier.iter().any(|speed| *speed > NO_CHANGE) || (earlier.is_empty() && !has_slope);
@@ -83,8 +83,8 @@ fn stands_out(growth: f64, within_day: &[f64]) -> bool {
     growth.abs() > NO_CHANGE * reach || growth.abs() > quantile(&mut errors(), 0.75)
 }
 
-/// Returns the expected change of each weekday. A slow weekday that grew in either week is expected to grow again, but
-/// no more than the fastest weekday.
+/// Returns the expected change on each weekday, corrected for holidays. If a weekday typically grows slowly but grew
+/// faster in either week, the faster growth is expected. It is capped at the growth of the fastest weekday.
 fn without_holidays(typical: [f64; 7], actual: &[f64; 14]) -> [f64; 7] {
     let sign = typical.iter().sum::<f64>().signum();
     let fastest = typical.iter().fold(0.0, |max: f64, one| max.max(sign * one));

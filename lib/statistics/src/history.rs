@@ -1,34 +1,35 @@
-//! The past that a series is compared with: two weeks of its values at multiples of five minutes.
+//! The history with which a series is compared: two weeks of its values, taken at multiples of five minutes.
 //!
-//! Such a time is a *point*, numbered from the Unix epoch. Points don't depend on the steps of a query, so a value has the
-//! same score at every zoom level.
+//! Such a time is a *point*. Points are numbered from the Unix epoch. They don't depend on the steps of a query, so a
+//! value has the same score at every zoom level.
 
 use crate::is_usable;
 use crate::quantile::{median, present};
 
 /// The time between two points, in milliseconds.
 pub const POINT_MS: i64 = 300_000;
-/// The points of an hour.
+/// The number of points in an hour.
 pub const HOUR: usize = 12;
-/// The points of a day.
+/// The number of points in a day.
 pub const DAY: usize = 24 * HOUR;
-/// The points of a week.
+/// The number of points in a week.
 pub const WEEK: usize = 7 * DAY;
-/// The points of a history. It has each weekday twice, and is within the default retention.
+/// The number of points in a history. Two weeks contain each weekday twice, and fit within the default retention.
 pub const HISTORY: usize = 2 * WEEK;
-/// The number of points for which one fit applies. The longer this is, the less fits cost, but the later they follow a
+/// The number of points for which one fit is used. A longer period makes fitting cheaper, but delays the reaction to a
 /// new level.
 pub const PERIOD: usize = 2 * HOUR;
-/// How many points before its period a history ends. Late samples have arrived by then, and the fit of the next period
-/// can be computed before it is needed.
+/// The number of points between the end of a history and the start of the period for which it is used. This gap lets
+/// late samples arrive, and lets the next period's fit be computed before it is needed.
 pub const LAG: usize = 9;
 /// The maximum distance from the start of a history to a time for which it is used, in milliseconds.
 pub const REACH_MS: i64 = (HISTORY + LAG + PERIOD) as i64 * POINT_MS;
-/// The most points for which one value of a sparse series is held: an hour, and some jitter.
+/// The maximum number of points for which a value of a sparse series is carried forward: an hour, plus one point for
+/// jitter.
 const MAX_HOLD: usize = HOUR + 1;
 /// The number of recent points that are used in addition to the history. They end at the time of a query's step.
 pub const RECENT: usize = MAX_HOLD + 2;
-/// The fewest values in a history. The oldest must also be a day old.
+/// The minimum number of values in a history. In addition, the oldest value must be at least a day old.
 pub const MIN_VALUES: usize = 12;
 
 /// The last point at or before a time in Unix milliseconds.
@@ -48,7 +49,8 @@ pub(crate) struct History {
     pub(crate) values: Vec<f64>,
     /// The point after the last value.
     pub(crate) end: i64,
-    /// For how many points a value is held. It is above 1 for a series that has fewer samples than there are points.
+    /// The number of points for which a value is carried forward. It is above 1 for a series that has fewer samples
+    /// than there are points.
     pub(crate) hold: usize,
 }
 
@@ -84,8 +86,8 @@ impl History {
     }
 }
 
-/// Returns for how many points a value is held: the shortest distance within which nine of ten values are followed by
-/// another. `known` lists the points that have values.
+/// Returns the number of points for which a value is carried forward. That is about the 90th percentile of the
+/// distances between consecutive values. `known` lists the points that have values.
 fn hold(known: &[usize]) -> usize {
     let mut distances = [0usize; MAX_HOLD + 1];
     for pair in known.windows(2) {

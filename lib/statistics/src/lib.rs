@@ -16,10 +16,11 @@ pub mod random;
 mod rhythm;
 pub mod trend;
 
-/// Scores are clamped to this size, so that a departure from a history without any variation has a finite score.
+/// The largest magnitude of a score. Scores are clamped to it, so that they stay finite even if the history has no
+/// variation at all.
 pub const MAX_SCORE: f64 = 1e6;
 
-/// Larger values count as missing, because sums of them could overflow.
+/// The largest usable value. Larger values count as missing, because sums of them could overflow.
 const MAX_VALUE: f64 = 1e300;
 
 /// Whether statistics can be computed from a value. NaN and infinities count as missing.
@@ -27,7 +28,7 @@ pub fn is_usable(value: f64) -> bool {
     value.abs() <= MAX_VALUE
 }
 
-/// A deviation in units of its limit, which may be zero.
+/// Returns a deviation in units of its limit. The limit may be zero.
 fn score(deviation: f64, limit: f64) -> f64 {
     if deviation == 0.0 {
         0.0
@@ -36,7 +37,7 @@ fn score(deviation: f64, limit: f64) -> f64 {
     }
 }
 
-/// A permutation of numbers that looks random: the finalizer of SplitMix64.
+/// Maps a number to a random-looking number, without collisions. This is the finalizer of SplitMix64.
 #[inline]
 pub fn scattered(number: u64) -> u64 {
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -1,31 +1,33 @@
 //! The limits: how far a series must be below or above the core of its band to be unusual.
 //!
-//! Each side has its own limit, which follows from the largest deviation of each day. An incident is the largest deviation
-//! of one day only, so it doesn't hide the next one.
+//! Each side has its own limit, which is derived from the largest deviation of each day. A past incident affects the
+//! largest deviation of only one day, so it doesn't widen the limit enough to hide the next incident.
 
 use crate::history::{DAY, HOUR, WEEK};
 use crate::quantile::{greater, lesser, median, nth, present, quantile};
 
-/// A deviation counts if it lasted this many points, as it must for an alert with `for: 15m`.
+/// The number of points for which a deviation must last in order to count. This matches an alert with `for: 15m`.
 const LASTING: usize = 3;
 /// The number of points at the end of the history that are ignored. Otherwise an ongoing incident would count as usual
 /// before it has become the series' new level.
 const UNSETTLED: usize = 12 * HOUR;
-/// How far a limit is beyond the usual deviations. Without a margin, what happens every week would exceed it every
-/// other week.
+/// The factor by which a limit exceeds the usual deviations. Without this margin, a deviation that recurs every week
+/// would exceed the limit every other week.
 pub(crate) const MARGIN: f64 = 1.3;
-/// The smallest limit, in median absolute deviations. It is two standard deviations of a normal distribution.
+/// The smallest limit, as a multiple of the median absolute deviation. For a normal distribution, it equals two
+/// standard deviations.
 const MIN_DEVIATIONS: f64 = 2.0 * 1.4826;
-/// The smallest limit of a series with a rhythm, as a share of its swing. Two calm weeks don't show how much its days
-/// vary.
+/// The smallest limit of a series with a rhythm, as a share of its swing (see `rhythm::swing`). This floor is needed
+/// because two calm weeks don't show how much the series can vary from day to day.
 const MIN_SWING_SHARE: f64 = 0.2;
 /// For a series without a rhythm, the quantile of last week's deviations that counts as usual. Such a series often has
 /// bursts on only a few days, so the quantile excludes only 50 minutes of the week.
 const USUAL_SHARE: f64 = 0.995;
-/// The additional margin for a series without a rhythm whose single samples last long enough for an alert.
+/// The additional margin for a series that has no rhythm, and is so sparse that a single sample lasts long enough to
+/// fire an alert.
 const SPARSE_MARGIN: f64 = 1.15;
-/// The largest limit of a series without a rhythm, as a multiple of the deviation that three of four days stayed
-/// within.
+/// The largest limit of a series without a rhythm. It is a multiple of the deviation that was not exceeded on three out
+/// of four days.
 const MAX_BURST: f64 = 4.0;
 
 /// Returns the limits below and above the core. For each point of the history, `residuals` has the value's distance
@@ -51,7 +53,8 @@ pub(crate) fn of(values: &[f64], residuals: &[f64], deviations: &[f64], swing: O
     limits.map(|limit| limit.max(noise))
 }
 
-/// Returns the signed deviation that all of these reach in the same direction, or NaN if one is missing.
+/// Returns the signed deviation that lasted throughout `deviations`: the smallest one if all have the same sign, and
+/// otherwise 0. Returns NaN if any of them is missing.
 fn lasting(deviations: &[f64]) -> f64 {
     let others = deviations[1..].iter().copied();
     let least = others.clone().fold(deviations[0], lesser);
@@ -64,7 +67,7 @@ fn lasting(deviations: &[f64]) -> f64 {
     }
 }
 
-/// The size of the deviations in one direction that at least three of four days stayed within.
+/// Returns the size of the deviation in the direction `sign` that was not exceeded on at least three out of four days.
 fn of_most_days(lasting: &[f64], sign: f64) -> f64 {
     let largest = |day: &[f64]| {
         day.iter()
@@ -75,8 +78,8 @@ fn of_most_days(lasting: &[f64], sign: f64) -> f64 {
     nth(&mut days, rank).clamp(0.0, f64::INFINITY)
 }
 
-/// Whether a value lasts longer than [`LASTING`] points on average: because samples are rare, or because a function such as
-/// `last_over_time` repeats them.
+/// Whether a value lasts longer than [`LASTING`] points on average. That happens if samples are rare, or if a function
+/// such as `last_over_time` repeats them.
 fn is_sparse(values: &[f64]) -> bool {
     let known = present(values.iter().copied());
     known.chunk_by(|one, next| one == next).count() * LASTING < known.len()

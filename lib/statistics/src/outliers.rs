@@ -1,8 +1,8 @@
-//! Which series are unlike the others.
+//! Finds the series that are unlike the others.
 //!
-//! As in DBSCAN, a series belongs to a cluster if enough others are within a radius of it. The radius isn't given: it is
-//! taken from the spread of the nearest cluster, so tight and loose clusters can exist side by side. The score is the
-//! distance at which a series has enough neighbors, in units of that radius.
+//! As in DBSCAN, a series belongs to a cluster if enough other series are within a radius of it. The radius is not a
+//! parameter. It is derived from the spread of the nearest cluster, so tight and loose clusters can exist side by side.
+//! A series' score is the distance at which it has enough neighbors, in units of that radius.
 
 use crate::correlation::Samples;
 use crate::quantile::{median, nth, present};
@@ -10,10 +10,10 @@ use crate::{is_usable, scattered};
 
 /// A window is divided into this many parts.
 const PARTS: usize = 16;
-/// The most peers that each series is compared with. If there are more series, the peers are a sample, which keeps the
-/// cost linear.
+/// The maximum number of other series, called *peers*, with which each series is compared. If there are more series,
+/// the peers are a sample of them, which keeps the cost linear.
 pub const MAX_PEERS: usize = 256;
-/// The fewest series among which one can be an outlier.
+/// The minimum number of series that is needed to find an outlier.
 pub const MIN_SERIES: usize = 3;
 /// To count as a cluster, a group must have more than `1 / CLUSTER_ONE_IN` of the series.
 const CLUSTER_ONE_IN: usize = 20;
@@ -27,7 +27,7 @@ const MIN_SHARE: f64 = 0.05;
 pub struct Shape([f64; PARTS]);
 
 impl Shape {
-    /// The shape of the samples in the `range_ms` before their origin. `None` if none is usable.
+    /// Returns the shape of the samples in the `range_ms` before their origin, or `None` if no sample is usable.
     pub fn of(samples: Samples<'_>, range_ms: i64) -> Option<Shape> {
         let mut sums = [0.0; PARTS];
         let mut counts = [0.0; PARTS];
@@ -62,7 +62,8 @@ impl Shape {
         median(&mut present(self.0.iter().map(|mean| mean.abs())))
     }
 
-    /// The mean absolute difference in the parts that both have, or else the difference of the medians.
+    /// Returns the mean absolute difference over the parts in which both shapes have a value. If there is no such part,
+    /// it returns the difference between their medians.
     fn distance(&self, other: &Shape) -> f64 {
         let mut sum = 0.0;
         let mut count = 0u32;
@@ -89,8 +90,8 @@ struct Reach {
     spread: f64,
 }
 
-/// Returns a score for each shape, which is above 1 for an outlier. A shape that covers less than half as much of the
-/// window as most do gets no score. If fewer than [`MIN_SERIES`] shapes are left, none gets one.
+/// Returns a score for each shape, which is above 1 for an outlier. A shape gets no score if it covers less than half
+/// as much of the window as most shapes do. If fewer than [`MIN_SERIES`] shapes remain, none of them gets a score.
 pub fn scores(shapes: &[Shape]) -> Vec<Option<f64>> {
     let usual_parts = median(&mut present(shapes.iter().map(|shape| shape.parts() as f64)));
     let is_compared = |series: &usize| 2.0 * shapes[*series].parts() as f64 >= usual_parts;
@@ -99,7 +100,8 @@ pub fn scores(shapes: &[Shape]) -> Vec<Option<f64>> {
         return vec![None; shapes.len()];
     }
     if peers.len() > MAX_PEERS {
-        // Taking every nth series would not be a fair sample, because labels repeat with a period.
+        // Sample the peers by a hash. Taking every nth series would be biased, because label values repeat periodically
+        // in the list of series.
         peers.sort_unstable_by_key(|series| scattered(*series as u64));
         peers.truncate(MAX_PEERS);
     }
@@ -127,9 +129,9 @@ fn reach(shapes: &[Shape], series: usize, peers: &[usize]) -> Reach {
         .collect();
     let by_distance = |a: &(f64, usize), b: &(f64, usize)| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1));
     let (distance, peer) = *others.select_nth_unstable_by(neighbors - 1, by_distance).1;
-    // In a wide cluster of series that differ only in their level, each is still close to its nearest neighbors. So the
-    // spread is the distance within which a quarter of all series lie. That could reach into the next cluster, so it is
-    // capped at `RADIUS` times `distance`.
+    // `distance` alone would underestimate the spread: in a wide cluster of series that differ only in their level,
+    // each series is still close to its nearest neighbors. So the spread is the distance within which a quarter of all
+    // series lie. That could reach into the next cluster, so it is capped at `RADIUS` times `distance`.
     let mut distances: Vec<f64> = others.into_iter().map(|(distance, _)| distance).collect();
     let spread = nth(&mut distances, wide - 1).min(RADIUS * distance);
     Reach {

@@ -1,17 +1,18 @@
-//! What a series does at a time of the day, and at a time of the week.
+//! Computes the typical value of a series at each time of the day, and at each time of the week.
 
 use crate::history::{DAY, level};
 use crate::quantile::{median, median_of};
 
-/// The median of each `WIDTH` adjacent points, which are a *part* of the day.
+/// Divides the values into *parts* of `WIDTH` adjacent points, and returns the median of each part.
 pub(crate) fn parts<const WIDTH: usize>(values: &[f64]) -> Vec<f64> {
     let (parts, _) = values.as_chunks::<WIDTH>();
     parts.iter().map(|part| median_of(*part)).collect()
 }
 
-/// Returns how far each part of the day usually is from its day's median, over a week. Because each day has its own
-/// median, a jump distorts the values of one day only. A part that only one day has values for gets 0. The second
-/// result is the median of the days' medians.
+/// Returns the daily pattern of a week, and the median of the days' medians.
+///
+/// For each part of the day, the pattern says how far that part usually is from its day's median. Because each day has
+/// its own median, a jump distorts the values of only one day. A part that has values on only one day gets 0.
 pub(crate) fn daily(week: &[f64], width: usize) -> (Vec<f64>, f64) {
     let levels: [f64; 7] = std::array::from_fn(|day| level(&week[day * DAY..][..DAY]));
     let mut values = Vec::with_capacity(levels.len() * width);
@@ -30,14 +31,14 @@ pub(crate) fn daily(week: &[f64], width: usize) -> (Vec<f64>, f64) {
     ((0..DAY).step_by(width).map(of_part).collect(), median_of(levels))
 }
 
-/// The usual value of each part of the day. A week without values has the level `otherwise`.
+/// Returns the usual value of each part of the day. If the week has no values, `otherwise` is used as its level.
 pub(crate) fn daily_at_level(week: &[f64], width: usize, otherwise: f64) -> Vec<f64> {
     let (relative, level) = daily(week, width);
     let level = if level.is_nan() { otherwise } else { level };
     relative.into_iter().map(|value| level + value).collect()
 }
 
-/// Replaces the parts that are NaN, in a span of days, with the values of a daily pattern.
+/// Replaces each NaN in `parts`, which cover several days, with the daily pattern's value for that time of day.
 pub(crate) fn fill_gaps(parts: &mut [f64], daily: &[f64]) {
     let pairs = parts.iter_mut().zip(daily.iter().cycle());
     pairs
@@ -68,7 +69,7 @@ impl SimilarDays {
         }
     }
 
-    /// The best single prediction; NaN if the weekday has no value.
+    /// Returns the best single prediction, or NaN if the weekday has no value.
     pub(crate) fn typical(self) -> f64 {
         let [one, other] = self.same_weekday;
         let [before, after] = self.adjacent;
@@ -83,7 +84,7 @@ impl SimilarDays {
         }
     }
 
-    /// The range of the values without the lowest and the highest, if none is missing.
+    /// Returns the range between the two middle values of the four, or `None` if a value is missing.
     pub(crate) fn middle(self) -> Option<(f64, f64)> {
         let [a, b] = self.same_weekday;
         let [c, d] = self.adjacent;
@@ -103,8 +104,8 @@ impl SimilarDays {
     }
 }
 
-/// Predicts each part of two weeks from similar days, but not from itself, so that its error is that of a real
-/// prediction.
+/// Predicts each part of the two weeks from similar days. A part's own value isn't used, so the errors are those of
+/// real predictions.
 pub(crate) fn from_other_days(parts: &[f64]) -> Vec<f64> {
     let (earlier, last) = parts.split_at(parts.len() / 2);
     let mut predicted = Vec::with_capacity(parts.len());

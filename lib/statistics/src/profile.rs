@@ -1,7 +1,7 @@
 //! A compact form of a pattern. Memory matters, because the fit cache has two patterns for each series of a rule.
 
 /// `N` numbers, each stored as a multiple of `unit` in an integer of type `T`. The unit is chosen so that the largest
-/// number just fits.
+/// number just fits in `T`.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Profile<T, const N: usize> {
     unit: f64,

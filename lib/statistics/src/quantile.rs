@@ -33,7 +33,8 @@ pub fn present(values: impl Iterator<Item = f64>) -> Vec<f64> {
     all
 }
 
-/// The median of a few values, without those that are NaN. It allocates nothing, since a fit takes thousands of them.
+/// Returns the median of a few values, ignoring NaNs. It doesn't allocate, because a fit computes thousands of such
+/// medians.
 pub(crate) fn median_of<const N: usize>(values: [f64; N]) -> f64 {
     if let [a, b, c] = values[..]
         && !(a + b + c).is_nan()
@@ -49,12 +50,13 @@ pub(crate) fn median_of<const N: usize>(values: [f64; N]) -> f64 {
     median(&mut known[..count])
 }
 
-/// The lesser of two values, or the first if one is NaN. Unlike `f64::min`, it is a single instruction.
+/// Returns the lesser of two values, or the first value if either is NaN. Unlike `f64::min`, it is a single
+/// instruction.
 pub(crate) fn lesser(first: f64, second: f64) -> f64 {
     if second < first { second } else { first }
 }
 
-/// The greater of two values, or the first if one is NaN.
+/// Returns the greater of two values, or the first value if either is NaN.
 pub(crate) fn greater(first: f64, second: f64) -> f64 {
     if second > first { second } else { first }
 }

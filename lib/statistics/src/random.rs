@@ -1,4 +1,4 @@
-//! Random numbers that are the same everywhere.
+//! Random numbers that are reproducible on every machine.
 
 /// SplitMix64: small and fast.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl Random {
         &from[self.below(from.len() as u64) as usize]
     }
 
-    /// True in `percent` of a hundred cases.
+    /// Returns true with a probability of `percent` percent.
     pub fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }

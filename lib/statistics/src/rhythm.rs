@@ -5,7 +5,8 @@ use crate::quantile::{median, present, quantile};
 
 const DAY_HOURS: usize = DAY / HOUR;
 const WEEK_HOURS: usize = WEEK / HOUR;
-/// A series repeats if it differs from its earlier self by less than this share of its swing.
+/// A series counts as repeating if it differs from its values of a day or a week earlier by less than this share of its
+/// swing.
 const MAX_CHANGE: f64 = 0.5;
 /// A swing of less than this share of the values is only rounding error.
 const MIN_SWING: f64 = 1e-6;
@@ -13,7 +14,7 @@ const MIN_SWING: f64 = 1e-6;
 /// Returns the *swing* of a history, or `None` if it doesn't repeat. A day's swing is the mean distance of its hourly
 /// means from their mean. The result is the median over the days of the last week.
 pub(crate) fn swing(values: &[f64]) -> Option<f64> {
-    // Means of hours keep noise from hiding a rhythm.
+    // Use hourly means, so that noise doesn't hide a rhythm.
     let hours: Vec<f64> = values
         .chunks(HOUR)
         .map(|hour| mean(hour.iter().copied()))

@@ -1,5 +1,6 @@
 //! Forecasts. A forecast is the sum of a level, a slope, a daily or weekly pattern, and a share of the series' present
-//! departure from these three. The share is how much of a departure has usually persisted.
+//! *departure*. The departure is the difference between the series and the first three terms. The share, called
+//! *persistence*, is how much of a departure has usually remained after the same time in the past.
 
 use crate::history::{DAY, HOUR, History, POINT_MS, WEEK, held, level, point_at};
 use crate::pattern::{self, SimilarDays};
@@ -11,21 +12,22 @@ use crate::{growth, rhythm};
 const WIDTH: usize = HOUR / 2;
 const DAY_PARTS: usize = DAY / WIDTH;
 const WEEK_PARTS: usize = WEEK / WIDTH;
-/// The slope is the median day-to-day change over this many points. A jump, such as the cleanup of a disk, affects only
-/// a quarter of these changes, so the median ignores it.
+/// The number of recent points over which the slope is measured, as the median of the day-to-day changes. A jump, such
+/// as the cleanup of a disk, affects only a quarter of these changes, so the median ignores it.
 const SLOPE_POINTS: usize = 4 * DAY;
-/// A series has a slope only if that change is this many times its median absolute deviation.
+/// A series has a slope only if its median day-to-day change is this many times the median absolute deviation of those
+/// changes.
 const SLOPE_DEVIATIONS: f64 = 1.5;
-/// Growth has stopped if the day-to-day changes of this many last points are less than `STOPPED_SHARE` of the usual
-/// change. A cleanup isn't mistaken for a stop, because it makes those changes large.
+/// The number of recent points that show whether growth has stopped. It has if their day-to-day changes are less than
+/// `STOPPED_SHARE` of the usual change. A cleanup isn't mistaken for a stop, because it makes those changes large.
 const STOPPED_POINTS: usize = 6 * HOUR;
 const STOPPED_SHARE: f64 = 0.2;
 /// The present departure is the median of this many points, so that a single spike doesn't move the forecast.
 const PRESENT: usize = 3;
 /// The horizons for which persistence is measured, in points.
 const HORIZONS: [usize; 3] = [HOUR, 4 * HOUR, DAY];
-/// The shares of persistence that are tried. The first wins a tie, so a series that never moved before is expected to
-/// stay at its new value.
+/// The candidate values of persistence. The first one wins a tie, so a series that has never moved before is expected
+/// to stay at its new value.
 const SHARES: [f64; 5] = [1.0, 0.75, 0.5, 0.25, 0.0];
 
 /// The model from which a series is forecast.
@@ -41,7 +43,8 @@ pub struct Trend {
     weekly: Profile<i8, WEEK_PARTS>,
     /// The share of a departure that is left after each of the horizons.
     persistence: [f32; HORIZONS.len()],
-    /// Whether forecasts may be below zero. They may for a declining series, so that an alert can ask when it runs out.
+    /// Whether forecasts may be below zero. This is allowed for a declining series, so that an alert can ask when it
+    /// will reach zero.
     may_be_negative: bool,
     hold: u8,
 }
@@ -71,7 +74,7 @@ impl Trend {
         let mut residuals = Vec::from_iter(week.iter().enumerate().map(|(at, value)| value - usual(at)));
         trend.level = level(&residuals);
         if trend.level.is_nan() {
-            // The series was absent for the last week.
+            // The series had no values in the last week, so take the level from the whole history.
             trend.level = level(&history.values);
         } else if repeats_weekly {
             // An unusual last day is as often a holiday as the start of a new level. So the level is set halfway
@@ -80,7 +83,8 @@ impl Trend {
                 .level
                 .midpoint(median(&mut present(residuals.iter().copied())));
         }
-        // With a slope, a departure persists in full, because a series that accumulates has no level to return to.
+        // Persistence is measured only without a slope. With a slope, a departure persists in full, because a series
+        // that accumulates has no level to return to.
         if slope == 0.0 {
             residuals.iter_mut().for_each(|value| *value -= trend.level);
             trend.persistence = persistence(&residuals).map(|share| share as f32);
@@ -102,7 +106,7 @@ impl Trend {
         self.level + self.slope * ahead + self.seasonal(ahead)
     }
 
-    /// The share of a departure that is left after some points.
+    /// Returns the share of a departure that is left after `points` points.
     fn persisting(&self, points: f64) -> f64 {
         let mut before = (0.0, 1.0);
         for (horizon, share) in HORIZONS.into_iter().zip(self.persistence) {
@@ -113,12 +117,13 @@ impl Trend {
             }
             before = (horizon, share);
         }
-        // Beyond the last horizon the departure keeps fading, unless all of it has lasted for a day.
+        // Beyond the last horizon the departure keeps fading, unless it had not faded at all by that horizon.
         before.1 / (1.0 + (1.0 - before.1) * (points / before.0 - 1.0))
     }
 
-    /// The value `seconds` after a time in Unix milliseconds. `value` is the value at that time, and `recent` are those of
-    /// the points up to it. `None` if `value` is NaN or infinite.
+    /// Returns the forecast for `seconds` after `time_ms`, which is in Unix milliseconds. `value` is the series' value
+    /// at `time_ms`, and `recent` has its values at the points up to then. Returns `None` if `value` is NaN or
+    /// infinite.
     pub fn forecast(&self, time_ms: i64, value: f64, recent: &[f64], seconds: f64) -> Option<f64> {
         if !crate::is_usable(value) {
             return None;
@@ -140,11 +145,11 @@ impl Trend {
     }
 }
 
-/// What is expected of a series, apart from its level.
+/// The slope and the pattern that a series is expected to follow. The level is not included.
 struct Course {
     /// The change from one point to the next.
     slope: f64,
-    /// What is added to the slope's line in each part of the coming week.
+    /// The pattern: for each part of the coming week, the offset from the straight line of the slope.
     pattern: Vec<f64>,
     /// Whether the series returns to the values of earlier weeks.
     repeats_weekly: bool,
@@ -203,7 +208,7 @@ fn daily_pattern(week: &[f64], slope: f64) -> Vec<f64> {
     pattern::daily(&Vec::from_iter(week.iter().enumerate().map(flat)), WIDTH).0
 }
 
-/// The change from one point to the next, or 0 if the days don't agree on one.
+/// Returns the slope as the change from one point to the next, or 0 if the days don't show a consistent slope.
 fn slope(week: &[f64]) -> f64 {
     let mut changes = present((WEEK - SLOPE_POINTS..WEEK).map(|at| week[at] - week[at - DAY]));
     if changes.len() < HOUR / 2 {
@@ -222,8 +227,8 @@ fn slope(week: &[f64]) -> f64 {
     }
 }
 
-/// For each horizon, returns the share of a departure that would have given the least absolute error over the week. A
-/// horizon's share is capped at that of the shorter horizon before it.
+/// For each horizon, returns the persistence that would have given the least absolute error over the week. The
+/// persistence of a horizon never exceeds that of a shorter horizon.
 fn persistence(residuals: &[f64]) -> [f64; HORIZONS.len()] {
     let departures: Vec<f64> = residuals
         .windows(PRESENT)

@@ -1,4 +1,4 @@
-//! What is unusual, and what isn't.
+//! Tests which values a band finds unusual, and which it doesn't.
 
 use std::ops::Range;
 

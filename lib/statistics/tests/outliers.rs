@@ -1,4 +1,4 @@
-//! The odd one out.
+//! Tests of the detection of outliers.
 
 use quorate_statistics::correlation::Samples;
 use quorate_statistics::outliers::{Shape, scores};

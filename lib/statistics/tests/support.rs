@@ -1,10 +1,10 @@
-//! Series as functions of the point.
+//! Test series, defined as functions from a point to a value.
 
 use quorate_statistics::fit::{Fit, Model};
 use quorate_statistics::history::{DAY, HISTORY, POINT_MS, end_at};
 use quorate_statistics::scattered;
 
-/// The points of a day.
+/// The number of points in a day.
 pub(crate) const D: i64 = DAY as i64;
 
 /// Roughly normal noise with a standard deviation of 1.
@@ -19,7 +19,7 @@ pub(crate) fn cycle(point: i64) -> f64 {
     (point as f64 / D as f64 * std::f64::consts::TAU).sin()
 }
 
-/// The weekday of a point, in which 0 is a Monday, and the point within that day.
+/// Returns the weekday of a point, where 0 is Monday, and the point's position within that day.
 pub(crate) fn weekday(point: i64) -> (i64, i64) {
     (point.div_euclid(D).rem_euclid(7), point.rem_euclid(D))
 }

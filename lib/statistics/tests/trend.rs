@@ -5,7 +5,7 @@ use quorate_statistics::history::{POINT_MS, RECENT};
 
 use crate::support::{D, cycle, fit, noise, office, weekday};
 
-/// How far the forecast at a point is from what comes `ahead` points later.
+/// Returns the error of the forecast that is made at `point` for `ahead` points later.
 fn error(series: impl Fn(i64) -> f64, point: i64, ahead: i64) -> f64 {
     (forecast(&series, point, ahead) - series(point + ahead)).abs()
 }
@@ -159,7 +159,8 @@ fn growth_on_working_days_is_never_forgotten_by_a_series_of_eight_days() {
         };
         for point in (0..4 * D).step_by(24) {
             let above = forecast(since(-days * D, series), point, 3 * D) - series(point + 3 * D);
-            // The cleanup hides how much its weekday grows.
+            // The bound allows for one day's growth, because the cleanup hides how much the series grows on that
+            // weekday.
             assert!(above < 11.0, "{days} {cleanup} {point}: {above}");
         }
     }

@@ -1,6 +1,6 @@
 //! The error of the decoders.
 
-/// Why a chunk can't be decoded. The caller names the chunk in front of the message.
+/// Why a chunk can't be decoded. The caller prefixes the message with the name of the chunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChunkError {
     /// The chunk ends in the middle of a sample.

@@ -11,9 +11,11 @@ use crate::error::SyntaxError;
 
 /// The number of values that any text may have once its aliases are expanded, however short it is.
 const BASE_VALUES: usize = 250_000;
-/// A text may have one more value for this many of its bytes, which is the length of `- a` and a line break.
+/// In addition to `BASE_VALUES`, a text may have one value for every this many of its bytes. Four bytes is the length
+/// of the shortest list item: `- a` and a line break.
 const BYTES_PER_VALUE: usize = 4;
-/// The bytes that aliases may add to the scalars of a text. Texts that earlier releases have stored may need all of it.
+/// The number of bytes that aliases may add to the scalars of a text. It is large because texts that earlier releases
+/// have stored may need that much.
 const ALIASED_BYTES: usize = 64 << 20;
 /// The bytes that aliases may add to any new text of a tenant, however short it is.
 const BASE_NEW_ALIASED_BYTES: usize = 2 << 20;
@@ -26,8 +28,8 @@ fn max_values(text: &str) -> usize {
     BASE_VALUES + text.len() / BYTES_PER_VALUE
 }
 
-/// Fails if the aliases of a tenant's new text add too much. The check stops reading at the limit, so call it before
-/// parsing the text. Any other error in the text is left to the parser.
+/// Fails if the aliases in a tenant's new text expand to too many bytes. Call this before parsing the text, because the
+/// check stops reading at the limit. Any other error in the text is left to the parser.
 pub fn check_aliases(text: &str) -> Result<(), SyntaxError> {
     if !text.contains('&') || !text.contains('*') {
         return Ok(());
@@ -93,7 +95,7 @@ fn options_within(text: &str, aliased_bytes: usize) -> Options {
     options
 }
 
-/// Names the limit that `text` is beyond; `None` if the error is of another kind.
+/// Returns a message that names the limit which `text` exceeds, or `None` if the error is of another kind.
 pub(crate) fn exceeded(error: &Error, text: &str) -> Option<String> {
     let too_deep = || format!("lists and mappings nest more than {MAX_DEPTH} deep");
     let too_many = || {
@@ -114,7 +116,8 @@ pub(crate) fn exceeded(error: &Error, text: &str) -> Option<String> {
         },
         Error::AliasReplayLimitExceeded { .. } | Error::AliasReplayCounterOverflow { .. } => Some(too_many()),
         Error::AliasReplayStackDepthExceeded { .. } => Some(too_deep()),
-        // The scanner looks ahead, and reaches its own limit before the parser reaches ours.
+        // This also means too much nesting. The scanner looks ahead, so it hits its own limit before the parser hits
+        // ours.
         Error::ExternalMessage { msg, .. } if msg.contains("recursion limit") => Some(too_deep()),
         _ => None,
     }

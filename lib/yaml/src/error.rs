@@ -3,9 +3,9 @@
 /// Why a text is not a valid YAML document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyntaxError {
-    /// Counted from 1.
+    /// The line of the error, counted from 1.
     pub line: u64,
-    /// Counted from 1.
+    /// The column of the error, counted from 1.
     pub column: u64,
     /// What is wrong, in one line that quotes nothing of the text.
     pub message: String,

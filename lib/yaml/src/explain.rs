@@ -64,10 +64,10 @@ fn has_placeholder(line: &str) -> bool {
     ["{{", "{%", "${"].iter().any(|mark| unquoted.contains(mark))
 }
 
-/// Returns a more exact error if `error` follows from a missing closing quote.
+/// Returns a more exact error if `error` is caused by a missing closing quote.
 ///
-/// Like Go's parser, ours reads a quoted text up to the next quote, however far away that is, and only fails there.
-/// With strict indentation, it fails at the first line that the text runs into.
+/// Like Go's parser, ours reads a quoted text up to the next quote, however far away that is, and only fails there. So
+/// the text is parsed again with strict indentation, which fails at the first line that the unclosed text runs into.
 fn open_quote(error: &ScanError, text: &str) -> Option<ScanError> {
     let follows_quote = matches!(
         error.kind(),
@@ -87,8 +87,8 @@ fn open_quote(error: &ScanError, text: &str) -> Option<ScanError> {
     (runs_on && is_same_text).then_some(strict_error)
 }
 
-/// Returns the line with the tab that caused the error. The parser reports the position of the value before that line
-/// instead.
+/// Returns the number of the line whose tab caused the error. The parser itself reports the position of the value
+/// before that line.
 fn line_of_tab(error: &ScanError, text: &str) -> Option<u64> {
     let first = error.marker().line();
     let mut later = (1..).zip(text.lines()).skip(first);

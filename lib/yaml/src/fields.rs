@@ -10,9 +10,9 @@ use crate::{Key, Node, Value};
 /// An error or a warning, with its position in a document.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Diagnostic {
-    /// Counted from 1.
+    /// The line, counted from 1.
     pub line: u64,
-    /// Counted from 1.
+    /// The column, counted from 1.
     pub column: u64,
     /// What is wrong, and what would be right.
     pub what: String,
@@ -153,7 +153,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// A text; empty if it is absent.
+    /// Takes a text. Returns an empty text if the key is absent.
     pub fn text(&mut self, name: &str) -> String {
         self.scalar(name)
             .map(|(_, text)| text.to_owned())
@@ -185,7 +185,7 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// The items of a list; none if it is absent.
+    /// Takes a list, and returns its items. An absent key gives an empty list.
     pub fn list(&mut self, name: &str) -> &'a [Node] {
         let Some(node) = self.take(name) else { return &[] };
         match &node.value {
@@ -213,7 +213,7 @@ impl<'a> Fields<'a> {
         texts
     }
 
-    /// A whole number; 0 counts as absent.
+    /// Takes a whole number. The value 0 is treated like an absent key.
     pub fn count(&mut self, name: &str) -> Option<usize> {
         let parse = |text: &str| {
             text.replace('_', "")
@@ -251,7 +251,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Whether the value of a key that wasn't read yet is a list.
+    /// Whether this key hasn't been read yet and has a list as its value.
     pub fn has_list(&self, name: &str) -> bool {
         self.entries
             .iter()

@@ -16,9 +16,9 @@ pub const MAX_FILE_BYTES: usize = 1 << 20;
 /// One value of the document.
 #[derive(Debug, Clone)]
 pub struct Node {
-    /// Counted from 1.
+    /// The line of the value, counted from 1.
     pub line: u64,
-    /// Counted from 1.
+    /// The column of the value, counted from 1.
     pub column: u64,
     /// The value.
     pub value: Value,
@@ -37,16 +37,16 @@ pub enum Value {
     Scalar(String),
     /// A list.
     Sequence(Vec<Node>),
-    /// A mapping in file order; a repeated key is kept, to be reported.
+    /// A mapping, with its entries in the order of the file. Duplicate keys are kept, so that they can be reported.
     Mapping(Vec<(Key, Node)>),
 }
 
 /// A key of a mapping.
 #[derive(Debug, Clone)]
 pub struct Key {
-    /// Counted from 1.
+    /// The line of the key, counted from 1.
     pub line: u64,
-    /// Counted from 1.
+    /// The column of the key, counted from 1.
     pub column: u64,
     /// The key's text.
     pub name: String,
@@ -155,7 +155,7 @@ impl Node {
         self.written.as_deref().or(self.scalar())
     }
 
-    /// A scalar with numbers and booleans in their usual form: `true` for `yes`.
+    /// Returns a scalar, with numbers and booleans in their canonical form. For example, `yes` becomes `true`.
     pub fn scalar(&self) -> Option<&str> {
         match &self.value {
             Value::Scalar(text) => Some(text),
@@ -175,8 +175,8 @@ impl Node {
     }
 }
 
-/// Sets the options that keep scalars as close as possible to what was written. The reader of each key parses the text
-/// itself.
+/// Sets the options that keep scalars as close as possible to what was written, because the code that reads a key
+/// parses its text itself.
 fn as_written(mut options: serde_saphyr::Options) -> serde_saphyr::Options {
     options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::PassThrough;
     options.non_finite_float_policy = serde_saphyr::NonFiniteFloatPolicy::AsString;
@@ -185,13 +185,14 @@ fn as_written(mut options: serde_saphyr::Options) -> serde_saphyr::Options {
     options
 }
 
-/// Returns the line at which earlier releases fail to parse the text, if they do. They have the parser limits that are
-/// set here, and make no repairs.
+/// Returns the line at which earlier releases would fail to parse the text, or `None` if they can parse it. Those
+/// releases have the parser limits that are set here, and don't repair texts.
 pub fn line_beyond_defaults(text: &str) -> Option<u64> {
     let options = as_written(serde_saphyr::options! {
         with_snippet: false,
         // Earlier releases require indentation for the continuation lines of a quoted text, but not for lines within
-        // brackets. This option requires both, so it is set only if the text has a quoted text with several lines.
+        // brackets. This option requires both, so it is set only if the document has a quoted text that spans several
+        // lines.
         strict_indentation: repair::has_multiline_quotes(text),
         budget: serde_saphyr::budget! { max_nodes: 250_000, max_buffered_comment_events: 32 },
     });

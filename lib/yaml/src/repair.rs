@@ -1,6 +1,9 @@
-//! Repairs forms that YAML forbids but Go's parser accepts, and that files of Prometheus and Alertmanager therefore
-//! contain: a comment without a space before it, lines within brackets or quotes that are indented with tabs, and `\'`
-//! within double quotes.
+//! Repairs syntax that YAML forbids but Go's parser accepts, and that therefore occurs in files of Prometheus and
+//! Alertmanager:
+//!
+//! * a comment without a space before it
+//! * lines within brackets or quotes that are indented with tabs
+//! * `\'` within double quotes
 //!
 //! Each repair edits the text at the position of the parser's error. It changes no value, and each line keeps its
 //! number.
@@ -11,7 +14,8 @@ use serde_saphyr::granit_parser::{
     ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StructureStyle,
 };
 
-/// The text is read again after each repair. This bounds the bytes of all those readings.
+/// The maximum number of bytes that are parsed in total. It needs a limit because the whole text is parsed again after
+/// each repair.
 const MAX_READ_BYTES: usize = 16 << 20;
 /// The cap on the indentation that is assumed for the text's deepest line. It bounds the spaces that one repair
 /// inserts.
@@ -59,7 +63,7 @@ pub(crate) fn repaired(text: &str) -> Option<String> {
     None
 }
 
-/// Where the outermost `[ ]` and `{ }` are, or the first error.
+/// Returns the ranges of the outermost `[ ]` and `{ }`, or the first syntax error.
 fn brackets(text: &str) -> Result<Vec<Range<usize>>, ScanError> {
     let mut options = Options::default();
     options.set_emit_comments(false);
@@ -92,7 +96,7 @@ fn brackets(text: &str) -> Result<Vec<Range<usize>>, ScanError> {
     Ok(found)
 }
 
-/// Whether a quoted text spans several lines, before any syntax error.
+/// Whether any quoted text spans several lines. Only the part before the first syntax error is examined.
 pub(crate) fn has_multiline_quotes(text: &str) -> bool {
     let mut events = Parser::new_from_str(text).map_while(Result::ok);
     events.any(|(event, span)| {

@@ -8,9 +8,10 @@ use crate::error::SyntaxError;
 use crate::explain::explain;
 use crate::repair::repaired;
 
-/// Reads a text of any size straight into a `T`; `None` if it is empty.
+/// Deserializes a text of any size directly into a `T`. Returns `None` if the text is empty.
 ///
-/// The error never quotes the text: it names a limit or an error of syntax, or says that `expected` was expected.
+/// The error never quotes the text. It names an exceeded limit or a syntax error, or says that the text is not what
+/// `expected` describes.
 pub fn deserialize<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Option<T>, SyntaxError> {
     let mut documents = deserialize_all(text, expected)?.into_iter();
     match (documents.next(), documents.next()) {

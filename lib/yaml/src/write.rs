@@ -23,7 +23,7 @@ fn put(out: &mut String, node: &Node, indent: usize, replace: &dyn Fn(&str) -> O
                 let begins_line = is_nested(item);
                 let start = out.len();
                 put(out, item, indent + 2, replace);
-                // The first line of the item follows the dash.
+                // Remove the indentation of the item's first line, because that line continues after the dash.
                 if begins_line {
                     out.replace_range(start..start + indent + 2, "");
                 }

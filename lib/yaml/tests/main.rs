@@ -1,5 +1,5 @@
-//! Texts that are made to exhaust the parser. A unit test would have its own, unoptimised copy of the parser, whose stack
-//! frames are many times those of the program.
+//! Tests with texts that are designed to exhaust the parser. They aren't unit tests, because a unit test would get its
+//! own unoptimised copy of the parser, whose stack frames are many times larger than in the real program.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -59,7 +59,7 @@ impl ValueRef<'_> {
     }
 }
 
-/// How a value is compared with another. Each comparison of values of different types is false.
+/// An operator that compares two values. Any comparison between values of different types is false.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Comparison {
     /// `=`
@@ -116,8 +116,8 @@ impl Test {
             (Test::Matches(regex), ValueRef::Text(text)) => regex.is_match(text),
             (Test::DoesNotMatch(regex), ValueRef::Text(text)) => !regex.is_match(text),
             (Test::Contains(part), ValueRef::Text(text)) => text.contains(&**part),
-            // A text that is at most as long as `part` can only match as a whole, which needs no lower-case copies.
-            // This is the common case when an id is compared with many other ids.
+            // If the text is no longer than `part`, it can contain `part` only by being equal to it. That test needs no
+            // lower-case copies. This is the common case when an id is compared with many other ids.
             (Test::ContainsIgnoringCase(part), ValueRef::Text(text)) if text.len() <= part.len() => {
                 text.eq_ignore_ascii_case(part)
             }
@@ -137,7 +137,7 @@ impl Test {
 pub enum Filter<F> {
     /// All of these hold. Every record matches the empty list.
     All(Vec<Filter<F>>),
-    /// One of these holds.
+    /// At least one of these conditions holds.
     Any(Vec<Filter<F>>),
     /// A value of the field passes the test.
     Test(F, Test),

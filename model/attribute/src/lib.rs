@@ -1,4 +1,5 @@
-//! What spans and log lines share: typed attributes, the stream that a record came from, filters and windows of time.
+//! The types that spans and log lines share: typed attributes, the stream that a record came from, filters and time
+//! windows.
 
 mod filter;
 mod stream;

@@ -4,7 +4,7 @@ use crate::value::{Attribute, Text, Value, find, list_bytes, text_bytes};
 
 /// The attribute of a resource that names its service.
 pub const SERVICE_NAME: &str = "service.name";
-/// The service of a resource that names none, as in OpenTelemetry's SDKs.
+/// The service name for a resource that has none. OpenTelemetry's SDKs use the same name.
 pub const UNKNOWN_SERVICE: &str = "unknown_service";
 
 /// Where records come from: OTLP's resource and instrumentation scope.

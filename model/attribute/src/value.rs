@@ -52,7 +52,7 @@ impl Attribute {
     }
 }
 
-/// What an allocation with a reference count costs besides its content.
+/// The overhead of a reference-counted allocation, in bytes.
 const ALLOCATION_BYTES: usize = 32;
 
 /// The value of the attribute with this key.

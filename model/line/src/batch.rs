@@ -1,4 +1,4 @@
-//! What a query asks of the store, and the form in which it gets lines.
+//! The filter and columns with which a query reads lines from the store, and the batches in which it receives them.
 
 use std::sync::Arc;
 
@@ -6,14 +6,14 @@ use quorate_attribute::{Filter, Text, ValueRef};
 
 use crate::line::{Label, Line, LineStream};
 
-/// What a [`LineFilter`] can test. All values are strings, and a test of something that is missing fails.
+/// A field that a [`LineFilter`] can test. All values are strings. A test of a missing field fails.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LineField {
     /// The text.
     Text,
     /// A label of the stream.
     Label(Text),
-    /// Structured metadata of the line, or that of its stream if the line has none of this name.
+    /// The line's structured metadata of this name. If the line has none, the stream's metadata of this name is used.
     Metadata(Text),
     /// The value of any label, and of any structured metadata of the line or of its stream. A deletion can't test it.
     AnyValue,
@@ -64,7 +64,7 @@ impl Needs {
     };
 }
 
-/// Some lines as columns. A column that the query doesn't [need](Needs) is empty.
+/// A batch of lines, stored as columns. A column that the query doesn't [need](Needs) is empty.
 #[derive(Debug, Default)]
 pub struct LineBatch {
     /// The time of each line, in nanoseconds since the Unix epoch. The lines are not sorted.

@@ -14,7 +14,8 @@ pub enum Direction {
     Forward,
 }
 
-/// A line after the stages of a query. Each list is sorted by name, and no name is in two of them.
+/// A line after it has passed the pipeline stages of a query. Each list is sorted by name, and no name occurs in more
+/// than one list.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Entry {
     /// Nanoseconds since the Unix epoch.

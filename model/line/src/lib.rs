@@ -1,4 +1,5 @@
-//! Log lines as decoders, the store and LogQL share them. Code calls them *lines*, because *log* is Raft's word.
+//! The types of log lines that decoders, the store and LogQL share. Code calls them *lines*, because *log* means the
+//! Raft log.
 
 mod batch;
 mod entry;

@@ -9,7 +9,8 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 pub const SERVICE_NAME: &str = "service_name";
 /// The structured metadata that has the level of a line.
 pub const DETECTED_LEVEL: &str = "detected_level";
-/// What a query appends to the name of metadata or of a parsed label, if the stream has a label of that name.
+/// The suffix that a query appends to the name of metadata or of a parsed label, if the stream already has a label of
+/// that name.
 pub const EXTRACTED: &str = "_extracted";
 /// The bytes that a label takes in addition to the content of its name and value, if it shares neither with other
 /// labels.
@@ -39,8 +40,8 @@ fn memory_bytes(labels: &[Label]) -> usize {
 }
 
 impl LineStream {
-    /// Creates a stream. Sorts both lists by name, and keeps the first of equal names. Labels with an empty value are
-    /// dropped.
+    /// Creates a stream. Both lists are sorted by name, and if a name occurs twice, its first value is kept. Labels
+    /// with an empty value are dropped.
     pub fn new(mut labels: Vec<Label>, metadata: Vec<Label>) -> LineStream {
         labels.retain(|(_, value)| !value.is_empty());
         let labels = sorted(labels);

@@ -47,7 +47,7 @@ impl<'a> Pairs<'a> {
         LogfmtError { at: self.at, what }
     }
 
-    /// Reports the `=` or `"` that is next, and skips the rest of its word.
+    /// Returns an error for the unexpected `=` or `"` that comes next, and skips the rest of its word.
     fn unexpected(&mut self) -> LogfmtError {
         let is_quote = self.peek() == Some(b'"');
         let error = self.error(if is_quote {
@@ -68,7 +68,7 @@ impl<'a> Pairs<'a> {
         let key = self.word();
         match self.peek() {
             None if key.is_empty() => return Ok(None),
-            // U+FFFD stands for invalid UTF-8.
+            // A key with U+FFFD is invalid, because that character replaces invalid UTF-8.
             next if next != Some(b'"') && !key.is_ascii() && key.contains(char::REPLACEMENT_CHARACTER) => {
                 let error = self.error("invalid key");
                 self.take_while(|byte| byte > b' ');

@@ -2,9 +2,11 @@
 
 use quorate_series::quote::read_escape;
 
-/// Counts the bytes before the first byte that is one of `ends` or is less than `below`. `below` must be at most 128.
+/// Returns the number of leading bytes of `text` that are neither one of `ends` nor less than `below`. `below` must be
+/// at most 128.
 ///
-/// The function reads eight bytes at a time. Runs are too short for `memchr` to make up for the cost of calling it.
+/// The function reads eight bytes at a time. It doesn't use `memchr`, because the runs are too short to make up for the
+/// cost of the call.
 #[inline(always)]
 pub fn run<const N: usize>(text: &[u8], ends: [u8; N], below: u8) -> usize {
     let each = |byte: u8| u64::from_le_bytes([byte; 8]);
@@ -108,7 +110,8 @@ pub(crate) fn with_escapes<'a>(content: &'a str, letters: &[u8], buffer: &'a mut
     }
 }
 
-/// Appends the escape that follows a backslash, and returns what follows it. Half of a surrogate pair becomes U+FFFD.
+/// Decodes the escape at the start of `text`, which follows a backslash, and appends it to `out`. Returns the rest of
+/// `text`. An unpaired surrogate becomes U+FFFD.
 fn escape<'a>(text: &'a [u8], out: &mut Vec<u8>) -> Option<&'a [u8]> {
     match text {
         [same @ (b'"' | b'\'' | b'/'), rest @ ..] => {

@@ -13,13 +13,13 @@ use crate::histogram::Histogram;
 pub struct SampleColumns {
     /// Unix milliseconds, strictly increasing.
     pub timestamps: Vec<i64>,
-    /// The value at the timestamp of the same index. For a histogram it is the sum, so that stale markers of both kinds
-    /// are recognized by their bits.
+    /// The value of each sample, at the same index as its timestamp. For a histogram this is its sum, so that stale
+    /// markers of floats and of histograms can both be recognized by their bits.
     pub values: Vec<f64>,
     /// The samples that are histograms, each with its index in the columns, ascending.
     pub histograms: Vec<(usize, Arc<Histogram>)>,
-    /// The last histogram before the columns, if it was available. It shows whether the first histogram in the columns
-    /// is a counter reset.
+    /// The histogram that precedes these samples, if it was available. It is needed to tell whether the first histogram
+    /// in the columns is a counter reset.
     pub lead: Option<Arc<Histogram>>,
     /// The start timestamp of each sample in Unix milliseconds, 0 where it is unknown. Empty if no sample has one.
     pub starts: Vec<i64>,
@@ -64,8 +64,9 @@ impl SampleColumns {
         found.ok().map(|position| &self.histograms[position].1)
     }
 
-    /// Sets each histogram's counter reset hint for a query, to [`Histogram::stored_hint`] of the sample before it. The
-    /// sender's hint is not trusted, because earlier samples may have been added or deleted since.
+    /// Prepares the counter reset hints for a query. Each histogram's hint is recomputed from the sample before it,
+    /// with [`Histogram::stored_hint`]. The sender's hint is not trusted, because earlier samples may have been added
+    /// or deleted since.
     pub fn settle_hints(&mut self) {
         let mut next = 0;
         let mut previous = self.lead.take();
@@ -108,9 +109,9 @@ impl SampleColumns {
         self.starts.clear();
     }
 
-    /// Sets the start timestamp of each sample to the value that `hidden_series` has at the same time, or to 0 if it
-    /// has none. That is the series in which the start timestamps are stored (see `__start_timestamp__`). If it is
-    /// empty, `starts` is left empty.
+    /// Fills in the samples' start timestamps from `hidden_series`, the series in which they are stored (see
+    /// `__start_timestamp__`). Each sample gets the value that `hidden_series` has at the same time, or 0 if there is
+    /// no such value. If `hidden_series` is empty, `starts` is left empty.
     pub fn set_starts(&mut self, hidden_series: &SampleColumns) {
         self.starts.clear();
         if hidden_series.is_empty() {
@@ -139,14 +140,14 @@ impl SampleColumns {
         match start.cmp(&time_before) {
             Ordering::Less => false,
             Ordering::Greater => true,
-            // The sample starts where the previous one ended. That is a reset, unless the previous start was unknown:
-            // then this one counts as unknown too.
+            // This sample's start is the previous sample's timestamp. That is a reset, unless the previous sample's
+            // start was unknown, in which case this start counts as unknown too.
             Ordering::Equal => start_before != 0 && start_before < time_before,
         }
     }
 
-    /// Whether the sample at `index` has another start than the previous sample, and covers time that the previous one
-    /// covered already.
+    /// Whether the sample at `index` has a different start timestamp than the previous sample, and overlaps the time
+    /// that the previous sample covered.
     pub fn start_overlaps(&self, index: usize) -> bool {
         let starts = self.starts_up_to(index);
         starts.is_some_and(|[start_before, start]| {

@@ -1,15 +1,15 @@
-//! Exemplars: single observations, mostly with the id of a trace.
+//! Exemplars: single observations, usually with the id of a trace.
 
 use crate::Labels;
 
-/// An observation behind a sample.
+/// An example of the observations that a sample summarizes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Exemplar {
     /// Unix milliseconds.
     pub timestamp_ms: i64,
     /// The value observed.
     pub value: f64,
-    /// Mostly the id of a trace.
+    /// The exemplar's labels, which usually hold the id of a trace.
     pub labels: Labels,
 }
 
@@ -18,6 +18,6 @@ pub struct Exemplar {
 pub struct SeriesExemplars {
     /// The series' labels.
     pub labels: Labels,
-    /// In order of time.
+    /// The exemplars, in order of time.
     pub exemplars: Vec<Exemplar>,
 }

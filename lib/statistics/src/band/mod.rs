@@ -1,8 +1,10 @@
-//! The range of values that is usual for a series in each quarter hour of a period.
+//! The range of values that is usual for a series, for each quarter of an hour in the period of a fit.
 //!
-//! The *core* of the band covers both the series' pattern and that pattern shifted to match the last day. A series with
-//! a rhythm (it repeats daily or weekly) has a weekly pattern, and any other series a daily one. A *limit* is added on
-//! either side, which depends on how far the series has left the core before.
+//! A band is built around the series' *pattern*: its typical value at each time. A series has a *rhythm* if it repeats
+//! daily or weekly. A series with a rhythm gets a weekly pattern, and any other series gets a daily one.
+//!
+//! The *core* of the band covers both the pattern and that pattern shifted to match the last day. On either side, a
+//! *limit* is added to the core. Its size depends on how far the series has left the core in the past.
 
 mod shift;
 mod usual;
@@ -15,18 +17,19 @@ use usual::Pattern;
 
 /// The number of points in a quarter of an hour. The pattern has one value for each quarter.
 const WIDTH: usize = HOUR / 4;
-/// The core includes the pattern of an hour earlier and later, because daylight saving time moves it that far.
+/// The number of quarters on either side whose pattern the core also covers. That is one hour, because daylight saving
+/// time moves a pattern that far.
 const NEAR: usize = HOUR / WIDTH;
-/// The smallest limit, as a share of the level.
+/// The smallest limit, as a share of the series' level.
 const MIN_SHARE: f64 = 0.02;
 
-/// What is usual for a series during the period of a fit.
+/// The usual range of a series' values during the period of a fit.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Band {
     quarters: [Quarter; PERIOD / WIDTH],
 }
 
-/// What is usual in a quarter of an hour.
+/// The expected value and the usual range in one quarter of an hour.
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Quarter {
     expected: f64,
@@ -62,8 +65,9 @@ impl Band {
             let core = shift.widen(span(near.iter().map(|usual| (*usual, *usual))));
             part.iter_mut().for_each(|value| *value = beyond(*value, core));
         }
-        // A relative change of a value changes its square root by half as much. `rounding` widens the core, so that a
-        // value that repeats exactly gets a score of 0 although its root was rounded.
+        // On the scale of square roots, the minimum share is halved, because a small relative change of a value changes
+        // its root by half as much. `rounding` widens the core, so that a value that repeats exactly gets a score of 0
+        // although its root was rounded.
         let (min_share, rounding) = match scale {
             Scale::Linear => (MIN_SHARE, 0.0),
             Scale::Root => (MIN_SHARE / 2.0, f64::EPSILON),
@@ -94,7 +98,7 @@ impl Band {
         &self.quarters[point_at(time_ms).rem_euclid(PERIOD as i64) as usize / WIDTH]
     }
 
-    /// The usual value at a time of the period, in Unix milliseconds.
+    /// Returns the expected value at `time_ms`, which is a time within the period in Unix milliseconds.
     pub fn expected(&self, time_ms: i64) -> f64 {
         self.at(time_ms).expected
     }
@@ -128,7 +132,8 @@ fn span(ranges: impl Iterator<Item = (f64, f64)>) -> (f64, f64) {
     })
 }
 
-/// How far a value is above the range, or below it if negative.
+/// Returns how far a value is above the range. The result is negative for a value below the range, and 0 for one within
+/// it.
 fn beyond(value: f64, (low, high): (f64, f64)) -> f64 {
     value - lesser(greater(value, low), high)
 }

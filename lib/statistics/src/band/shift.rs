@@ -1,4 +1,4 @@
-//! How the last day has shifted the pattern of a series, on the scale that its values are compared on.
+//! The shift between a series' pattern and its last day, and the scale on which values are compared.
 
 use super::WIDTH;
 use super::usual::Pattern;
@@ -10,8 +10,9 @@ use crate::quantile::{greater, lesser, median, present};
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Scale {
     Linear,
-    /// Values are compared by their square roots. The noise of a count grows with its level, but that of its square
-    /// root is about the same by day and by night. And the root is far from zero even where the noise is large.
+    /// Values are compared by their square roots. The noise of a count grows with the count, but the noise of its
+    /// square root is about the same by day and by night. Also, the root stays far from zero even where the noise is
+    /// large.
     Root,
 }
 
@@ -24,7 +25,8 @@ impl Scale {
         }
     }
 
-    /// Converts a distance on this scale, which starts at `from`, to the series' own scale.
+    /// Converts a distance from this scale to the series' own scale. The distance begins at `from` and has the size
+    /// `length`.
     pub(super) fn distance(self, from: f64, length: f64) -> f64 {
         match self {
             Scale::Linear => length,
@@ -33,14 +35,14 @@ impl Scale {
     }
 }
 
-/// How the last day differed from the pattern. A quiet day doesn't show whether a change adds to the load or multiplies
-/// it, so both an offset and a factor are kept.
+/// How the last day differed from the pattern. A day with little load doesn't show whether a change adds to the load or
+/// multiplies it, so both an offset and a factor are kept.
 #[derive(Clone, Copy)]
 pub(super) struct Shift {
     scale: Scale,
-    /// The amount that was added to the series' own values.
+    /// The offset, on the series' own scale.
     offset: f64,
-    /// The factor by which the square roots of the values were multiplied.
+    /// The factor, on the scale of square roots.
     factor: f64,
 }
 

@@ -6,7 +6,7 @@ use crate::limits;
 use crate::pattern::{self, SimilarDays};
 use crate::quantile::{greater, lesser, median_of};
 
-/// What a series does in each quarter of an hour.
+/// The typical value of a series in each quarter of an hour.
 pub(super) struct Pattern {
     is_weekly: bool,
     pub(super) level: f64,
@@ -41,9 +41,10 @@ impl Pattern {
         }
     }
 
-    /// Returns the expected value of a quarter of the history. For a weekly pattern, it takes the point nearest to
-    /// `value` between that expectation and the value of a week earlier. Otherwise the quietest day of every week would
-    /// look like a new level.
+    /// Returns the value with which `value` is compared in a quarter of the history. Normally that is the quarter's
+    /// expected value. For a weekly pattern, anything between the expected value and the value of a week earlier counts
+    /// as usual, and the point of that range nearest to `value` is returned. Otherwise the quietest day of every week
+    /// would look like a new level.
     pub(super) fn nearest(&self, quarter: usize, value: f64) -> f64 {
         let earlier = quarter
             .checked_sub(WEEK / WIDTH)
@@ -54,15 +55,16 @@ impl Pattern {
         }
     }
 
-    /// Returns the expected value of a quarter, counted from the end of the history, and the range of equally likely
-    /// values.
+    /// Returns the expected value of a future quarter, and the range of values that are equally likely. `quarter` is
+    /// counted from the end of the history.
     pub(super) fn ahead(&self, quarter: usize) -> (f64, (f64, f64)) {
         let days = SimilarDays::of(&self.quarters, quarter);
         let typical = days.typical();
         if self.is_weekly && !typical.is_nan() {
             return (typical, days.middle().unwrap_or((typical, typical)));
         }
-        // Even a series without a rhythm may have a weekly job.
+        // Even a series without a rhythm may show a job that runs weekly. So the range extends to any value that this
+        // weekday reached in both weeks.
         let daily = self.daily[quarter % self.daily.len()];
         let reached = daily + limits::MARGIN * (days.reached_twice(daily) - daily);
         (daily, (lesser(daily, reached), greater(daily, reached)))

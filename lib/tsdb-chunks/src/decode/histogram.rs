@@ -14,7 +14,7 @@ pub const ENCODING_INTEGER: u8 = 2;
 pub const ENCODING_FLOAT: u8 = 3;
 /// The size of the header, which has the number of samples and the flags.
 const HEADER_BYTES: usize = 3;
-/// The limit on a histogram's spans, buckets or custom bounds, far above any real one.
+/// The limit on a histogram's number of spans, buckets or custom bounds. It is far above what any real histogram has.
 const MAX_CELLS: u64 = 1 << 16;
 const CUSTOM_SCHEMA: i32 = -53;
 
@@ -23,7 +23,7 @@ const RESET: u32 = 1;
 const NOT_RESET: u32 = 2;
 const GAUGE: u32 = 3;
 
-/// What is the same in all histograms of a chunk.
+/// The layout that all histograms of a chunk share.
 struct Layout {
     schema: i32,
     zero_threshold: f64,
@@ -43,8 +43,9 @@ pub fn decode(encoding: u8, data: &[u8], out: &mut Vec<Histogram>) -> Result<(),
     }
     let mut bits = BitReader::new(body);
     let layout = Layout::read(&mut bits)?;
-    // No counter is reset within a chunk. For the first histogram, only a reset in the header can be trusted, because
-    // the preceding chunk may have been deleted.
+    // These are the hints of the first histogram and of all later ones. No counter is reset within a chunk. For the
+    // first histogram, the header is trusted if it reports a reset, but not if it reports none, because the preceding
+    // chunk may have been deleted.
     let hints = match header[2] >> 6 {
         0b11 => (GAUGE, GAUGE),
         0b10 => (RESET, NOT_RESET),
@@ -62,7 +63,7 @@ impl Layout {
         let zero_threshold = match bits.read(8)? {
             0 => 0.0,
             255 => f64::from_bits(bits.read(64)?),
-            // A power of two.
+            // Any other byte encodes a power of two.
             exponent => 2f64.powi(exponent as i32 - 244),
         };
         let schema = i32::try_from(bits.varbit_int()?)
@@ -90,7 +91,7 @@ impl Layout {
         })
     }
 
-    /// A histogram without anything counted.
+    /// Returns a histogram of this layout with all counts zero.
     fn empty(&self, timestamp: i64, sum_bits: u64, reset_hint: u32) -> Histogram {
         let sum = Some(f64::from_bits(sum_bits));
         if sum_bits == STALE_NAN_BITS {
@@ -218,7 +219,7 @@ fn floats(
         delta: 0,
     };
     let positive = buckets(&layout.positive);
-    // Count, zero count, sum, then the buckets.
+    // The values are stored in this order: the count, the zero count, the sum, and then the buckets.
     let mut values = Vec::new();
     for _ in 0..3 + positive + buckets(&layout.negative) {
         values.push(Value::new(bits.read(64)?));

@@ -63,11 +63,12 @@ impl BitWriter {
     }
 }
 
-/// Writes what changed between a value's bits and those before.
+/// Writes each value as the XOR of its bits with those of the previous value.
 #[derive(Default)]
 pub(super) struct ValueWriter {
     bits: u64,
-    /// The numbers of leading and trailing zeros that were last written. A change that fits between them reuses them.
+    /// The numbers of leading and trailing zeros that were last written. They aren't written again as long as the
+    /// changed bits lie between them.
     window: Option<(u32, u32)>,
 }
 
@@ -83,7 +84,7 @@ impl ValueWriter {
         if change == 0 {
             return out.write(0, 1);
         }
-        // Five bits hold the leading zeros.
+        // The number of leading zeros is stored in five bits, so it is capped at 31.
         let leading = change.leading_zeros().min(31);
         let trailing = change.trailing_zeros();
         if let Some((open_leading, open_trailing)) = self.window

@@ -8,7 +8,7 @@ use super::bits::{BitWriter, ValueWriter};
 
 /// The most samples in a chunk.
 const SAMPLES_PER_CHUNK: usize = 120;
-/// Size from which a chunk gets no more samples, in bytes before compression.
+/// The size at which a chunk gets no more samples, in bytes before compression.
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// Returns how many of the histograms, from the first one on, fit into one chunk. Readers assume that all histograms of
@@ -51,7 +51,7 @@ fn continues(before: &Histogram, now: &Histogram) -> bool {
         && (is_gauge(now) || is_counter_growing)
 }
 
-/// The chunk of histograms that [`chunk_length`] has put together.
+/// Encodes histograms as one chunk. [`chunk_length`] must have found that they fit together.
 pub fn encode(samples: &[(i64, &Arc<Histogram>)]) -> Vec<u8> {
     let Some((first_ms, first)) = samples.first() else {
         return Vec::new();
@@ -101,8 +101,8 @@ fn numbers(histogram: &Histogram) -> impl Iterator<Item = f64> {
 fn layout(bits: &mut BitWriter, histogram: &Histogram) {
     let threshold = histogram.zero_threshold;
     let raw = threshold.to_bits();
-    // Powers of two from 2^-243 to 2^10 take one byte. For a negative or subnormal number, this exponent is outside
-    // that range.
+    // Powers of two from 2^-243 to 2^10 take one byte. Negative and subnormal numbers need no separate check, because
+    // `exponent` is outside that range for them.
     let exponent = (raw >> 52) as i64 - 1_023;
     match raw & ((1 << 52) - 1) {
         _ if threshold == 0.0 => bits.write(0, 8),
